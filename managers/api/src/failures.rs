@@ -1,21 +1,74 @@
-//! Failed health checks, recent restarts and changes of services, as problems and as text.
+//! Failed health checks, restarts, changes, copies and missing parts of services, as problems
+//! and as text.
 
-use health::duration;
 use health::internal::{Code, CodedProblem};
+use health::{Remedy, duration};
 use services::internal::{
-    Restarts, Verdict, check_verdict, is_changing, lost_gateway, recent_restarts,
+    Restarts, Stray, Verdict, check_verdict, is_changing, lost_gateway, missing_parts,
+    recent_restarts, stray,
 };
 use text::quote;
 
-use crate::{Phase, ServiceView};
+use crate::{Goal, Phase, ServiceView};
 
 /// The problems of all services at the Unix time `now`.
 pub(crate) fn problems(view: &ServiceView, now: i64) -> Vec<CodedProblem> {
     let names = view.services.services().keys().filter(|_| view.acting);
     let of = |name: &String| {
-        [change(view, name), check(view, name), restarts(view, name, now), gateway(view, name)]
+        [
+            change(view, name),
+            check(view, name),
+            restarts(view, name, now),
+            gateway(view, name),
+            stray_problem(view, name),
+            missing_part_problem(view, name),
+        ]
     };
     names.flat_map(of).flatten().collect()
+}
+
+/// The problem of a service that was found on a node where the cluster has not started it.
+#[must_use]
+pub fn stray_problem(view: &ServiceView, name: &str) -> Option<CodedProblem> {
+    let Stray { node, has_manager, is_whole, error } = stray(&view.services, name)?;
+    let service = view.services.services().get(name)?;
+    let problem = |code, [what, why, remedy]: [String; 3]| {
+        let remedy =
+            if has_manager { remedy } else { Remedy::StartManager(node.clone()).to_string() };
+        CodedProblem::new(code, vec![name.to_owned()], [what, why, remedy])
+    };
+    let found = "the last probe did not find it stopped there".to_owned();
+    if service.owner.is_none() {
+        let what = format!("{name} may run on {node}, outside the control of the cluster");
+        let remedy = "stop it there by hand, or enable the service".to_owned();
+        let rests = matches!(service.goal, Goal::Off | Goal::Rest);
+        return rests.then(|| problem(Code::ServiceUnmanaged, [what, found, remedy]));
+    }
+    if view.services.is_held(name) && !is_whole && error.is_none() {
+        let what = format!("a part of {name} may run on {node}");
+        return Some(problem(Code::ServiceUnmanaged, [what, found, String::new()]));
+    }
+    let what = format!("{name} may also run on {node}");
+    let fence =
+        format!("stop it there by hand and wait a minute, or: {}", Remedy::Fence(node.clone()));
+    let texts = match error {
+        Some(error) => [what, format!("it could not be stopped there: {error}"), fence],
+        None => [what, found, String::new()],
+    };
+    Some(problem(Code::SecondCopy, texts))
+}
+
+/// The problem of a service that runs without a non-critical resource.
+#[must_use]
+pub fn missing_part_problem(view: &ServiceView, name: &str) -> Option<CodedProblem> {
+    let what = missing_parts(&view.services, name)?;
+    let why = "a non-critical resource has failed; the log of its node has the reason".to_owned();
+    let remedy = if view.services.is_held(name) {
+        String::new()
+    } else {
+        format!("once the cause is repaired: clusvcadm -c {}", quote(name))
+    };
+    Some(CodedProblem::new(Code::PartMissing, vec![name.to_owned()], [what, why, remedy]))
 }
 
 fn change(view: &ServiceView, name: &str) -> Option<CodedProblem> {

@@ -7,11 +7,11 @@ pub use fence::tools::HostPaths;
 use health::internal::CodedProblem;
 pub use services::internal::{
     CONSENT, Verdict, accepts_consent, addresses, after_all_jobs, awaits_evidence, check_verdict,
-    is_primary, log_entry, may_change, primary_of, recent_restarts, unsettled,
+    is_primary, log_entry, may_change, primary_of, recent_restarts, stray, unsettled,
 };
 pub use services::machine::{Job, LocalState};
 
-pub use crate::failures::{checks_text, restarts_text};
+pub use crate::failures::{checks_text, missing_part_problem, restarts_text, stray_problem};
 pub use crate::power::ignored_trust;
 pub use crate::resource_lists::{fence_device_lines, resource_lines, resource_lists};
 pub use crate::witness::{Witness, ask_witness, witness};

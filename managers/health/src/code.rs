@@ -39,6 +39,8 @@ codes! {
     WitnessRefuses, "witness_refuses", NotQuorate, Critical,
         "this node has no quorum, because the witness does not know it to be current";
     ServiceFailed, "service_failed", ServiceFailed, Critical, "a service could not be stopped";
+    SecondCopy, "second_copy", ServiceFailed, Critical,
+        "a service may also run on another node than its owner";
     ServiceDown, "service_down", ServiceDown, Critical, "a service should run, and does not";
     CheckFails, "check_fails", ServiceDown, Critical, "a service runs, and its health check fails";
     FencingFailed, "fencing_failed", FencingFailed, Critical, "a lost node could not be fenced";
@@ -110,6 +112,7 @@ codes! {
     PromotionVetoed, "promotion_vetoed", Waiting, Warning,
         "the agent of an instance forbids its promotion";
     CrashLoop, "crash_loop", Waiting, Warning, "a service was restarted 3 times in 15 minutes";
+    PartMissing, "part_missing", Waiting, Warning, "a service runs without a non-critical resource";
     GatewayLost, "gateway_lost", Waiting, Warning, "another node lacks the gateway of a service";
     FilesFailed, "files_failed", Waiting, Warning, "a group of files needs attention on a node";
     FilesUnknown, "files_unknown", Waiting, Warning, "`cluster-files` does not answer on this node";
@@ -118,6 +121,8 @@ codes! {
         "Pacemaker runs beside `rgmanager`, and its resources are not checked";
     ServiceRestarted, "service_restarted", Waiting, Note,
         "a service was restarted after a failure in the last 24 hours";
+    ServiceUnmanaged, "service_unmanaged", Waiting, Note,
+        "a disabled service, or a part of a frozen one, was found on a node and is left alone";
     FilesEdited, "files_edited", Waiting, Note, "a node has changes that it has not pushed";
     Maintenance, "maintenance", Maintenance, Note, "the maintenance mode is on";
     NodeStandby, "node_standby", NodeStandby, Note, "a node is in standby";

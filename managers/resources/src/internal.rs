@@ -1,5 +1,6 @@
 //! Items for the other crates of this project. They may change in any release.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 pub use crate::check::{Check, CheckResult, checks_of};
@@ -23,4 +24,10 @@ pub async fn stop(runner: &Runner, service: &Service, hang: Option<Duration>) ->
 /// Makes the next check of a service include all its resources, whatever their intervals are.
 pub fn expire_checks(runner: &Runner, service: &str) {
     runner.expire_checks(service);
+}
+
+/// The non-critical resources that were given up, as `type:name`, by service.
+#[must_use]
+pub fn given_up(runner: &Runner) -> BTreeMap<String, Vec<String>> {
+    runner.given_up()
 }

@@ -191,7 +191,8 @@ impl Runner {
     /// Applies a new configuration to a running service, and restarts only the affected resources.
     pub async fn apply(&self, old: &Service, new: &Service) -> Applied {
         let (before, after) = (Layout::new(&old.root), Layout::new(&new.root));
-        let delta = Delta::between(&before, &after);
+        let mut delta = Delta::between(&before, &after);
+        delta.start.extend(self.needed_again(&new.name, &after));
         let mut stops = Sequence::stop(&before, &delta.stop);
         self.take(&old.name, &before, &mut stops).await;
         let mut outcome = Outcome::of(&stops, &before);
@@ -203,6 +204,10 @@ impl Runner {
             let mut memory = self.memory();
             let watch = memory.watches.entry(new.name.clone()).or_default();
             watch.renew(&after, now);
+            let roots = (0..after.count()).filter(|place| after.spare(*place) == Some(*place));
+            let kept = roots.filter(|place| !delta.start.contains(place));
+            let kept: BTreeSet<_> = kept.map(|place| after.resource(place).id()).collect();
+            watch.without.retain(|id, _| kept.contains(id));
             watch.without.extend(failed_non_critical(&starts, &after));
         }
         for place in &delta.reconfigure {

@@ -5,6 +5,7 @@ use health::internal::Wait;
 pub use crate::machine::changes::ChangeReport;
 pub use crate::machine::promotion::{CONSENT, Message};
 pub use crate::machine::recovery::{CheckStatus, HealthReport, Restarts, Verdict};
+pub use crate::machine::strays::Stray;
 use crate::machine::{Phase, Services};
 pub use crate::node_agent::fencing::set_fenced_in_vain;
 pub use crate::node_agent::promotion::{Promotions, Records};
@@ -89,6 +90,18 @@ pub fn lost_gateway<'s>(services: &'s Services, name: &str, node: u32) -> Option
 #[must_use]
 pub fn is_changing(services: &Services, name: &str) -> bool {
     services.is_changing(name)
+}
+
+/// A copy of a service on another node than its owner.
+#[must_use]
+pub fn stray(services: &Services, name: &str) -> Option<Stray> {
+    services.stray(name)
+}
+
+/// Describes a service that runs without some of its non-critical resources.
+#[must_use]
+pub fn missing_parts(services: &Services, name: &str) -> Option<String> {
+    services.missing_parts(name)
 }
 
 /// Like [`is_changing`], and also while the owner has not read the active configuration.

@@ -19,6 +19,7 @@ pub(crate) mod promotion;
 mod record;
 pub(crate) mod recovery;
 mod requests;
+pub(crate) mod strays;
 mod tasks;
 mod transitions;
 mod worklist;

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use api::forecast::jobs;
-use api::internal::{Job, Verdict, check_verdict, may_change};
+use api::internal::{Job, Verdict, check_verdict, may_change, stray};
 use api::{Facts, Goal, Phase, ServiceRecord, ServiceView, Unknown};
 use client::NodeState;
 
@@ -29,6 +29,8 @@ pub(super) enum Condition {
         /// Whether its resource manager has to end, too.
         leaves: bool,
     },
+    /// No copy that could not be stopped is recorded for a node.
+    NoCopyOn(String),
     /// These services and clones run, unless they are disabled.
     Running(Vec<String>),
     /// These services run after a maintenance or a freeze, and pass their checks.
@@ -67,6 +69,7 @@ impl fmt::Display for Condition {
                 f.write_str("the services run")
             }
             Self::RunsOn(service, node) => write!(f, "{service} runs on {node}"),
+            Self::NoCopyOn(node) => write!(f, "rgmanager knows that {node} has stopped"),
             Self::Managed(nodes) => write!(f, "rgmanager runs on {}", list(nodes)),
             Self::Member(node) => write!(f, "{node} is a member"),
             Self::Gone(node) => write!(f, "{node} has left"),
@@ -101,6 +104,7 @@ impl Condition {
                 moved(view()?, node, *leaves)?;
                 running(facts, view()?, moving)
             }
+            Self::NoCopyOn(node) => pending_if(has_stuck_copy(view()?, node), "the proof"),
             Self::Applied => applied(facts, view()?),
             Self::Settled(names) => settled(facts, view()?, names),
             Self::SecondariesReady => {
@@ -194,6 +198,7 @@ fn running(facts: &Facts, view: &ServiceView, names: &[String]) -> Result<(), Un
             return Err(Unmet::Pending(format!("the resources of {name} are being changed")));
         }
         probed(view, names)?;
+        single(facts, view, names)?;
         let mut all = names.iter().flat_map(|name| parts(view, name));
         all.try_for_each(|(name, it)| passes_checks(view, name, it))?;
         // Other instances of a clone may still stop.
@@ -229,6 +234,26 @@ fn probed(view: &ServiceView, names: &[String]) -> Result<(), Unmet> {
     Ok(())
 }
 
+/// Whether a node could not stop its copy of a service that it does not own.
+pub(super) fn has_stuck_copy(view: &ServiceView, node: &str) -> bool {
+    let mut copies = view.services.services().keys().filter_map(|it| stray(&view.services, it));
+    copies.any(|it| it.node == node && it.error.is_some())
+}
+
+/// No other node than its owner has a copy of a service.
+fn single(facts: &Facts, view: &ServiceView, names: &[String]) -> Result<(), Unmet> {
+    let all = names.iter().flat_map(|name| parts(view, name));
+    let mut due = all.filter(|(name, it)| is_due(view, name, it));
+    let found = due.find_map(|(name, _)| Some((name, stray(&view.services, name)?)));
+    let Some((name, copy)) = found else { return Ok(()) };
+    let what = format!("{name} may also run on {}", copy.node);
+    let is_fenced = being_fenced(facts).any(|id| view.services.policies().name(id) == copy.node);
+    Err(match copy.error.filter(|_| !is_fenced) {
+        Some(error) => Unmet::Failed(format!("{what}, where it could not be stopped: {error}")),
+        None => Unmet::Pending(what),
+    })
+}
+
 fn resumed(
     facts: &Facts,
     view: &ServiceView,
@@ -256,18 +281,20 @@ fn passes_checks(view: &ServiceView, name: &str, record: &ServiceRecord) -> Resu
     }
 }
 
+/// Nodes in their first attempt at fencing, and those with a proof: the resource managers learn of
+/// that a moment after the fence domain.
+fn being_fenced(facts: &Facts) -> impl Iterator<Item = u32> {
+    facts.fencing.iter().flat_map(|it| it.domain.nodes()).filter_map(|(id, node)| {
+        node.victim.as_ref().map_or(node.is_safe(), |victim| victim.attempt == 0).then_some(*id)
+    })
+}
+
 /// Whether the managers work on something that services may wait for.
 fn is_busy(facts: &Facts, view: &ServiceView) -> bool {
     let services = &view.services;
     let is_arriving = |id: u32| !services.nodes().get(&id).is_some_and(|node| node.here);
-    // The resource managers learn of a proof a moment after the fence domain.
-    let is_being_fenced =
-        facts.fencing.iter().flat_map(|it| it.domain.nodes()).any(|(id, node)| {
-            let is_due = node.victim.as_ref().map_or(node.is_safe(), |victim| victim.attempt == 0);
-            is_due && services.awaits(*id)
-        });
     current(facts, view).is_err()
-        || is_being_fenced
+        || being_fenced(facts).any(|id| services.awaits(id))
         || services.present().any(is_arriving)
         || view.acting && api::internal::awaits_evidence(services)
         || view.acting && !jobs(services).is_empty()

@@ -4,13 +4,14 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use api::forecast::jobs;
-use api::internal::{Job, LocalState, Verdict, check_verdict};
+use api::internal::{Job, LocalState, Verdict, check_verdict, missing_part_problem, stray_problem};
 use api::{Facts, Phase, ServiceRecord, ServiceView};
 use health::Remedy;
 
 use super::command::Step;
 use super::finding::Finding;
 use super::gate::show_command;
+use super::live::parts;
 
 /// The first of these that applies to a service counts.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -101,6 +102,21 @@ pub(super) fn warn_of_remaining(matters: impl Fn(&str, Doubt) -> bool + 'static)
             Some(Step::Warn(Finding::warning([facts.here()], what, remedy)))
         };
         Ok(view.services.services().iter().filter_map(warning).collect())
+    })
+}
+
+/// Warns of a service or clone that lacks a non-critical resource, or may run where it should not.
+pub(super) fn warn_of_parts_and_copies(name: String) -> Step {
+    Step::later(move |cluster| {
+        let facts = cluster.facts()?;
+        let Ok(view) = &facts.services else { return Ok(Vec::new()) };
+        let of = |part: &str| [stray_problem(view, part), missing_part_problem(view, part)];
+        let problems = parts(view, &name).flat_map(|(part, _)| of(part)).flatten();
+        let warning = |it: health::Problem| {
+            let remedy = if it.remedy.is_empty() { show_command(&name) } else { it.remedy };
+            Finding::warning([facts.here()], it.what, remedy)
+        };
+        Ok(problems.map(|it| Step::Warn(warning(it.problem))).collect())
     })
 }
 

@@ -8,6 +8,7 @@ pub(crate) mod config;
 mod releases;
 
 use api::forecast::{Change, Effect, EffectKind, forecast};
+use api::internal::stray_problem;
 use api::{Code, Facts, Operation, Phase, ServiceView, Unknown};
 use client::{Node, NodeState};
 use health::Remedy;
@@ -151,6 +152,11 @@ pub(super) fn show_command(service: &str) -> String {
 
 /// Why `rgmanager` would refuse a request.
 fn refusal(facts: &Facts, view: &ServiceView, service: &str, code: Code) -> Finding {
+    let copy = facts.services.as_ref().ok().and_then(|now| stray_problem(now, service));
+    if let Some(copy) = copy.filter(|_| matches!(code, Code::Abort | Code::Fence)) {
+        let health::Problem { what, why, remedy, .. } = copy.problem;
+        return Finding::problem([facts.here()], format!("{what}: {why}"), remedy);
+    }
     let nodes = view.explain(service).nodes.into_iter().filter(|(_, why)| !why.is_empty());
     let mut reasons: Vec<String> = nodes.map(|(node, why)| format!("{node}: {why}")).collect();
     if reasons.is_empty() || matches!(code, Code::Frozen | Code::Invalid) {

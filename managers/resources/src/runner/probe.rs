@@ -27,10 +27,10 @@ impl Runner {
         found.running.iter().chain(unsure).for_each(|id| self.set_ran(name, id, true));
         found.stopped.iter().for_each(|id| self.set_ran(name, id, false));
         // A mount that stays is no sign of the service, neither when it works nor when it hangs.
-        for (place, answer) in mounts.into_iter().filter(|(_, answer)| *answer != Answer::Done) {
+        // Nor may it delay the stop of a copy that somebody else has started.
+        for (place, answer) in mounts.iter().filter(|(_, answer)| *answer != Answer::Done) {
             let id = layout.resource(*place).id();
-            let is_here =
-                if own.is_empty() { self.has_run(name, &id) } else { !found.is_stopped() };
+            let is_here = self.has_run(name, &id) && (own.is_empty() || !found.is_stopped());
             if is_here || *answer == Answer::Stopped {
                 self.add(&mut found, name, id, answer.clone());
             }
@@ -38,6 +38,9 @@ impl Runner {
         let mut critical = answers.iter().filter(|(place, _)| layout.spare(*place).is_none());
         found.is_up = critical.all(|(_, it)| *it == Answer::Done) && !found.running.is_empty();
         if found.is_up {
+            for (place, _) in mounts {
+                self.set_ran(name, &layout.resource(*place).id(), true);
+            }
             self.watch_found(name, &layout, &answers);
             let shared = (0..layout.count()).filter(|place| layout.resource(*place).is_shared());
             shared.for_each(|place| self.uses(&layout.resource(place).id(), name));
@@ -72,10 +75,14 @@ impl Runner {
                 matches!(answer, Answer::Stopped | Answer::Absent(_))
                     || layout.resource(*place).stays()
             };
-            if parts().all(|(_, answer)| *answer == Answer::Done) {
+            let mut needed = parts().filter(|(place, _)| layout.spare(*place) == Some(root));
+            if needed.all(|(_, answer)| *answer == Answer::Done) {
                 watch.without.remove(&id);
             } else if is_new && parts().all(is_off) {
                 watch.without.insert(id, "it does not run".to_owned());
+            } else if !watch.without.contains_key(&id) {
+                // If the check of a child came first, it could restart without its parent.
+                watch.expire();
             }
         }
     }

@@ -1,7 +1,7 @@
 //! Health checks of running services, and local recovery: restarts a failed subtree, or gives up a
 //! non-critical one, without a failover of the whole service.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::job::{Answer, JobAction};
@@ -80,6 +80,21 @@ impl Runner {
         if let Some(watch) = self.memory().watches.get_mut(service) {
             watch.expire();
         }
+    }
+
+    /// The non-critical resources that were given up, by service.
+    pub(crate) fn given_up(&self) -> BTreeMap<String, Vec<String>> {
+        let memory = self.memory();
+        let partial = memory.watches.iter().filter(|(_, watch)| !watch.without.is_empty());
+        partial.map(|(name, it)| (name.clone(), it.without.keys().cloned().collect())).collect()
+    }
+
+    /// The resources that were given up, and are critical in this new layout, with their children.
+    pub(super) fn needed_again(&self, service: &str, layout: &Layout<'_>) -> Vec<usize> {
+        let memory = self.memory();
+        let Some(watch) = memory.watches.get(service) else { return Vec::new() };
+        let is_needed = |it: &usize| layout.spare(*it).is_none() && watch.rests(layout, *it);
+        (0..layout.count()).filter(is_needed).flat_map(|place| layout.subtree(place)).collect()
     }
 
     /// Records checks without a result. Returns all resources whose last check had none.

@@ -1,10 +1,10 @@
-//! Running services whose resources are being changed.
+//! Running services that do not match their definitions: resources are being changed, or missing.
 //!
 //! The owner applies a new definition without a step of the service, and may restart resources for
 //! that. Each manager reports these services, so that the status and waiting commands do not take
 //! them for running.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
@@ -19,6 +19,9 @@ pub struct ChangeReport {
     pub version: u64,
     /// Its running services that do not match this version yet.
     pub services: BTreeSet<String>,
+    /// The non-critical resources that it has given up, by service.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub missing: BTreeMap<String, Vec<String>>,
 }
 
 impl Services {
@@ -41,10 +44,18 @@ impl Services {
         node: u32,
         version: u64,
         names: impl Iterator<Item = &'n String>,
+        missing: BTreeMap<String, Vec<String>>,
     ) -> Option<ChangeReport> {
         let services = names.filter(|name| self.changer(name) == Some(node)).cloned().collect();
-        let report = ChangeReport { version, services };
+        let report = ChangeReport { version, services, missing };
         (self.rules >= RULES_4 && self.changes.get(&node) != Some(&report)).then_some(report)
+    }
+
+    /// Describes a service that runs without some of its non-critical resources.
+    pub(crate) fn missing_parts(&self, name: &str) -> Option<String> {
+        let service = self.services.get(name).filter(|it| it.phase == Phase::Started)?;
+        let missing = self.changes.get(&service.owner?)?.missing.get(name)?;
+        Some(format!("{name} runs without {}", missing.join(", ")))
     }
 
     /// The node that would apply a new definition to a service now.

@@ -32,8 +32,11 @@ impl Services {
         }
     }
 
-    /// The same reason as the reply to a request that would stop the service.
+    /// The reply to a request that would stop a service which cannot start on its owner again.
     pub(super) fn refuses_restart(&self, name: &str) -> Option<Code> {
+        if self.is_blocked_by_stray(name) {
+            return Some(Code::Fence);
+        }
         let refusal = self.forbidden(name).filter(|_| self.rules >= RULES_1)?;
         Some(if refusal == Refusal::Exclusive {
             Code::Exclusive

@@ -316,7 +316,10 @@ fn messages_with_node_ids_as_keys_are_decoded() {
     for message in [
         Message::Command(Command::Configure(Box::new(policy), 7)),
         Message::Health("service:db".to_owned(), HealthReport::Checks(None), 7),
-        Message::Changes(ChangeReport { version: 2, services: ["vm:a".to_owned()].into() }, 7),
+        Message::Changes(
+            ChangeReport { version: 2, services: ["vm:a".to_owned()].into(), missing: [].into() },
+            7,
+        ),
         Message::Report("service:db".to_owned(), Report { record, confirmed, ..Report::default() }),
     ] {
         let json = serde_json::to_vec(&message).expect("it can be serialised");

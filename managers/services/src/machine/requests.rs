@@ -134,7 +134,10 @@ impl Services {
         service.retry_stops();
         let why = "an operator enabled it";
         match service.phase {
-            Phase::Idle | Phase::New => self.enter(name, Phase::Idle, why),
+            Phase::Idle | Phase::New => {
+                self.probe_strays(name);
+                self.enter(name, Phase::Idle, why);
+            }
             Phase::Failed => self.retry_stop(name, why),
             Phase::Starting | Phase::Started | Phase::Stopping => {}
         }

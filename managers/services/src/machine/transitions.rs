@@ -194,6 +194,7 @@ impl Services {
 
     /// Handles the proof that nothing of the service is running on its owner any more.
     fn stopped(&mut self, name: &str) {
+        self.probe_strays(name);
         let service = self.services.entry(name.to_owned()).or_default();
         let owner = service.owner.take();
         let ran = matches!(service.phase, Phase::Starting | Phase::Started | Phase::Failed);

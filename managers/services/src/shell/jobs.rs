@@ -120,6 +120,11 @@ impl Jobs {
         changing.chain(self.redefined.iter().filter(|name| self.definitions_of(name).is_some()))
     }
 
+    /// The non-critical resources that were given up, by service.
+    pub(super) fn given_up(&self) -> BTreeMap<String, Vec<String>> {
+        resources::internal::given_up(&self.runner)
+    }
+
     /// The definition in use and the configured one, if they differ.
     fn definitions_of(&self, name: &str) -> Option<(&Arc<Service>, &Arc<Service>)> {
         let (old, new) = (self.had.get(name)?.first()?, self.services.get(name)?);

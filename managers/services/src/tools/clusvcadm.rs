@@ -347,6 +347,12 @@ fn request(
         match answer {
             Ok(Answer::Done { code, node }) => {
                 manager.set_reply_timeout(None)?;
+                if (wish, code) == (Operation::Repair, Code::Success)
+                    && let Some(missing) = look(manager)?.services.missing_parts(service)
+                {
+                    writeln!(err, "\nclusvcadm: {missing}")?;
+                    return Ok((Code::Fail, node));
+                }
                 return Ok((code, node));
             }
             Ok(Answer::Refused(why)) => return Err(io::Error::other(why)),

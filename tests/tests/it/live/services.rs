@@ -8,6 +8,7 @@ mod absence;
 mod actions;
 mod advice;
 mod alerts;
+mod by_hand;
 mod checks;
 mod clones;
 mod forbidden;

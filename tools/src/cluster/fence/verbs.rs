@@ -8,7 +8,7 @@ use serde_json::json;
 
 use crate::cluster::backend::Inspect;
 use crate::cluster::command::{Checked, Plan, Status, Step};
-use crate::cluster::condition::Condition;
+use crate::cluster::condition::{Condition, has_stuck_copy};
 use crate::cluster::finding::Finding;
 use crate::cluster::plan::shell_quote;
 use crate::cluster::{EXIT_PROBLEM, NAME, Session, gate, live, log};
@@ -30,6 +30,9 @@ pub(in crate::cluster) fn fence(
     let effects = gate::check(cluster, facts, &[Change::Fence(node.id)], force || !is_there(node))?;
     let line = format!("fence_node -v -- {}", shell_quote(name));
     let mut steps = vec![Step::run(&[facts.here().to_owned()], &line)];
+    if !force && facts.services.as_ref().is_ok_and(|it| it.acting && has_stuck_copy(it, name)) {
+        steps.push(Step::Wait(Condition::NoCopyOn(name.clone())));
+    }
     let moving = gate::expected(&effects);
     let shown = moving.clone();
     if !moving.is_empty() && !force {

@@ -15,7 +15,7 @@ use serde_json::json;
 use crate::cluster::backend::{Inspect, Source};
 use crate::cluster::command::{Checked, Plan, Status, Step};
 use crate::cluster::condition::Condition;
-use crate::cluster::doubt::{Doubts, warn_of_remaining};
+use crate::cluster::doubt::{Doubts, warn_of_parts_and_copies, warn_of_remaining};
 use crate::cluster::finding::Finding;
 use crate::cluster::live::{self, parts, whole};
 use crate::cluster::mode::{Mode, ModeChange};
@@ -101,10 +101,6 @@ pub(in crate::cluster) fn plan(
     // An earlier run may have ended before the services that follow this one have started.
     expected.extend(live::underway(view).into_iter().filter(|it| live::needs(view, it, &name)));
     plan.steps.extend(gate::await_running(expected));
-    if matches!(verb, Verb::Enable | Verb::Move(_)) {
-        let name = name.clone();
-        plan.steps.push(warn_of_remaining(move |part, _| part == name || whole(part) == name));
-    }
     Ok(with_closing(plan, name, verb))
 }
 
@@ -142,6 +138,11 @@ fn requests(names: &[String], operation: Operation, is_clone: bool, waits: bool)
 }
 
 fn with_closing(mut plan: Plan, name: String, verb: Verb<'_>) -> Plan {
+    if matches!(verb, Verb::Enable | Verb::Move(_)) {
+        let name = name.clone();
+        plan.steps.push(warn_of_remaining(move |part, _| part == name || whole(part) == name));
+    }
+    plan.steps.push(warn_of_parts_and_copies(name.clone()));
     let others = plan.effects.iter().map(|it| whole(&it.service).to_owned());
     plan.shown = others.filter(|it| it != whole(&name)).collect();
     plan.shown.dedup();

@@ -48,7 +48,7 @@ async fn the_rest_of_a_non_critical_part_is_stopped_after_a_probe() {
     lab.mark("web");
     lab.mark("cache");
     assert!(lab.runner.probe(&service).await.is_up);
-    assert!(matches!(check_now(&lab, &service).await.outcome, Outcome::Partial(_)));
+    assert!(matches!(lab.runner.check(&service).await.outcome, Outcome::Partial(_)));
     assert_eq!(lab.log(), ["stop feed", "stop cache"]);
 }
 
@@ -67,4 +67,31 @@ async fn a_non_critical_part_is_checked_again_once_a_probe_finds_it_running() {
     assert_eq!(check_now(&lab, &service).await.outcome, Outcome::Done);
     fs::remove_file(feed).unwrap();
     assert_eq!(check_now(&lab, &service).await.repaired.len(), 1);
+}
+
+#[tokio::test]
+async fn a_part_is_not_given_up_once_a_change_starts_it_removes_it_or_makes_it_critical() {
+    let changed = NON_CRITICAL.replace("name=\"cache\"", "name=\"cache\" colour=\"red\"");
+    let critical = NON_CRITICAL.replace("__independent_subtree=\"2\"", "");
+    for content in [changed.as_str(), critical.as_str(), "<thing name=\"web\"/>"] {
+        let lab = Lab::new("part-changed");
+        let (old, new) = (lab.service(NON_CRITICAL).await, lab.service(content).await);
+        lab.mark("web");
+        assert!(lab.runner.probe(&old).await.is_up);
+        assert_eq!(lab.runner.given_up()["service:s"], ["ocf:cache"]);
+        assert_eq!(lab.runner.apply(&old, &new).await.outcome, Outcome::Done);
+        assert!(lab.runner.given_up().is_empty(), "{content}");
+        assert!(lab.runner.probe(&new).await.stopped.is_empty(), "{content}");
+    }
+}
+
+#[tokio::test]
+async fn a_mount_that_hangs_leaves_a_probe_open_only_for_a_service_that_was_up_here() {
+    let lab = Lab::new("mount-hangs");
+    lab.mark("web");
+    for (status, open) in [("exec sleep 1000", 0), ("true", 0), ("exec sleep 1000", 1)] {
+        set_status(&lab, status);
+        let service = lab.service(&format!("{MOUNT}<thing name=\"web\"/>")).await;
+        assert_eq!(lab.runner.probe(&service).await.unanswered.len(), open);
+    }
 }

@@ -7,7 +7,7 @@ use crate::machine::promotion::Message;
 
 /// The owner has read the active configuration, and still has to change these services.
 fn report_changes(services: &mut Services, names: &[String]) {
-    let report = services.due_changes(1, services.policies().version, names.iter());
+    let report = services.due_changes(1, services.policies().version, names.iter(), [].into());
     services.on_message(1, Message::Changes(report.expect("the report is new"), 4));
 }
 

@@ -131,3 +131,45 @@ fn old_managers_disable_the_modes() {
     services.on_rules(0);
     assert_eq!([1, 2].map(|id| job(&services, id)), [Some(Job::Look); 2]);
 }
+
+#[test]
+fn a_copy_that_is_being_stopped_is_not_adopted() {
+    for (found, next) in [(Outcome::Absent, Phase::Starting), (Outcome::Runs, Phase::Started)] {
+        let mut services = new();
+        maintain(&mut services, true);
+        maintain(&mut services, false);
+        done(&mut services, 2, Outcome::Runs);
+        assert_eq!(job(&services, 2), Some(Job::Stop));
+        done(&mut services, 1, Outcome::Absent);
+        assert_eq!((job(&services, 1), job(&services, 2)), (None, Some(Job::Look)));
+        done(&mut services, 2, found);
+        assert_eq!(services.services()[WWW].phase, next);
+    }
+}
+
+#[test]
+fn a_copy_that_does_not_stop_prevents_restarts_also_without_its_manager() {
+    let mut services = new();
+    arrive(&mut services, 2, "boot");
+    done(&mut services, 2, Outcome::Runs);
+    done(&mut services, 2, Outcome::NotStopped(words()));
+    assert_eq!(ask(&mut services, 1, Operation::Repair), Some(Code::Fence));
+    services.on_view([(1, 10)]);
+    let generation = services.services()[WWW].generation;
+    services.on_command(1, Command::Again { service: WWW.to_owned(), generation, at: 70 });
+    assert_eq!(ask(&mut services, 1, Operation::Restart), Some(Code::Fence));
+    assert_eq!(job(&services, 1), Some(Job::Watch));
+}
+
+#[test]
+fn the_copy_of_a_disabled_service_is_probed_again_before_it_is_adopted() {
+    let mut services = new();
+    ask(&mut services, 1, Operation::Disable);
+    done(&mut services, 1, Outcome::Stopped);
+    arrive(&mut services, 2, "boot");
+    done(&mut services, 2, Outcome::Runs);
+    assert_eq!(ask(&mut services, 1, Operation::Enable { target: None, only: false }), None);
+    assert_eq!((job(&services, 1), job(&services, 2)), (None, Some(Job::Look)));
+    done(&mut services, 2, Outcome::Runs);
+    assert_eq!(job(&services, 2), Some(Job::Watch));
+}

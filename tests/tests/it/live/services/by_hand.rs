@@ -1,0 +1,89 @@
+//! The tools report a service that lacks a part, or that runs where somebody has started it.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+
+use lab::{Lab, Setup};
+use testbed::scratch::Scratch;
+
+use super::{conf, httpd, start_managers};
+
+/// It runs while a file exists. Another file makes an action fail.
+const PART: &str = r#"#!/bin/sh
+file=$0.$(hostname)
+test ! -e "$file.no-$1" || exit 1
+case $1 in start) touch "$file" ;; stop) rm -f "$file" ;; status) test -e "$file" || exit 3 ;; esac
+"#;
+
+/// A cluster whose service has a non-critical part, and the path of its script.
+fn with_part(dir: &Scratch) -> Option<(Lab, String)> {
+    let path = dir.path().join("part").display().to_string();
+    fs::write(&path, PART).expect("the directory is writable");
+    fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).expect("the file is ours");
+    let part = format!(
+        "<script name=\"part\" file=\"{path}\" __independent_subtree=\"2\">\
+         <action name=\"status\" depth=\"*\" interval=\"1\"/></script></service>"
+    );
+    Some((Lab::new(&Setup::new(&conf(&httpd(dir)).replace("</service>", &part), 3))?, path))
+}
+
+#[track_caller]
+fn expect(lab: &Lab, host: usize, line: &str, code: i32, text: &str) {
+    let ran = lab.run(host, &format!("({line}) 2>&1"));
+    assert!(ran.code == Some(code) && ran.stdout.contains(text), "{line}: {ran:?}");
+}
+
+#[test]
+fn a_missing_part_is_shown_until_it_is_repaired() {
+    let dir = Scratch::new("missing-part").expect("the temporary directory is writable");
+    let Some((lab, part)) = with_part(&dir) else { return };
+    let (_rack, owner) = start_managers(&lab);
+    let other = usize::from(owner == "iscsi1");
+    let run = |line: &str, code, text| expect(&lab, other, line, code, text);
+    run("cluster wait --services", 0, "");
+    run(&format!("touch {part}.{owner}.no-start; rm {part}.{owner}"), 0, "");
+    run("until cluster status | grep 'runs without script:part'; do sleep 0.1; done", 0, "WARNING");
+    run("cluster status", 1, "clusvcadm -c service:www");
+    run("clusvcadm -c service:www", 255, "runs without script:part");
+    run("cluster service restart www", 0, "runs without script:part");
+    run(&format!("rm {part}.{owner}.no-start; clusvcadm -c service:www"), 0, "Success");
+    run(&format!("test -e {part}.{owner} && ! cluster status | grep 'runs without'"), 0, "");
+}
+
+#[test]
+fn a_second_copy_that_does_not_stop_is_a_problem() {
+    let dir = Scratch::new("second-copy").expect("the temporary directory is writable");
+    let Some((lab, part)) = with_part(&dir) else { return };
+    let (_rack, owner) = start_managers(&lab);
+    let host = usize::from(owner == "iscsi2");
+    let other = ["iscsi2", "iscsi1"][host];
+    let run = |line: &str, code, text: &str| expect(&lab, host, line, code, text);
+    let problem = format!("service:www may also run on {other}");
+    let remedy = format!("cluster fence node {other}");
+    run("cluster wait --services && cluster maintenance on", 0, "");
+    run(&format!("touch {part}.{other} {part}.{other}.no-stop"), 0, "");
+    run("cluster maintenance off", 1, &problem);
+    run("cluster wait --services", 1, &problem);
+    run("cluster service restart www", 3, &problem);
+    run(&format!("cluster service move www {other}"), 3, &problem);
+    run("cluster status", 1, &remedy);
+    // These files would survive the fencing.
+    run(&format!("rm {part}.{other}*"), 0, "");
+    let environment = lab.home(host).dir().join("environment").display().to_string();
+    run(&format!(". {environment} && {remedy} && cluster wait --services"), 0, "");
+    run("cluster status | grep 'may also run'", 1, "");
+}
+
+#[test]
+fn a_disabled_service_that_was_started_by_hand_is_shown_and_left_alone() {
+    let dir = Scratch::new("disabled-copy").expect("the temporary directory is writable");
+    let Some((lab, part)) = with_part(&dir) else { return };
+    let _rack = start_managers(&lab);
+    let run = |line: &str, text| expect(&lab, 0, line, 0, text);
+    run("cluster wait --services && cluster service disable www && cluster maintenance on", "");
+    run(&format!("touch {part}.iscsi1; cluster maintenance off"), "");
+    run("until cluster status | grep 'may run on iscsi1'; do sleep 0.1; done", "NOTE");
+    run(&format!("cluster service disable www && test -e {part}.iscsi1"), "may run on iscsi1");
+    run("cluster service enable www && cluster service disable www", "");
+    run(&format!("test ! -e {part}.iscsi1 && ! cluster status | grep 'may run on'"), "");
+}
