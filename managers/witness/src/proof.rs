@@ -23,8 +23,9 @@ const WRITERS: usize = 8;
 
 const RACES: usize = 5;
 
-/// Time for a race. A store may serve its writers one by one, with a pause between them.
-const RACE_TIMEOUT: Duration = Duration::from_secs(20);
+/// Time for a race. A store may serve its writers one by one, with a pause between them. In
+/// `SeaweedFS` the pauses grow to several seconds, and the losers all try again at the same time.
+const RACE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Google Cloud Storage allows one write per second to an object.
 const GOOGLE_INTERVAL: Duration = Duration::from_millis(1100);

@@ -89,7 +89,7 @@ async fn each_defect_of_a_store_fails_the_proof() {
         (Defect::CachesReads, Fault::StaleRead),
         (Defect::FailsInsteadOfRefusing, unavailable("500")),
         (Defect::RefusesAll, Fault::Store(StoreError::Conflict)),
-        (Defect::Hangs, unavailable("no reply within 20 s")),
+        (Defect::Hangs, unavailable("no reply within 60 s")),
     ] {
         assert_eq!(proof(defect).run(None).await, Err(fault), "{defect:?}");
     }

@@ -20,6 +20,9 @@ use crate::cluster::plan::{HostTask, STEP_TIMEOUT, shell_quote};
 use crate::cluster::remote::{Remote, RemoteError};
 use crate::loader::{Environment, read_file};
 
+/// Seconds for the test of a store: each of its five races may take a minute.
+const TEST_TIMEOUT: u32 = 360;
+
 /// Name of the file with the credentials, beside the configuration.
 pub(in crate::cluster) const CREDENTIALS: &str = "witness.credentials";
 
@@ -159,7 +162,7 @@ impl Store {
         line.extend(self.credentials.as_ref().map(|_| " --credentials -"));
         line.extend(token.map(|it| format!(" --expect {}", shell_quote(&it))));
         let input = self.credentials.as_deref().unwrap_or_default();
-        let output = remote.run(host, &line, input, STEP_TIMEOUT).map_err(|why| match why {
+        let output = remote.run(host, &line, input, TEST_TIMEOUT).map_err(|why| match why {
             RemoteError::Unreachable(_) => why.finding(host, "ssh failed"),
             RemoteError::Failed(..) => {
                 self.failure(host, remote.own().map_or(host, String::as_str), why.cause())
