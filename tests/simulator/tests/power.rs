@@ -155,3 +155,9 @@ fn devices_that_lie_or_answer_late_violate_no_property() {
     println!("{reports} reports in the worlds {seeds:?}");
     assert!(reports > 0);
 }
+
+/// In this world, faults interrupt every join of a node until just before the healing.
+#[test]
+fn rings_merge_after_the_longest_hold_down() {
+    play_with_lying_devices(989);
+}

@@ -58,7 +58,10 @@ pub enum Stage {
 /// Maximum time from healing to convergence, without queued messages.
 #[must_use]
 fn bound(timing: &Timing) -> Duration {
-    4 * (timing.silence_timeout() + timing.consensus) + Duration::from_secs(2)
+    // A node whose joins have failed again and again is held down for up to six token timeouts.
+    (4 * timing.silence_timeout()).max(6 * timing.token)
+        + 4 * timing.consensus
+        + Duration::from_secs(2)
 }
 
 /// Combines the settings of two nodes to the longest timers and smallest limits.
