@@ -237,6 +237,9 @@ mod long {
             nodes.push(voter(id, id == 1).await);
         }
         let guest = start(builder(&voters[..3]), GUEST).await;
+        // The list of voters arrives on another connection than the map, which may come later.
+        let mut views = guest.0.views();
+        limited(async { while views.next().await.unwrap().voters.len() != 4 {} }).await;
         for id in 1..=4 {
             put(&guest.1, &id.to_string()).await;
             expect(&nodes[1].1, &id.to_string()).await;
