@@ -74,6 +74,7 @@ fn a_node_that_restarts_with_a_new_key_joins_after_the_reload() {
     let Some(mut cluster) = Cluster::start(PCS_THREE, 3) else { return };
     std::fs::write(cluster.lab.scratch().join("authkey"), [8; 256]).expect("the file is ours");
     cluster.lab.terminate(2);
+    assert!(cluster.lab.ended(2).success());
     cluster.lab.start(2, &[]);
     cluster.lab.agree(&[2]);
     cluster.lab.agree(&[0, 1]);

@@ -46,6 +46,7 @@ fn a_node_that_restarts_with_an_edited_file_accepts_votes_at_once() {
     let Some(mut cluster) = pair("") else { return };
     cluster.lab.start_all();
     cluster.lab.terminate(0);
+    assert!(cluster.lab.ended(0).success());
     cluster.edit(0, &cluster.text(0).replace("version: 2", "version: 2\ntoken: 4000"));
     cluster.lab.start(0, &[]);
     cluster.output(0, "corosync-quorumtool -v 2");
