@@ -87,3 +87,26 @@ fn a_disabled_service_that_was_started_by_hand_is_shown_and_left_alone() {
     run("cluster service enable www && cluster service disable www", "");
     run(&format!("test ! -e {part}.iscsi1 && ! cluster status | grep 'may run on'"), "");
 }
+
+mod long {
+    use super::{Scratch, expect, start_managers, with_part};
+
+    #[test]
+    fn a_second_copy_that_is_stopped_by_hand_is_no_longer_a_problem() {
+        let dir = Scratch::new("stopped-copy").expect("the temporary directory is writable");
+        let Some((lab, part)) = with_part(&dir) else { return };
+        let (_rack, owner) = start_managers(&lab);
+        let other = if owner == "iscsi1" { "iscsi2" } else { "iscsi1" };
+        let run = |line: &str, code, text| expect(&lab, 0, line, code, text);
+        run("cluster wait --services && cluster maintenance on", 0, "");
+        run(&format!("touch {part}.{other} {part}.{other}.no-stop"), 0, "");
+        run("cluster maintenance off", 1, "may also run");
+        run("cluster status", 1, "stop it there by hand and wait a minute");
+        run(&format!("rm {part}.{other}*"), 0, "");
+        // The lab ends each command after a minute.
+        let wait = "while cluster status | grep -q 'may also run'; do sleep 0.5; done";
+        assert!((0..2).any(|_| lab.run(0, wait).code == Some(0)), "the problem stays");
+        run(&format!("cluster wait --services && test -e {part}.{owner}"), 0, "");
+        run(&format!("cluster service move www {other} && test -e {part}.{other}"), 0, "");
+    }
+}
