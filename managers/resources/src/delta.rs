@@ -50,6 +50,22 @@ impl Delta {
         self.stop.is_empty() && self.start.is_empty()
     }
 
+    /// Adds the start of resources that are stopped, whether or not they have changed.
+    pub(crate) fn start_too(&mut self, new: &Layout<'_>, which: &BTreeSet<usize>) {
+        let ids: Vec<String> = which.iter().map(|place| new.resource(*place).id()).collect();
+        self.added.extend(self.kept.extract_if(.., |id| ids.contains(id)));
+        self.start.extend(which);
+    }
+
+    /// Takes out the start of resources that are stopped, and stay so.
+    pub(crate) fn leave_stopped(&mut self, new: &Layout<'_>, which: &BTreeSet<usize>) {
+        let ids: Vec<String> = which.iter().map(|place| new.resource(*place).id()).collect();
+        for list in [&mut self.restarted, &mut self.added, &mut self.kept] {
+            list.retain(|id| !ids.contains(id));
+        }
+        self.start.retain(|place| !which.contains(place));
+    }
+
     fn compare(&mut self, old: &Layout<'_>, from: usize, new: &Layout<'_>, to: usize) {
         let (before, after) = (old.resource(from), new.resource(to));
         if !is_unchanged(before, after) {

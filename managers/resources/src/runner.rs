@@ -13,6 +13,7 @@ mod link;
 mod mount;
 mod mount_users;
 mod outcome;
+mod parts;
 mod preview;
 mod probe;
 mod promotion;
@@ -43,7 +44,7 @@ use self::started::StartedResources;
 use self::stop::{MAX_TRIES, RETRY_DELAY, STILL_RUNNING};
 use crate::backend::ResourceBackend;
 use crate::delta::Delta;
-use crate::order::{Failed, Layout, Operation, Sequence};
+use crate::order::{Layout, Operation, Sequence};
 use crate::plan::{Resource, Role, Service};
 use crate::schedule::Watch;
 
@@ -99,12 +100,13 @@ impl Runner {
     /// lacks some of its non-critical resources.
     pub async fn start(&self, service: &Service) -> Outcome {
         let layout = Layout::new(&service.root);
+        self.finish_stops(&service.name, &layout).await;
         let mut course = Sequence::start(&layout, &layout.subtree(0));
         self.take(&service.name, &layout, &mut course).await;
         let outcome = Outcome::of(&course, &layout);
         if outcome.is_good() {
             let mut watch = Watch::new(&layout, self.now());
-            watch.without = failed_non_critical(&course, &layout);
+            watch.without = parts::failed_parts(course.spared(), &layout);
             self.memory().watches.insert(service.name.clone(), watch);
         }
         outcome
@@ -191,24 +193,16 @@ impl Runner {
     /// Applies a new configuration to a running service, and restarts only the affected resources.
     pub async fn apply(&self, old: &Service, new: &Service) -> Applied {
         let (before, after) = (Layout::new(&old.root), Layout::new(&new.root));
+        self.finish_stops(&old.name, &before).await;
         let mut delta = Delta::between(&before, &after);
-        delta.start.extend(self.needed_again(&new.name, &after));
+        self.adapt_to_parts(&new.name, &after, &mut delta);
         let mut stops = Sequence::stop(&before, &delta.stop);
         self.take(&old.name, &before, &mut stops).await;
         let mut outcome = Outcome::of(&stops, &before);
         if outcome == Outcome::Done {
-            let mut starts = Sequence::start(&after, &delta.start);
-            self.take(&new.name, &after, &mut starts).await;
-            outcome = Outcome::of(&starts, &after);
-            let now = self.now();
-            let mut memory = self.memory();
-            let watch = memory.watches.entry(new.name.clone()).or_default();
-            watch.renew(&after, now);
-            let roots = (0..after.count()).filter(|place| after.spare(*place) == Some(*place));
-            let kept = roots.filter(|place| !delta.start.contains(place));
-            let kept: BTreeSet<_> = kept.map(|place| after.resource(place).id()).collect();
-            watch.without.retain(|id, _| kept.contains(id));
-            watch.without.extend(failed_non_critical(&starts, &after));
+            let starts = Sequence::start(&after, &delta.start);
+            outcome = self.start_some(&new.name, &after, &delta.start, starts).await;
+            self.memory().watches.entry(new.name.clone()).or_default().renew(&after, self.now());
         }
         for place in &delta.reconfigure {
             let resource = after.resource(*place);
@@ -373,15 +367,6 @@ fn unit_of(resource: &Resource, host: &Host) -> Option<String> {
         | ResourceBackend::Missing(_) => None,
     };
     unit.filter(|_| host.systemd.is_dir())
-}
-
-/// Failed non-critical resources, with the reasons.
-fn failed_non_critical(course: &Sequence<'_, '_>, layout: &Layout<'_>) -> BTreeMap<String, String> {
-    let spare = |failed: &Failed| {
-        let place = layout.spare(failed.place)?;
-        Some((layout.resource(place).id(), failed.reason.clone()))
-    };
-    course.spared().iter().filter_map(spare).collect()
 }
 
 #[cfg(test)]

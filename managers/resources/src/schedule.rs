@@ -25,6 +25,8 @@ pub struct Watch {
     restarted: BTreeMap<String, Vec<Duration>>,
     /// Non-critical resources that were given up, with the reasons.
     pub without: BTreeMap<String, String>,
+    /// Whether the stop of such a resource has not finished.
+    pub(crate) is_stopping: bool,
     /// Resources whose last check had no result, with the reasons.
     pub unanswered: BTreeMap<String, String>,
 }

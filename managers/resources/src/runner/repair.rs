@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::job::{Answer, JobAction};
 use super::{Checked, Failure, Outcome, Runner};
-use crate::order::{Layout, Sequence};
+use crate::order::{Failed, Layout, Sequence};
 use crate::plan::{FailureScope, Service};
 use crate::schedule::Watch;
 
@@ -19,6 +19,7 @@ impl Runner {
     /// restart or relocate the service.
     pub async fn check(&self, service: &Service) -> Checked {
         let layout = Layout::new(&service.root);
+        self.finish_stops(&service.name, &layout).await;
         let now = self.now();
         self.tidy_outputs(now);
         let due = {
@@ -43,13 +44,16 @@ impl Runner {
                 Answer::Stopped => "it does not run any more".to_owned(),
                 Answer::Absent(reason) | Answer::Failed(reason) => reason,
             };
-            if handled.contains(&place) || self.passes(service, &layout, place, &reason).await {
+            if handled.contains(&place)
+                || self.is_given_up(&service.name, &layout, place)
+                || self.passes(service, &layout, place, &reason).await
+            {
                 continue;
             }
             let resource = layout.resource(place).id();
             let failure = Failure { resource, reason };
             match self.mend(service, &layout, place, &failure.reason).await {
-                Some((part, Outcome::Done)) => handled.extend(layout.subtree(part)),
+                Some((part, mended)) if mended.is_good() => handled.extend(layout.subtree(part)),
                 Some((_, failed)) => outcome = failed,
                 None => {
                     let Failure { resource, reason } = failure.clone();
@@ -66,11 +70,7 @@ impl Runner {
             return Checked { outcome, repaired, unanswered, next: Duration::ZERO };
         };
         if outcome == Outcome::Done && !watch.without.is_empty() {
-            let failure = |(resource, reason): (&String, &String)| Failure {
-                resource: resource.clone(),
-                reason: reason.clone(),
-            };
-            outcome = Outcome::Partial(watch.without.iter().map(failure).collect());
+            outcome = Outcome::Partial(failures(&watch.without));
         }
         Checked { outcome, repaired, unanswered, next: watch.next(&layout, self.now()) }
     }
@@ -80,21 +80,6 @@ impl Runner {
         if let Some(watch) = self.memory().watches.get_mut(service) {
             watch.expire();
         }
-    }
-
-    /// The non-critical resources that were given up, by service.
-    pub(crate) fn given_up(&self) -> BTreeMap<String, Vec<String>> {
-        let memory = self.memory();
-        let partial = memory.watches.iter().filter(|(_, watch)| !watch.without.is_empty());
-        partial.map(|(name, it)| (name.clone(), it.without.keys().cloned().collect())).collect()
-    }
-
-    /// The resources that were given up, and are critical in this new layout, with their children.
-    pub(super) fn needed_again(&self, service: &str, layout: &Layout<'_>) -> Vec<usize> {
-        let memory = self.memory();
-        let Some(watch) = memory.watches.get(service) else { return Vec::new() };
-        let is_needed = |it: &usize| layout.spare(*it).is_none() && watch.rests(layout, *it);
-        (0..layout.count()).filter(is_needed).flat_map(|place| layout.subtree(place)).collect()
     }
 
     /// Records checks without a result. Returns all resources whose last check had none.
@@ -114,11 +99,7 @@ impl Runner {
                 watch.unanswered.remove(&id);
             }
         }
-        let failure = |(resource, reason): (&String, &String)| Failure {
-            resource: resource.clone(),
-            reason: reason.clone(),
-        };
-        watch.unanswered.iter().map(failure).collect()
+        failures(&watch.unanswered)
     }
 
     /// Truncates the output of services, which is stored in memory (tmpfs).
@@ -170,7 +151,7 @@ impl Runner {
         for part in layout.lineage(place) {
             let id = layout.resource(part).id();
             let which = layout.subtree(part);
-            let mut course = match layout.resource(part).stake {
+            let outcome = match layout.resource(part).stake {
                 FailureScope::Service => continue,
                 FailureScope::Subtree(bound) => {
                     let now = self.now();
@@ -180,23 +161,21 @@ impl Runner {
                         continue;
                     }
                     (self.log)(&format!("restarting {id} without the rest of the service"));
-                    Sequence::restart(layout, &which)
+                    let restart = Sequence::restart(layout, &which);
+                    self.start_some(&service.name, layout, &which, restart).await
                 }
                 FailureScope::Spare => {
-                    (self.log)(&format!("stopping {id}, {} runs without it", service.name));
-                    Sequence::stop(layout, &which)
+                    let failed = Failed { place, reason: reason.to_owned() };
+                    self.give_up(&service.name, layout, &[failed], &BTreeSet::new()).await;
+                    Outcome::Done
                 }
             };
-            self.take(&service.name, layout, &mut course).await;
-            let outcome = Outcome::of(&course, layout);
-            let gives_up = layout.resource(part).stake == FailureScope::Spare;
-            if let Some(watch) = self.memory().watches.get_mut(&service.name).filter(|_| gives_up) {
-                watch.without.insert(id, reason.to_owned());
-                // A non-critical resource does not affect the service, even if it fails to stop.
-                return Some((part, Outcome::Done));
-            }
             return Some((part, outcome));
         }
         None
     }
+}
+
+fn failures(reasons: &BTreeMap<String, String>) -> Vec<Failure> {
+    reasons.clone().into_iter().map(|(resource, reason)| Failure { resource, reason }).collect()
 }

@@ -14,6 +14,7 @@ mod debian;
 mod depths;
 mod drbd;
 mod guests;
+mod parts;
 mod probes;
 mod promotion;
 mod servers;

@@ -95,3 +95,45 @@ async fn a_mount_that_hangs_leaves_a_probe_open_only_for_a_service_that_was_up_h
         assert_eq!(lab.runner.probe(&service).await.unanswered.len(), open);
     }
 }
+
+#[tokio::test]
+async fn a_change_starts_no_child_of_a_part_that_was_given_up() {
+    let lab = Lab::new("child-changed");
+    let changed = NON_CRITICAL.replace("name=\"feed\"", "name=\"feed\" colour=\"red\"");
+    let (old, new) = (lab.service(NON_CRITICAL).await, lab.service(&changed).await);
+    lab.mark("web");
+    assert!(lab.runner.probe(&old).await.is_up);
+    let applied = lab.runner.apply(&old, &new).await;
+    assert_eq!(lab.log(), ["stop feed"]);
+    assert_eq!(applied.delta.to_string(), "ocf:web stays");
+}
+
+#[tokio::test]
+async fn the_next_job_finishes_the_interrupted_stop_of_a_part() {
+    for job in ["check", "apply", "start"] {
+        let lab = Lab::new("part-interrupted");
+        let service = lab.service(NON_CRITICAL).await;
+        let [_, _, hang] = ["web", "feed", "feed.hang"].map(|name| lab.mark(name));
+        let stops = async {
+            while !fs::read(lab.dir.join("log")).is_ok_and(|log| log == b"stop feed\n") {
+                tokio::task::yield_now().await;
+            }
+        };
+        assert!(lab.runner.probe(&service).await.is_up);
+        tokio::select! {
+            checked = lab.runner.check(&service) => panic!("the stop hangs: {checked:?}"),
+            () = stops => assert_eq!(lab.runner.given_up()["service:s"], ["ocf:cache"]),
+        }
+        fs::remove_file(hang).unwrap();
+        lab.log();
+        let outcome = match job {
+            "check" => lab.runner.check(&service).await.outcome,
+            "apply" => lab.runner.apply(&service, &service).await.outcome,
+            _ => lab.runner.start(&service).await,
+        };
+        assert!(outcome.is_good(), "{job}");
+        assert_eq!(lab.log()[..2], ["stop feed", "stop cache"], "{job}");
+        check_now(&lab, &service).await;
+        assert!(lab.log().is_empty(), "{job}");
+    }
+}

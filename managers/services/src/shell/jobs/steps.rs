@@ -1,4 +1,4 @@
-//! What the jobs do with a service: probe, start, stop and check it.
+//! Probes, starts, stops and checks a service.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
