@@ -106,17 +106,20 @@ pub(super) fn warn_of_remaining(matters: impl Fn(&str, Doubt) -> bool + 'static)
 }
 
 /// Warns of a service or clone that lacks a non-critical resource, or may run where it should not.
-pub(super) fn warn_of_parts_and_copies(name: String) -> Step {
+pub(super) fn warn_of_parts_and_copies(names: Vec<String>) -> Step {
     Step::later(move |cluster| {
         let facts = cluster.facts()?;
         let Ok(view) = &facts.services else { return Ok(Vec::new()) };
         let of = |part: &str| [stray_problem(view, part), missing_part_problem(view, part)];
-        let problems = parts(view, &name).flat_map(|(part, _)| of(part)).flatten();
-        let warning = |it: health::Problem| {
-            let remedy = if it.remedy.is_empty() { show_command(&name) } else { it.remedy };
-            Finding::warning([facts.here()], it.what, remedy)
-        };
-        Ok(problems.map(|it| Step::Warn(warning(it.problem))).collect())
+        let mut steps = Vec::new();
+        for name in &names {
+            let problems = parts(view, name).flat_map(|(part, _)| of(part)).flatten();
+            for it in problems.map(|it| it.problem) {
+                let remedy = if it.remedy.is_empty() { show_command(name) } else { it.remedy };
+                steps.push(Step::Warn(Finding::warning([facts.here()], it.what, remedy)));
+            }
+        }
+        Ok(steps)
     })
 }
 

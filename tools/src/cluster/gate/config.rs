@@ -25,6 +25,7 @@ use crate::cluster::backend::{Inspect, RealCluster};
 use crate::cluster::command::{Checked, Plan, Status, Step};
 use crate::cluster::condition::Condition;
 use crate::cluster::diagnosis::safety::unfenced;
+use crate::cluster::doubt::warn_of_parts_and_copies;
 use crate::cluster::draft::Draft;
 use crate::cluster::edit::{descendants, find, finding_of, findings};
 use crate::cluster::fence::probe;
@@ -371,7 +372,8 @@ fn await_services(
     let is_edited = |id: &&String| {
         before.get(*id).zip(after.get(*id)).is_some_and(|(old, new)| changes_started(old, new))
     };
-    let parts = awaited.iter().filter(is_edited).flat_map(|id| live::parts(view, id));
+    let edited: Vec<String> = awaited.iter().filter(is_edited).cloned().collect();
+    let parts = edited.iter().flat_map(|id| live::parts(view, id));
     // The agent of a promotable clone must not be called while it changes its role.
     let has_roles = |name: &str| {
         let short = live::whole(name).split_once(':').unwrap_or_default().1;
@@ -384,6 +386,7 @@ fn await_services(
     });
     steps.extend(parts.map(|(name, it)| await_resources(draft, name, it.generation)));
     steps.push(Step::Wait(Condition::Running(awaited)));
+    steps.extend((!edited.is_empty()).then(|| warn_of_parts_and_copies(edited)));
     steps
 }
 

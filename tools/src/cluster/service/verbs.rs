@@ -142,7 +142,7 @@ fn with_closing(mut plan: Plan, name: String, verb: Verb<'_>) -> Plan {
         let name = name.clone();
         plan.steps.push(warn_of_remaining(move |part, _| part == name || whole(part) == name));
     }
-    plan.steps.push(warn_of_parts_and_copies(name.clone()));
+    plan.steps.push(warn_of_parts_and_copies(vec![name.clone()]));
     let others = plan.effects.iter().map(|it| whole(&it.service).to_owned());
     plan.shown = others.filter(|it| it != whole(&name)).collect();
     plan.shown.dedup();

@@ -51,6 +51,27 @@ fn a_missing_part_is_shown_until_it_is_repaired() {
 }
 
 #[test]
+fn a_change_warns_if_a_new_child_stops_its_non_critical_parent() {
+    let dir = Scratch::new("new-child").expect("the temporary directory is writable");
+    let Some((lab, part)) = with_part(&dir) else { return };
+    let (_rack, owner) = start_managers(&lab);
+    // On the owner, the command would probe the web server from outside its namespace of processes.
+    let host = usize::from(owner == "iscsi1");
+    let run = |line: &str, text| expect(&lab, host, line, 0, text);
+    let child = format!("<script name=\"child\" file=\"{part}2\"/></script></service>");
+    let text = fs::read_to_string(lab.home(host).config()).expect("the host has it");
+    fs::write(format!("{part}.conf"), text.replace("</script></service>", &child))
+        .expect("the directory is writable");
+    run(
+        &format!("cluster wait --services && cp {part} {part}2 && touch {part}2.{owner}.no-start"),
+        "",
+    );
+    run(&format!("cluster apply --force {part}.conf"), "clusvcadm -c service:www");
+    run(&format!("test ! -e {part}.{owner} && rm {part}2.{owner}.no-start"), "");
+    run(&format!("clusvcadm -c service:www && test -e {part}.{owner} -a -e {part}2.{owner}"), "");
+}
+
+#[test]
 fn a_second_copy_that_does_not_stop_is_a_problem() {
     let dir = Scratch::new("second-copy").expect("the temporary directory is writable");
     let Some((lab, part)) = with_part(&dir) else { return };
