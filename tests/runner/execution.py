@@ -129,7 +129,7 @@ class Runner:
     checkout: Path
     #: All suites of that checkout.
     table: list[Suite]
-    #: Whether a skipped test is a failure. Otherwise a run with a skip is not recorded.
+    #: Whether a skipped test is a failure. Otherwise a pass with a skip is not recorded.
     is_strict: bool
     wait_for_packages: Callable[[], None]
     #: Seeds that the caller has chosen for a campaign. Such a run is not recorded.
@@ -152,7 +152,7 @@ class Runner:
         if job.skips and self.is_strict:
             job.on_line(f"{suite.name} has failed: {job.skips} checks did not run\n".encode())
             has_passed = False
-        if reason := self._why_not_recorded(suite, job, inputs):
+        if reason := self._why_not_recorded(suite, job, inputs, has_passed):
             job.on_line(f"{suite.name} is not recorded: {reason}\n".encode())
         else:
             ended = time.strftime("%Y-%m-%dT%H:%MZ", time.gmtime())
@@ -161,8 +161,10 @@ class Runner:
             record.add(self.root, result)
         return has_passed
 
-    def _why_not_recorded(self, suite: Suite, job: Job, inputs: str) -> str | None:
-        if job.skips and not self.is_strict:
+    def _why_not_recorded(
+        self, suite: Suite, job: Job, inputs: str, has_passed: bool
+    ) -> str | None:
+        if has_passed and job.skips:
             return f"{job.skips} checks did not run"
         if suite.batch and self.seeds:
             return "SEEDS is set"

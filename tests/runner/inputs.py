@@ -94,7 +94,10 @@ class Inputs:
         return [path for path in self._files if path == prefix or path.startswith(directory)]
 
     def _manifest(self, directory: str) -> dict[str, Any]:
-        return tomllib.loads((self._root / directory / "Cargo.toml").read_text())
+        try:
+            return tomllib.loads((self._root / directory / "Cargo.toml").read_text())
+        except (OSError, ValueError) as why:
+            raise Refused(f"{directory}/Cargo.toml: {why}") from why
 
     def _dependencies(self, crate: str, kinds: list[str]) -> set[str]:
         manifest = self._crates[crate]

@@ -61,14 +61,14 @@ def state(result: Result | None, inputs: str) -> State:
 
 
 def read(root: Path) -> dict[str, Result]:
-    """The results by the name of their suite."""
+    """The results by the name of their suite. If a merge has left several, a failure counts."""
     path = root / RECORD
-    results = {}
+    results = []
     for line in path.read_text(errors="replace").splitlines() if path.exists() else []:
         *fields, _ = line.split("\t")
         if len(fields) == len(dataclasses.fields(Result)) and Result(*fields).line() == line + "\n":
-            results[fields[0]] = Result(*fields)
-    return results
+            results.append(Result(*fields))
+    return {it.suite: it for it in sorted(results, key=lambda it: (not it.has_passed, it.ended))}
 
 
 def add(root: Path, result: Result) -> None:

@@ -99,6 +99,24 @@ class Runs(unittest.TestCase):
         self.expect(1, "a", CI="true")
         self.expect(1, "--all")
 
+    def test_a_skip_does_not_hide_a_failure(self) -> None:
+        self.commit(row("a", 'test -z "${FAIL:-}" || { echo SKIPPED; false; }'))
+        self.expect(0, "a")
+        self.expect(1, "a", FAIL="1")
+        self.expect(1, "--status")
+
+    def test_a_merge_of_the_record_does_not_hide_a_failure(self) -> None:
+        self.commit(row("a", 'test -z "${FAIL:-}"'))
+        self.expect(0, "a")
+        passed = (self.root / record.RECORD).read_text()
+        self.expect(1, "a", FAIL="1")
+        failed = (self.root / record.RECORD).read_text()
+        for merged in [passed + failed, failed + passed]:
+            self.write(record.RECORD, merged)
+            self.expect(1, "--status")
+        self.expect(0, "a")
+        self.expect(0, "--status")
+
     def test_an_edit_during_the_run_voids_the_result(self) -> None:
         self.commit(row("a", "echo more >>low/lib.rs"))
         self.expect(0, "a")
@@ -159,6 +177,8 @@ class Runs(unittest.TestCase):
         self.commit(row("a"))
         self.expect(2, "none")
         self.expect(2, "--all", "none")
+        self.write("top/Cargo.toml", "[")
+        self.expect(2, "--status")
 
 
 class Project(unittest.TestCase):
