@@ -87,8 +87,8 @@ fn run(
     match load.run(team, |_| {}) {
         Ok(outcome) => outcome.describe(&mut record),
         Err(why) => {
-            eprintln!("bench: {}, {rate} of 10,000 lost: {why}", start.engine.name());
-            record.count("failure", 1_u32);
+            let run = format!("{}, {rate} of 10,000 lost", start.engine.name());
+            record.count("failure", journal.fail(&run, &why));
         }
     }
     journal.note(&record)

@@ -7,7 +7,7 @@ use super::rows::Rows;
 use crate::engine::Engine;
 use crate::race::faults::Fault;
 
-/// Formats the table. Cells without a successful run are empty.
+/// Formats the table. Cells without a run are empty.
 pub(super) fn table(rows: &Rows) -> String {
     let sizes = rows.values("faults", "nodes");
     let mut text = "| fault |".to_owned();
@@ -24,6 +24,9 @@ pub(super) fn table(rows: &Rows) -> String {
             let key = [("nodes", nodes.clone()), ("fault", fault.name().to_owned())];
             for engine in [BASE, Engine::ClusterdAdopted.name()] {
                 let cell = rows.median("faults", engine, &key, "seconds").map(seconds);
+                let own = [&key[..], &[("engine", engine.to_owned())]].concat();
+                let cell = cell
+                    .or_else(|| (rows.failed_of("faults", &own) > 0).then(|| "failed".to_owned()));
                 write!(text, " {} |", cell.unwrap_or_default())
                     .expect("writing to a string cannot fail");
             }

@@ -10,7 +10,7 @@ const RECORDS: &str = r#"
 const PAGE: &str = include_str!("../../../../../docs/speed.md");
 
 #[test]
-fn cells_without_a_result_are_empty() {
+fn cells_without_a_run_are_empty() {
     let table = table(&Rows::read(RECORDS).expect("records"));
     let lines: Vec<&str> = table.lines().collect();
     assert_eq!(
@@ -19,7 +19,7 @@ fn cells_without_a_result_are_empty() {
             &[
                 "| fault | 3 hosts: Corosync | `clusterd` | 8 hosts: Corosync | `clusterd` |",
                 "|---|---|---|---|---|",
-                "| two hosts cannot reach each other for 30 s | 30 s | 3.3 s |  |  |",
+                "| two hosts cannot reach each other for 30 s | 30 s | 3.3 s | failed |  |",
             ][..]
         )
     );
