@@ -187,7 +187,7 @@ impl Evidence {
         }
         let doubt = |&id: &u32| match (self.reports.get(&id), presence(id)) {
             (Some(other), _) => {
-                let is_lost = other.record.is_blank() && record.nodes.contains(&id);
+                let is_lost = other.record.settled().is_blank() && record.nodes.contains(&id);
                 (is_lost && !planted!(BlankIsOlder)).then_some(Obstacle::Blank(id))
             }
             (None, Presence::Present) => Some(Obstacle::Pending),

@@ -234,8 +234,14 @@ impl Promotions {
         let reports = || services.evidence(name).into_iter().flat_map(|it| &it.reports);
         let record = self.records.entry(name.to_owned()).or_default();
         if !observed.is_last {
-            // Only a node that is known to be current passes its record on.
-            let is_source = |(id, it): &(&u32, &Report)| it.is_current && it.record.primary == **id;
+            // Only a node that is known to be current passes its record on, or one that is being
+            // promoted with consent: without the witness, it waits until most nodes have stored it.
+            let consent = services.evidence(name).and_then(|it| it.consent);
+            let chosen = primary.owner.filter(|id| consent == Some(*id));
+            let is_source = |&(&id, it): &(&u32, &Report)| {
+                it.record.primary == id
+                    && (it.is_current || chosen == Some(id) && it.record.is_tentative())
+            };
             for (_, report) in reports().filter(is_source).filter(|(id, _)| **id != me) {
                 if report.record.covers(record) {
                     // An unfinished promotion says nothing about the data of this node.

@@ -66,6 +66,12 @@ fn failed(before: &Record, node: u32) -> Record {
 }
 
 #[test]
+fn a_failed_promotion_does_not_hide_a_wiped_node() {
+    let evidence = restarted(&[after(&[2, 1]), failed(&after(&[]), 2)]);
+    assert_eq!(obstacles(&evidence, Presence::Absent)[0], Some(Obstacle::Blank(2)));
+}
+
+#[test]
 fn a_failed_promotion_is_no_proof() {
     use Obstacle::{Outdated, Unfinished};
     assert_restart(

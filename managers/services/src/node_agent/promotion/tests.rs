@@ -11,7 +11,9 @@ use common::replica::{Standing, announce};
 use super::{MAX_PAUSE, Promotions, Records};
 use crate::clones::ClonePolicy;
 use crate::machine::promotion::CONSENT;
-use crate::machine::{Job, Operation, Outcome, Phase, RULES, RULES_3, Request, Services, Ticket};
+use crate::machine::{
+    Command, Job, Operation, Outcome, Phase, RULES, RULES_3, Request, Services, Ticket,
+};
 use crate::node_agent::{Action, Input, NodeAgent};
 use crate::policy::{ClusterPolicy, NodePolicy, Policy};
 use crate::promotion::{Obstacle, Report};
@@ -34,13 +36,23 @@ struct Pair {
 impl Pair {
     /// Starts a clone with its primary on node 1, whose manager has these rules.
     fn new(rules: u32) -> Self {
+        let mut pair = Self::among(2, rules);
+        if pair.services.services()[PRIMARY].owner != Some(1) {
+            pair.request(PRIMARY, Operation::Relocate { target: Some(1) });
+        }
+        assert_eq!(pair.services.services()[PRIMARY].owner, Some(1));
+        pair
+    }
+
+    /// Starts the first two of this many nodes. The others are off.
+    fn among(nodes: u32, rules: u32) -> Self {
         let node = |id| NodePolicy { name: format!("node{id}"), fenced: true, standby: false };
         let primary = Policy { with: Some("clone:db".to_owned()), ..Policy::default() };
         let primary = Some((PRIMARY.to_owned(), primary));
         let clone = ClonePolicy { instance: Policy::default(), primary };
         let policies = ClusterPolicy {
             version: 1,
-            nodes: [1, 2].map(|id| (id, node(id))).into(),
+            nodes: (1..=nodes).map(|id| (id, node(id))).collect(),
             clones: [("clone:db".to_owned(), clone)].into(),
             ..ClusterPolicy::default()
         };
@@ -55,21 +67,20 @@ impl Pair {
             pair.agents.insert(id, agent);
         }
         pair.run([1, 2].map(|id| (id, Input::Configured(Box::new(policies.clone())))));
-        if pair.services.services()[PRIMARY].owner != Some(1) {
-            pair.request(PRIMARY, Operation::Relocate { target: Some(1) });
+        for node in 3..=nodes {
+            let (boot, how) = (String::new(), "it was fenced".to_owned());
+            pair.services.on_command(1, Command::Off { node, boot, how, at: 0 });
         }
-        assert_eq!(pair.services.services()[PRIMARY].owner, Some(1));
         pair
     }
 
-    /// The same with a witness that never replies.
-    fn with_witness() -> Self {
-        let mut pair = Self::new(RULES);
-        for agent in pair.agents.values_mut() {
+    /// Adds a witness that never replies.
+    fn with_witness(mut self) -> Self {
+        for agent in self.agents.values_mut() {
             Promotions::of(agent).unwrap().set_witness(Some(View::default()));
         }
-        pair.run([]);
-        pair
+        self.run([]);
+        self
     }
 
     /// Processes the inputs, and all that follows from them within a second.
@@ -227,7 +238,7 @@ fn a_frozen_primary_makes_no_secondary_current() {
 #[test]
 fn the_secondary_of_a_held_primary_cannot_use_the_witness() {
     let are_in_sync = |pair: &Pair| [1, 2].map(|node| pair.report(node).record.is_in_sync);
-    let mut pair = Pair::with_witness();
+    let mut pair = Pair::new(RULES).with_witness();
     assert_eq!(are_in_sync(&pair), [true, true]);
     pair.request(PRIMARY, Operation::Freeze);
     assert_eq!(are_in_sync(&pair), [true, false]);
@@ -243,7 +254,7 @@ fn the_secondary_of_a_held_primary_cannot_use_the_witness() {
 fn only_an_uninterrupted_last_primary_restarts_alone_while_the_witness_is_gone() {
     let on_node_1 = || Operation::Enable { target: Some(1), only: true };
     let phase = |pair: &Pair| pair.services.services()[PRIMARY].phase;
-    let mut pair = Pair::with_witness();
+    let mut pair = Pair::new(RULES).with_witness();
     pair.agents.get_mut(&2).unwrap().leave();
     pair.run([]);
     pair.paused = Some(2);
@@ -319,5 +330,20 @@ fn planted_bugs_are_found() {
     for (bug, test) in bugs {
         plant(Some(bug));
         assert!(std::panic::catch_unwind(test).is_err(), "{bug}");
+    }
+}
+
+#[test]
+fn a_consent_needs_no_witness_if_most_nodes_store_the_promotion() {
+    for (nodes, stalled, phase) in
+        [(3, None, Phase::Started), (3, Some(1), Phase::Starting), (4, None, Phase::Starting)]
+    {
+        let mut pair = Pair::among(nodes, RULES).with_witness();
+        assert_eq!(pair.services.services()[PRIMARY].owner, None);
+        pair.stalled = stalled;
+        let start = Operation::Enable { target: Some(2), only: true };
+        pair.request(&format!("{CONSENT}{PRIMARY}"), start);
+        pair.request(PRIMARY, start);
+        assert_eq!(pair.services.services()[PRIMARY].phase, phase, "{nodes} {stalled:?}");
     }
 }
