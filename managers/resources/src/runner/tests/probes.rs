@@ -137,3 +137,12 @@ async fn the_next_job_finishes_the_interrupted_stop_of_a_part() {
         assert!(lab.log().is_empty(), "{job}");
     }
 }
+
+#[tokio::test]
+async fn a_part_is_checked_if_the_change_that_made_it_critical_was_not_applied() {
+    let lab = Lab::new("part-unapplied");
+    lab.mark("web");
+    assert!(lab.runner.probe(&lab.service(NON_CRITICAL).await).await.is_up);
+    let critical = lab.service(&NON_CRITICAL.replace("__independent_subtree=\"2\"", "")).await;
+    assert!(!check_now(&lab, &critical).await.outcome.is_good());
+}
