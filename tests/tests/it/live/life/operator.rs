@@ -209,11 +209,16 @@ impl Operator {
             line += &format!(" && echo {step} >{file}");
             files.insert(file.clone(), step.clone());
         }
-        let consent = "cluster files push --force --group site";
-        match self.run(host, &format!("{line} && cluster files push")) {
-            // A current node needs no consent, unless the witness was emptied.
-            Err(why) if why.contains(consent) && (!is_current || why.contains("has no record")) => {
-                self.run(host, consent)?;
+        self.run(host, &line)?;
+        let needs_witness = !self.model.is_witness_on && !self.model.missing().is_empty();
+        match self.push(host, is_current) {
+            // Only the witness can record that a node is left out. It is repaired for this push.
+            Err(why) if needs_witness && why.contains("the witness has not recorded") => {
+                self.run(WITNESS, &format!("systemctl start {SERVER}"))?;
+                self.model.apply(&Step::StartWitness);
+                self.push(host, is_current)?;
+                self.run(WITNESS, &format!("systemctl stop {SERVER}"))?;
+                self.model.apply(&Step::StopWitness);
             }
             result => result?,
         }
@@ -224,6 +229,17 @@ impl Operator {
             }
         }
         Ok(())
+    }
+
+    fn push(&self, host: Host, is_current: bool) -> Result<(), String> {
+        let consent = "cluster files push --force --group site";
+        match self.run(host, "cluster files push") {
+            // A current node needs no consent, unless the witness was emptied.
+            Err(why) if why.contains(consent) && (!is_current || why.contains("has no record")) => {
+                self.run(host, consent)
+            }
+            result => result,
+        }
     }
 
     fn move_to(&mut self, host: Host) -> Result<(), String> {
