@@ -142,6 +142,8 @@ enum Role {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 struct Era {
     number: u32,
+    /// Counts the changes of the key. Only hosts with the same key form a ring.
+    key: u32,
     nodes: usize,
 }
 
@@ -170,7 +172,7 @@ pub(super) struct Model {
 
 impl Model {
     pub(super) fn new(nodes: usize, witness: Witness) -> Self {
-        let era = Era { number: 0, nodes };
+        let era = Era { nodes, ..Era::default() };
         let mut machines = [Machine::default(); MACHINES + 1];
         let node =
             Machine { role: Role::Node, is_on: true, era, is_complete: true, ..Machine::default() };
@@ -266,7 +268,10 @@ impl Model {
             }
         }
         if step.begins_era() {
-            self.era = Era { number: self.era.number + 1, nodes: self.nodes().len() };
+            let has_new_key = matches!(step, Step::RotateKey | Step::Replace(..) | Step::Wipe(_))
+                || matches!(step, Step::Remove(host, _) if !self.machines[*host].is_on);
+            let key = self.era.key + u32::from(has_new_key);
+            self.era = Era { number: self.era.number + 1, key, nodes: self.nodes().len() };
         }
         if self.is_quorate() {
             let is_complete = self.missing().is_empty() || self.has_newest_data();
@@ -349,7 +354,22 @@ impl Model {
         orders.extend(
             self.hosts(|it| it.role == Role::Removed && !it.is_on).iter().map(|it| vec![*it]),
         );
+        orders.retain(|order| self.old_quorum(order).is_none());
         orders.into_iter().map(Step::Start).collect()
+    }
+
+    /// The hosts that would be a quorum with an old key if these start, such as a removed host and
+    /// a node that was restored from a copy. None of them knows that the cluster has changed.
+    fn old_quorum(&self, starting: &[Host]) -> Option<Vec<Host>> {
+        let mut old = self.hosts(|it| matches!(it.role, Role::Node | Role::Removed));
+        let era = |host: &Host| self.machines[*host].era;
+        old.retain(|it| self.machines[*it].is_on || starting.contains(it));
+        old.iter().map(era).filter(|it| it.key != self.era.key).find_map(
+            |Era { key, nodes, .. }| {
+                let ring: Vec<Host> = old.iter().copied().filter(|it| era(it).key == key).collect();
+                (2 * ring.len() > nodes + 1).then_some(ring)
+            },
+        )
     }
 
     /// Outdated nodes start only if the others are a quorum, and if they cannot be one themselves.
@@ -402,7 +422,8 @@ impl Model {
         }
     }
 
-    /// The next step of the end of a life, at which all nodes and removed hosts are on.
+    /// The next step of the end of a life, at which all nodes are on, and if possible all removed
+    /// hosts.
     fn closing_step(&self) -> Option<Step> {
         if !self.is_witness_on {
             return Some(Step::StartWitness);
@@ -410,7 +431,12 @@ impl Model {
         let (outdated, current): (Vec<Host>, Vec<Host>) =
             self.missing().into_iter().partition(|it| self.is_outdated(*it));
         let removed = self.hosts(|it| it.role == Role::Removed && !it.is_on);
-        let removed = removed.into_iter().take(1).collect();
+        let may_start = |it: &Host| self.old_quorum(&[&outdated[..], &[*it]].concat()).is_none();
+        let removed = removed.into_iter().filter(may_start).take(1).collect();
+        if let Some(ring) = self.old_quorum(&outdated).filter(|_| current.is_empty()) {
+            let outsider = self.outsiders().into_iter().find(|it| ring.contains(it));
+            return Some(outsider.map_or_else(|| Step::Start(vec![outdated[0]]), Step::Shutdown));
+        }
         [removed, current, outdated].into_iter().find(|it| !it.is_empty()).map(Step::Start)
     }
 }
@@ -450,5 +476,19 @@ fn thirty_lives_have_every_kind_of_step_and_end_with_all_nodes_on() {
                  StopWitness StartWitness EmptyWitness Qnetd";
     for kind in kinds.split(' ') {
         assert!(all.contains(kind), "no {kind}");
+    }
+}
+
+#[test]
+fn no_life_starts_a_quorum_with_an_old_key() {
+    for life in (0..2000).map(Life::draw) {
+        let mut model = Model::new(life.nodes, life.witness);
+        for step in &life.steps {
+            if let Step::Start(hosts) = step {
+                assert_eq!(model.old_quorum(hosts), None, "{life:?}");
+            }
+            model.apply(step);
+        }
+        assert!(model.missing().is_empty(), "{life:?}");
     }
 }
