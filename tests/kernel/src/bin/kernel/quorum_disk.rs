@@ -10,14 +10,15 @@ use crate::{DISKS, configure, ensure, start, until};
 /// Whether the disk has votes.
 const VOTES: &str = "cman_tool status | grep '^Quorum device votes: 1'";
 
-/// Starts two nodes with watchdogs and a quorum disk, whose master is `node1`.
+/// Starts two nodes with watchdogs and a quorum disk, whose master is `node1`. That node is
+/// quorate first, and must not fence the other one during its slow start.
 pub(super) fn start_pair(machines: &Machines) -> io::Result<()> {
     configure(
         machines,
         "<fence><method name=\"1\"><device name=\"watchdog\" timeout=\"60\"/></method></fence>",
         "<cman expected_votes=\"3\" realtime=\"no\"/><totem token=\"20000\" hold=\"1000\"/>\
          <quorumd label=\"pair\" votes=\"1\" tko=\"12\" tko_up=\"1\" upgrade_wait=\"1\" \
-         master_wait=\"2\" io_timeout=\"1\"/>",
+         master_wait=\"2\" io_timeout=\"1\"/><fence_daemon post_join_delay=\"300\"/>",
     )?;
     let make = format!("echo y | mkqdisk -c {DISKS}requests -l pair && systemctl start qdiskd");
     machines.run("node1", &format!("{make}; {}", until(VOTES)))?;

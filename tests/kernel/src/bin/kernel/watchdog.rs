@@ -79,7 +79,6 @@ pub(super) fn fencing(machines: &Machines) -> io::Result<()> {
     ensure(state.ends_with("\nactive\n"), &state)?;
     let reset = machines.reset("node2", cut)?;
     machines.power_off("node2");
-    // The history may also have attempts that failed while `node2` was still starting.
     let proof = "fence_tool history | grep 'node2 .*: stopped by node1'";
     let early = machines.run("node1", proof);
     ensure(early.is_err(), &format!("the proof came before the reset: {early:?}"))?;
