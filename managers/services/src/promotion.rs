@@ -26,12 +26,19 @@ use common::internal::copies::Ballot;
 use common::planted;
 use serde::{Deserialize, Serialize};
 
+/// Number of promotions whose ids a record keeps.
+const MAX_TERMS: usize = 64;
+
 /// The last primary of a clone, as a node has it on disk.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Record {
     pub(crate) primary: u32,
     /// Version vector: the number of promotions on each node. Empty if there never was one.
     promotions: BTreeMap<u32, u64>,
+    /// Ids of the promotions that this record knows, ending with its own. The numbers alone are
+    /// ambiguous, because a node uses them again after it was wiped or restored.
+    #[serde(default)]
+    terms: Vec<u64>,
     /// Orders the records with the same promotions.
     tick: u64,
     /// Nodes that had an instance.
@@ -54,11 +61,18 @@ impl Record {
 
     /// Whether this record equals the other one, or is a successor of it.
     pub(crate) fn covers(&self, other: &Self) -> bool {
+        if !self.knows_term_of(other) {
+            return false;
+        }
         if self.promotions == other.promotions {
             let is_older = self.tick < other.tick && !planted!(TickIgnored);
             return self.primary == other.primary && !is_older;
         }
         other.promotions.iter().all(|(node, count)| self.promotions.get(node) >= Some(count))
+    }
+
+    fn knows_term_of(&self, other: &Self) -> bool {
+        other.terms.last().is_none_or(|id| self.terms.contains(id))
     }
 
     /// Whether the primary has yet to be seen running. It gets no rights from this record.
@@ -74,6 +88,10 @@ impl Record {
 
     /// Becomes a successor of itself and of the other records.
     pub(crate) fn advance<'r>(&mut self, others: impl Iterator<Item = &'r Self>) {
+        let others: Vec<&Self> = others.collect();
+        if !others.iter().all(|it| self.knows_term_of(it)) {
+            self.terms = self.merged_terms(&others);
+        }
         for other in others {
             for (node, count) in &other.promotions {
                 let own = self.promotions.entry(*node).or_default();
@@ -82,6 +100,24 @@ impl Record {
             self.tick = self.tick.max(other.tick);
         }
         self.tick = self.tick.saturating_add(1);
+    }
+
+    /// Takes the ids from the ends of all records in turn, so that the limit drops only old ones.
+    fn merged_terms(&self, others: &[&Self]) -> Vec<u64> {
+        let records = || std::iter::once(self).chain(others.iter().copied());
+        let of_age = |age| records().filter_map(move |it| it.terms.iter().nth_back(age).copied());
+        let mut seen = BTreeSet::new();
+        let unique = (0..MAX_TERMS).flat_map(of_age).filter(|id| seen.insert(*id));
+        let mut terms: Vec<u64> = unique.take(MAX_TERMS).collect();
+        terms.reverse();
+        terms
+    }
+
+    /// Sets the id of the last promotion: its time by the clock of its node, in microseconds. Only
+    /// the advice for an operator relies on the order of these times.
+    pub(crate) fn identify(&mut self, id: u64) {
+        self.terms.push(id);
+        self.terms.drain(..self.terms.len().saturating_sub(MAX_TERMS));
     }
 
     pub(crate) fn promote(&mut self, node: u32) {
@@ -146,6 +182,8 @@ pub(crate) enum Obstacle {
     Blank(u32),
     /// This node has a later record.
     Outdated(u32),
+    /// Neither this node nor the other one has the later record.
+    Diverged(u32),
     /// The last promotion on this node has not succeeded.
     Unfinished,
 }
@@ -182,8 +220,10 @@ impl Evidence {
         if record.is_tentative() {
             return Some(Obstacle::Unfinished);
         }
-        if let Some((id, _)) = self.reports.iter().find(|(_, it)| !record.covers(&it.record)) {
-            return Some(Obstacle::Outdated(*id));
+        if let Some((id, it)) = self.reports.iter().find(|(_, it)| !record.covers(&it.record)) {
+            let kind =
+                if it.record.covers(record) { Obstacle::Outdated } else { Obstacle::Diverged };
+            return Some(kind(*id));
         }
         let doubt = |&id: &u32| match (self.reports.get(&id), presence(id)) {
             (Some(other), _) => {
@@ -211,10 +251,15 @@ impl Evidence {
             let has_failed = record.is_tentative() && record.primary == node;
             let record = record.settled();
             let records = self.reports.values().map(|it| it.record.settled());
-            let covered = records.filter(|it| record.covers(it)).count();
+            let later = records.filter(|it| it.covers(record) && !record.covers(it)).count();
             let has_followed = record.secondaries.contains(&node);
             let doubts = Reverse((has_followed, has_failed, veto.is_some()));
-            Some((record.primary == node || has_followed, covered, doubts))
+            Some((
+                record.primary == node || has_followed,
+                Reverse(later),
+                record.terms.last(),
+                doubts,
+            ))
         };
         nodes.min_by_key(|node| Reverse(rank(*node)))
     }
@@ -230,6 +275,7 @@ impl Obstacle {
             Self::Absent(id) => format!("{} is absent, and may have newer data", name(*id)),
             Self::Blank(id) => format!("{} has no record, and may have been primary", name(*id)),
             Self::Outdated(id) => format!("{} has a later record of the primary", name(*id)),
+            Self::Diverged(id) => format!("{} has a conflicting record of the primary", name(*id)),
             Self::Unfinished => "its promotion failed, and it may have missed writes".to_owned(),
         }
     }

@@ -206,6 +206,7 @@ impl Services {
             | Obstacle::Absent(_)
             | Obstacle::Blank(_)
             | Obstacle::Unfinished
+            | Obstacle::Diverged(_)
             | Obstacle::Outdated(_) => Some(Refusal::NoInstance(self.clone_with(name)?.to_owned())),
         }
     }

@@ -45,6 +45,8 @@ pub struct Promotions {
     observed: BTreeMap<String, Observed>,
     /// The last generation in which each primary has run here. It outlasts the observations.
     last_runs: BTreeMap<String, u64>,
+    /// Start of the manager, as the time since 1970.
+    began: Duration,
     /// Time of the last observation.
     now: Duration,
     outbox: Outbox<Message>,
@@ -96,6 +98,7 @@ impl Promotions {
             vetoes,
             observed,
             last_runs: BTreeMap::new(),
+            began: Duration::from_millis(agent.arrival),
             now,
             outbox,
             messages,
@@ -209,7 +212,12 @@ impl Promotions {
         name: &str,
         primary: &Service,
     ) -> BTreeMap<u32, Duration> {
-        let is_primary = self.observed[name].is_fresh && primary.owner == Some(self.me);
+        // A change can demote the primary without a step of its service.
+        let instance = services.instance_for(name, self.me);
+        let may_be_demoted =
+            services.may_change(name) || instance.is_some_and(|(it, _)| services.may_change(it));
+        let is_primary =
+            self.observed[name].is_fresh && primary.owner == Some(self.me) && !may_be_demoted;
         let reports = services.evidence(name).into_iter().flat_map(|it| &it.reports);
         reports
             .filter(|(id, _)| is_primary && **id != self.me && services.follows(name, **id))
@@ -268,6 +276,10 @@ impl Promotions {
             || runs && reports().any(|(_, it)| !record.covers(&it.record));
         if is_due {
             record.advance(reports().filter(|_| runs).map(|(_, it)| &it.record));
+            if runs && reports().any(|(_, it)| !record.covers(&it.record)) {
+                // This node was wiped or restored, and now has the numbers of another primary.
+                record.promote(me);
+            }
             (record.nodes, record.secondaries) = (nodes, secondaries);
             record.before.take_if(|_| runs);
             observed.ticked = (primary.generation, now);
@@ -291,6 +303,10 @@ impl Promotions {
         let record = self.records.entry(name.to_owned()).or_default();
         record.advance(reports.map(|it| &it.record));
         record.promote(node);
+        // Each node records the primary of an old manager by itself, with the same result.
+        if node == self.me {
+            record.identify(u64::try_from((self.began + self.now).as_micros()).unwrap_or(u64::MAX));
+        }
         record.nodes = services.instance_nodes(name);
         let observed = self.observed.entry(name.to_owned()).or_default();
         observed.is_last = node == self.me;

@@ -1,6 +1,6 @@
 use std::collections::BTreeSet;
 
-use super::{Evidence, Obstacle, Presence, Record, Report};
+use super::{Evidence, MAX_TERMS, Obstacle, Presence, Record, Report};
 
 /// The record after promotions on these nodes of a cluster of two.
 fn after(primaries: &[u32]) -> Record {
@@ -51,11 +51,30 @@ fn an_absent_or_wiped_node_may_have_been_the_primary() {
 
 #[test]
 fn a_restored_primary_and_diverged_histories_need_consent() {
-    use Obstacle::{NotLast, Outdated};
+    use Obstacle::{Diverged, NotLast, Outdated};
     let mut later = Record { secondaries: BTreeSet::from([2]), ..after(&[1]) };
     later.advance([].into_iter());
     assert_restart(&[after(&[1]), later], &[Some(Outdated(2)), Some(NotLast(1))], 2);
-    assert_restart(&[after(&[1, 1]), after(&[1, 2])], &[Some(Outdated(2)), Some(Outdated(1))], 1);
+    assert_restart(&[after(&[1, 1]), after(&[1, 2])], &[Some(Diverged(2)), Some(Diverged(1))], 1);
+}
+
+#[test]
+fn a_successor_of_long_histories_covers_them_and_keeps_its_own_id() {
+    let history = |node: u32, count: u64| {
+        let mut record = Record::default();
+        for number in 0..count {
+            record.promote(node);
+            record.identify(1000 * u64::from(node) + number);
+        }
+        record
+    };
+    assert!(history(1, 64).covers(&history(1, 1)));
+    assert!(!history(1, 65).covers(&history(1, 1)));
+    let others = [history(2, 100), history(3, 100)];
+    let mut record = history(1, 1);
+    record.advance(others.iter());
+    assert!(others.iter().all(|it| record.covers(it)));
+    assert_eq!((record.terms.len(), record.terms.last()), (MAX_TERMS, Some(&1000)));
 }
 
 /// The record after a promotion on `node` that has not succeeded.

@@ -10,13 +10,13 @@ use common::replica::{Standing, announce};
 
 use super::{MAX_PAUSE, Promotions, Records};
 use crate::clones::ClonePolicy;
-use crate::machine::promotion::CONSENT;
+use crate::machine::promotion::{CONSENT, Message};
 use crate::machine::{
     Command, Job, Operation, Outcome, Phase, RULES, RULES_3, Request, Services, Ticket,
 };
 use crate::node_agent::{Action, Input, NodeAgent};
 use crate::policy::{ClusterPolicy, NodePolicy, Policy};
-use crate::promotion::{Obstacle, Report};
+use crate::promotion::{Evidence, Obstacle, Presence, Report};
 
 const PRIMARY: &str = "service:db";
 
@@ -167,6 +167,19 @@ fn a_secondary_is_current_only_after_the_manager_of_the_primary_has_seen_it() {
 }
 
 #[test]
+fn no_secondary_becomes_current_during_a_change_of_the_primary() {
+    for changing in [PRIMARY, "clone:db@node1"] {
+        let mut pair = Pair::new(RULES);
+        for names in [vec![changing.to_owned()], Vec::new()] {
+            let report = pair.services.due_changes(1, 1, names.iter(), BTreeMap::new()).unwrap();
+            pair.services.on_message(1, Message::Changes(report, 0));
+            pair.request("clone:db@node2", Operation::Restart);
+            assert_eq!(pair.are_current(), [true, names.is_empty()], "{changing}");
+        }
+    }
+}
+
+#[test]
 fn a_former_primary_counts_as_a_secondary() {
     let mut pair = Pair::new(RULES);
     pair.request(PRIMARY, Operation::Relocate { target: Some(2) });
@@ -307,6 +320,34 @@ fn a_running_primary_gets_a_new_term_only_from_a_new_manager() {
     Promotions::attach(agent, records);
     pair.run([]);
     assert!(!failover.covers(&pair.report(1).record));
+}
+
+#[test]
+fn a_promotion_on_a_wiped_node_is_not_mistaken_for_its_first_one() {
+    let mut pair = Pair::new(RULES);
+    for node in [2, 1] {
+        pair.request(PRIMARY, Operation::Relocate { target: Some(node) });
+    }
+    // Later, node 2 has an empty disk, and is promoted without a node that has a record.
+    let mut wiped = Pair::among(3, RULES);
+    wiped.now = pair.now;
+    let start = Operation::Enable { target: Some(2), only: true };
+    wiped.request(&format!("{CONSENT}{PRIMARY}"), start);
+    wiped.request(PRIMARY, start);
+    assert_eq!(wiped.services.services()[PRIMARY].phase, Phase::Started);
+
+    let restarted = |it: &Report| Report { record: it.record.clone(), ..Report::default() };
+    let reports = [(1, restarted(pair.report(1))), (2, restarted(wiped.report(2)))].into();
+    let evidence = Evidence { reports, ..Evidence::default() };
+    let obstacle = evidence.obstacle(1, &[1, 2].into(), |_| Presence::Present);
+    assert_eq!(obstacle, Some(Obstacle::Diverged(2)));
+    assert_eq!(evidence.best([1, 2].into_iter()), Some(2));
+
+    // Node 1 returns while the primary runs.
+    let old = [(PRIMARY.to_owned(), pair.report(1).record.clone())].into();
+    Promotions::attach(wiped.agents.get_mut(&1).unwrap(), old);
+    wiped.run([]);
+    assert_eq!(wiped.report(1).record, wiped.report(2).record);
 }
 
 #[test]

@@ -140,6 +140,31 @@ fn a_restored_or_wiped_host_is_no_proof() {
 }
 
 #[test]
+fn a_consent_on_a_wiped_host_is_not_overruled_by_an_old_primary() {
+    with_site(false, |site| {
+        site.rack.on(&[0, 1, 2]);
+        site.until_healthy(0);
+        for host in [1, 0] {
+            site.ok(0, &format!("cluster service move db iscsi{}", host + 1));
+            site.until_healthy(host);
+        }
+        site.ok(0, &format!("mv {0}/also {0}/later", site.home(0)));
+        site.all_off();
+        let records = format!("{}/promotions.json", site.disk(1));
+        site.ok(0, &format!("rm {records}"));
+        site.rack.on(&[1, 2]);
+        site.ok(1, &site.until_held_back(1, "iscsi1 is absent"));
+        site.until(1, &format!("! grep -F '\"before\":{{' {records}"));
+
+        site.all_off();
+        site.boot_first();
+        site.rack.on(&[1, 2]);
+        site.ok(0, &site.until_held_back(0, "iscsi2: iscsi1 has a conflicting record"));
+        site.until_healthy(1);
+    });
+}
+
+#[test]
 fn a_restart_of_the_whole_clone_needs_no_consent() {
     with_site(true, |site| {
         site.rack.on(&[0, 1, 2]);
