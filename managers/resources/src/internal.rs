@@ -1,11 +1,12 @@
 //! Items for the other crates of this project. They may change in any release.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 pub use crate::check::{Check, CheckResult, checks_of};
 pub use crate::runner::shared::{Primary, Shared, Vetoes};
-use crate::{Outcome, Runner, Service};
+use crate::{Applied, Found, Outcome, Runner, Service};
 
 /// The state that the services of a runner share.
 #[must_use]
@@ -19,6 +20,38 @@ pub async fn stop(runner: &Runner, service: &Service, hang: Option<Duration>) ->
         Some(grace) => runner.stop_hung(service, grace).await,
         None => runner.stop(service).await,
     }
+}
+
+/// Like [`Runner::apply`]. Calls `before_starts` when all stops have succeeded.
+pub async fn apply(
+    runner: &Runner,
+    old: &Service,
+    new: &Service,
+    before_starts: impl FnOnce(),
+) -> Applied {
+    runner.apply_with(old, new, before_starts).await
+}
+
+/// Like [`Runner::probe`], but the service does not count as stopped if a resource runs that it has
+/// started with one of the `older` definitions.
+pub async fn probe(runner: &Runner, service: &Service, older: &[Arc<Service>]) -> Found {
+    runner.probe_with(service, older).await
+}
+
+/// A definition without the agents of resources that the `configured` one lacks, and that another
+/// service has started since.
+#[must_use]
+pub fn without_passed_on(
+    runner: &Runner,
+    older: &Service,
+    configured: Option<&Service>,
+) -> Service {
+    runner.without_passed_on(older, configured)
+}
+
+/// Records that no resource of this definition runs, whatever its agents report.
+pub fn forget(runner: &Runner, service: &Service) {
+    runner.forget(service);
 }
 
 /// Makes the next check of a service include all its resources, whatever their intervals are.

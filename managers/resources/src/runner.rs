@@ -12,6 +12,7 @@ mod job;
 mod link;
 mod mount;
 mod mount_users;
+mod older;
 mod outcome;
 mod parts;
 mod preview;
@@ -68,6 +69,8 @@ struct Memory {
     users: BTreeMap<String, BTreeSet<String>>,
     /// Pairs of service and resource that may be running.
     ran: StartedResources,
+    /// Pairs of service and resource whose last stop has failed.
+    stuck: BTreeSet<(String, String)>,
     /// Resources whose status has once reported "stopped", which shows that it is meaningful.
     truthful: BTreeSet<String>,
     /// Time of the last truncation of the output files.
@@ -192,14 +195,25 @@ impl Runner {
 
     /// Applies a new configuration to a running service, and restarts only the affected resources.
     pub async fn apply(&self, old: &Service, new: &Service) -> Applied {
+        self.apply_with(old, new, || ()).await
+    }
+
+    pub(crate) async fn apply_with(
+        &self,
+        old: &Service,
+        new: &Service,
+        before_starts: impl FnOnce(),
+    ) -> Applied {
         let (before, after) = (Layout::new(&old.root), Layout::new(&new.root));
         self.finish_stops(&old.name, &before).await;
         let mut delta = Delta::between(&before, &after);
+        self.resume_restart(&new.name, &after, &mut delta);
         self.adapt_to_parts(&new.name, &after, &mut delta);
         let mut stops = Sequence::stop(&before, &delta.stop);
         self.take(&old.name, &before, &mut stops).await;
         let mut outcome = Outcome::of(&stops, &before);
         if outcome == Outcome::Done {
+            before_starts();
             let starts = Sequence::start(&after, &delta.start);
             outcome = self.start_some(&new.name, &after, &delta.start, starts).await;
             self.memory().watches.entry(new.name.clone()).or_default().renew(&after, self.now());
@@ -247,6 +261,11 @@ impl Runner {
             let nothing = matches!(answer, Answer::Absent(_)) && !ran;
             if nothing || answer == Answer::Done && does == JobAction::Stop {
                 self.set_ran(service, &id, false);
+                self.memory().stuck.remove(&(service.to_owned(), id));
+            } else if does == JobAction::Stop && answer != Answer::Stopped {
+                // The stop with other attributes may have cleared the record.
+                self.set_ran(service, &id, true);
+                self.memory().stuck.insert((service.to_owned(), id));
             }
             course.answer(match answer {
                 Answer::Done => Ok(()),

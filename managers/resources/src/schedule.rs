@@ -27,6 +27,8 @@ pub struct Watch {
     pub without: BTreeMap<String, String>,
     /// Whether the stop of such a resource has not finished.
     pub(crate) is_stopping: bool,
+    /// The root of an independent subtree whose restart has not finished.
+    pub(crate) restarting: Option<String>,
     /// Resources whose last check had no result, with the reasons.
     pub unanswered: BTreeMap<String, String>,
 }

@@ -54,6 +54,7 @@ use self::settings::{Settings, Text, text};
 use crate::machine::changes::ChangeReport;
 use crate::machine::promotion::Message;
 use crate::machine::recovery::HealthReport;
+use crate::machine::{Outcome, Phase};
 use crate::node_agent::promotion::Records;
 use crate::node_agent::{Action, Input, NodeAgent, Proof, Standing};
 
@@ -343,7 +344,13 @@ impl Manager {
 
     fn on_news(&mut self, news: News) {
         match news {
-            News::Ended(service, outcome) => self.defer(Input::Ended { service, outcome }),
+            News::Ended(service, outcome) => {
+                let is_sure = self.state.shared.services().get(&service).is_some_and(|it| it.sure);
+                if is_sure && matches!(outcome, Outcome::NotStopped(_)) {
+                    self.jobs.forget(&service);
+                }
+                self.defer(Input::Ended { service, outcome });
+            }
             News::Unanswered(service, report) => self.defer(Input::Unanswered { service, report }),
             // The step resumes the health checks, and reports the end of the change.
             News::Applied => self.defer(Input::Nothing),
@@ -464,7 +471,17 @@ impl Manager {
                     let ran = services.services().get(&service).is_some_and(|it| it.ran);
                     self.jobs.run(&service, job, ran, self.checks.take_hang(&service));
                 }
-                Action::Abort(service) => self.jobs.abort(&service),
+                Action::Abort(service) => {
+                    self.jobs.abort(&service);
+                    // An instance stops after its primary, whose stop would wait for its change.
+                    if services
+                        .services()
+                        .get(&service)
+                        .is_some_and(|it| it.phase == Phase::Stopping)
+                    {
+                        self.jobs.abort_changes(&service);
+                    }
+                }
                 Action::Fence(node) => {
                     let name = services.policies().name(node);
                     let cause = events::fencing_cause(&services, node).unwrap_or_default();

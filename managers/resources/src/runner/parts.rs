@@ -87,11 +87,6 @@ impl Runner {
 
     /// Repeats the stop of the parts that were given up, if a job was dropped in the middle of it.
     pub(super) async fn finish_stops(&self, service: &str, layout: &Layout<'_>) {
-        if let Some(watch) = self.memory().watches.get_mut(service) {
-            // That job may have been a change that made a part critical, which needs checks now.
-            let roots = || (0..layout.count()).filter(|place| layout.spare(*place) == Some(*place));
-            watch.without.retain(|id, _| roots().any(|root| layout.resource(root).id() == *id));
-        }
         if self.memory().watches.get(service).is_some_and(|watch| watch.is_stopping) {
             let all = (0..layout.count()).filter(|place| self.is_given_up(service, layout, *place));
             let all = all.collect();

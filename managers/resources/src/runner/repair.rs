@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::job::{Answer, JobAction};
 use super::{Checked, Failure, Outcome, Runner};
+use crate::delta::Delta;
 use crate::order::{Failed, Layout, Sequence};
 use crate::plan::{FailureScope, Service};
 use crate::schedule::Watch;
@@ -139,6 +140,19 @@ impl Runner {
         recovered
     }
 
+    fn replace_restarting(&self, service: &str, root: Option<String>) -> Option<String> {
+        std::mem::replace(&mut self.memory().watches.get_mut(service)?.restarting, root)
+    }
+
+    /// Adds the starts of a restart that the change has interrupted. Otherwise it could start a
+    /// child without its parent.
+    pub(super) fn resume_restart(&self, service: &str, layout: &Layout<'_>, delta: &mut Delta) {
+        let Some(id) = self.replace_restarting(service, None) else { return };
+        if let Some(root) = (0..layout.count()).find(|it| layout.resource(*it).id() == id) {
+            delta.start_too(layout, &layout.subtree(root));
+        }
+    }
+
     /// Recovers the smallest independent subtree that contains the failed resource. Returns the
     /// root of that subtree and the result, or `None` if there is no such subtree.
     async fn mend(
@@ -162,7 +176,10 @@ impl Runner {
                     }
                     (self.log)(&format!("restarting {id} without the rest of the service"));
                     let restart = Sequence::restart(layout, &which);
-                    self.start_some(&service.name, layout, &which, restart).await
+                    self.replace_restarting(&service.name, Some(id));
+                    let outcome = self.start_some(&service.name, layout, &which, restart).await;
+                    self.replace_restarting(&service.name, None);
+                    outcome
                 }
                 FailureScope::Spare => {
                     let failed = Failed { place, reason: reason.to_owned() };

@@ -32,6 +32,11 @@ impl StartedResources {
         self.0.contains_key(&(service.to_owned(), resource.to_owned()))
     }
 
+    /// Whether only other services have started this resource.
+    pub(super) fn is_foreign(&self, service: &str, resource: &str) -> bool {
+        !self.contains(service, resource) && self.0.keys().any(|(_, it)| it == resource)
+    }
+
     pub(super) fn insert(&mut self, folder: &Path, service: &str, resource: &str) {
         if self.contains(service, resource) {
             return;

@@ -4,6 +4,7 @@
 //! A service is not reported as absent before this manager has its definition, since only that
 //! lists the resources to probe.
 
+mod changes;
 mod steps;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,14 +12,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use resources::delta::Delta;
 use resources::internal::Shared;
-use resources::order::Layout;
 use resources::{Runner, Service};
 use tokio::sync::{Mutex, mpsc};
 use tokio::task::{AbortHandle, JoinSet};
 
-use self::steps::{broken, demote, look, started, stop, watch};
+use self::changes::Changes;
+use self::steps::{demote, look, started, stop, watch};
 use super::journal::Journal;
 use super::old_configurations;
 use super::promotable::CloneLocks;
@@ -36,9 +36,11 @@ pub(super) struct Jobs {
     journal: Journal,
     /// Definitions from the current configuration.
     services: BTreeMap<String, Arc<Service>>,
-    /// Definitions whose parts may be running here, newest first.
+    /// Definitions whose parts may be running here after all changes, newest first.
     had: BTreeMap<String, Vec<Arc<Service>>>,
     works: BTreeMap<String, Work>,
+    /// Held while the agents of a service are running, including those of an aborted job.
+    busy: BTreeMap<String, Arc<Mutex<()>>>,
     /// Jobs of services whose definition has not reached this node yet.
     pending: BTreeMap<String, Job>,
     ends: JoinSet<(String, u64, Outcome)>,
@@ -49,8 +51,9 @@ pub(super) struct Jobs {
     /// Whether the cluster is in maintenance mode: running services are only checked.
     maintenance: Arc<AtomicBool>,
     clone_locks: CloneLocks,
-    /// Services whose last job applies a new definition, and whether it has succeeded in that.
-    changes: BTreeMap<String, Arc<AtomicBool>>,
+    changes: BTreeMap<String, Changes>,
+    /// The definition that ran when the changes of a service were aborted. Its stop begins with it.
+    interrupted: BTreeMap<String, Arc<Service>>,
     /// Services that the last configuration has changed while parts of them may have been running.
     redefined: BTreeSet<String>,
 }
@@ -70,8 +73,6 @@ struct Work {
     number: u64,
     job: Job,
     handle: AbortHandle,
-    /// Held while agents are running, including those of an aborted job.
-    busy: Arc<Mutex<()>>,
 }
 
 impl Jobs {
@@ -82,6 +83,7 @@ impl Jobs {
             services: BTreeMap::new(),
             had: BTreeMap::new(),
             works: BTreeMap::new(),
+            busy: BTreeMap::new(),
             pending: BTreeMap::new(),
             ends: JoinSet::new(),
             begun: 0,
@@ -90,6 +92,7 @@ impl Jobs {
             maintenance: Arc::default(),
             clone_locks: CloneLocks::default(),
             changes: BTreeMap::new(),
+            interrupted: BTreeMap::new(),
             redefined: BTreeSet::new(),
         }
     }
@@ -109,26 +112,9 @@ impl Jobs {
         self.services.iter().filter_map(of).collect()
     }
 
-    /// Whether resources of a running service may restart, because its definition has changed.
-    pub(super) fn is_changing(&self, name: &str) -> bool {
-        self.changes.get(name).is_some_and(|is_done| !is_done.load(Ordering::Relaxed))
-    }
-
-    /// The services whose new definitions are being applied, or have to be.
-    pub(super) fn unchanged(&self) -> impl Iterator<Item = &String> {
-        let changing = self.changes.keys().filter(|name| self.is_changing(name));
-        changing.chain(self.redefined.iter().filter(|name| self.definitions_of(name).is_some()))
-    }
-
     /// The non-critical resources that were given up, by service.
     pub(super) fn given_up(&self) -> BTreeMap<String, Vec<String>> {
         resources::internal::given_up(&self.runner)
-    }
-
-    /// The definition in use and the configured one, if they differ.
-    fn definitions_of(&self, name: &str) -> Option<(&Arc<Service>, &Arc<Service>)> {
-        let (old, new) = (self.had.get(name)?.first()?, self.services.get(name)?);
-        (!Arc::ptr_eq(old, new) && old.root != new.root).then_some((old, new))
     }
 
     pub(super) fn shared(&self) -> &Shared {
@@ -143,10 +129,15 @@ impl Jobs {
     /// Starts a job. `ran` is whether the service ran until now, here or on another node. `hang` is
     /// the timeout of a health check that has got no answer from it.
     pub(super) fn run(&mut self, name: &str, job: Job, ran: bool, hang: Option<Duration>) {
-        self.changes.remove(name);
-        if job == Job::Watch && self.change(name) {
-            return;
+        if job == Job::Stop {
+            self.abort_changes(name);
         }
+        if job != Job::Watch || !self.change(name) {
+            self.begin(name, job, ran, hang);
+        }
+    }
+
+    fn begin(&mut self, name: &str, job: Job, ran: bool, hang: Option<Duration>) {
         let known = self.services.get(name).cloned();
         let had = self.had.get(name).cloned().unwrap_or_default();
         let Some(service) = had.first().filter(|_| job != Job::Start).cloned().or(known) else {
@@ -157,39 +148,55 @@ impl Jobs {
             self.had(name, &service);
         }
         let all = if had.is_empty() { vec![Arc::clone(&service)] } else { had };
+        let all: Vec<_> = all.iter().map(|it| self.own_part(it)).collect();
+        let interrupted = self.interrupted.get(name).map(|it| self.own_part(it));
         let (runner, journal) = (Arc::clone(&self.runner), self.journal.clone());
         let (reports, maintenance) = (self.reports.0.clone(), Arc::clone(&self.maintenance));
         let changes = matches!(job, Job::Start | Job::Stop) && !service.root.children.is_empty();
         let locked = changes.then(|| self.clone_locks.queue(&service));
-        let primaries = self.primaries(&service);
+        let primaries = self.primaries(&service, |name| self.reached(name));
         self.spawn(name, job, async move {
             let _alone = match locked {
                 Some(locked) => locked.await,
                 None => None,
             };
             match job {
-                Job::Look => look(&runner, &service, &journal, &reports).await,
+                Job::Look => look(&runner, &all, &journal, &reports).await,
                 Job::Start if ran => started(&runner.start(&service.as_it_ran()).await),
                 Job::Start => started(&runner.start(&service).await),
                 Job::Stop => match demote(&runner, &primaries).await {
                     Some(words) => Outcome::NotStopped(words),
-                    None => stop(&runner, &all, hang).await,
+                    None => {
+                        // Only the second result counts, because the change may repair the stop.
+                        stop(&runner, interrupted.as_slice(), hang).await;
+                        stop(&runner, &all, hang).await
+                    }
                 },
-                Job::Watch => watch(&runner, &service, &maintenance, &journal, &reports).await,
+                Job::Watch => watch(&runner, &all, &maintenance, &journal, &reports).await,
             }
         });
     }
 
     /// The definitions of the primary that may run on top of an instance. Empty for other services.
-    fn primaries(&self, instance: &Service) -> Vec<Arc<Service>> {
+    fn primaries(
+        &self,
+        instance: &Service,
+        had: impl Fn(&str) -> Option<Vec<Arc<Service>>>,
+    ) -> Vec<Arc<Service>> {
         if !instance.is_clone() || instance.root.children.is_empty() {
             return Vec::new();
         }
         let (clone, name) = (instance.root.id(), format!("service:{}", instance.root.name));
-        let all = self.had.get(&name).into_iter().flatten().chain(self.services.get(&name));
-        let mut all: Vec<_> = all.filter(|it| it.promotes() == Some(&clone)).cloned().collect();
+        let all = had(&name).into_iter().flatten().chain(self.services.get(&name).cloned());
+        let mut all: Vec<_> = all.filter(|it| it.promotes() == Some(&clone)).collect();
         all.dedup();
-        all
+        all.iter().map(|it| self.own_part(it)).collect()
+    }
+
+    /// A definition without the resources that have passed to other services.
+    fn own_part(&self, service: &Service) -> Arc<Service> {
+        let configured = self.services.get(&service.name).map(Arc::as_ref);
+        Arc::new(resources::internal::without_passed_on(&self.runner, service, configured))
     }
 
     /// Time limit for the agents of a service in this phase, on any node.
@@ -210,30 +217,39 @@ impl Jobs {
     ) {
         self.begun += 1;
         let (number, owned) = (self.begun, name.to_owned());
-        let before = self.works.remove(name);
-        let busy = before.map_or_else(Arc::default, |before| {
+        if let Some(before) = self.works.remove(name) {
             before.handle.abort();
-            before.busy
-        });
-        let lock = Arc::clone(&busy);
+        }
+        let (changed, busy) = (self.changed(name), self.busy(name));
+        let maintenance = Arc::clone(&self.maintenance);
         let handle = self.ends.spawn(async move {
-            let _alone = lock.lock_owned().await;
-            (owned, number, work.await)
+            let outcome = match (changed.await, job) {
+                (Err(why), Job::Look) => Outcome::Partly(why),
+                (Err(why), Job::Start) => Outcome::NotStarted(why),
+                (Err(why), Job::Watch) if !maintenance.load(Ordering::Relaxed) => {
+                    Outcome::Broken(why)
+                }
+                (Ok(()), _) | (Err(_), Job::Stop | Job::Watch) => {
+                    let _alone = busy.lock().await;
+                    work.await
+                }
+            };
+            (owned, number, outcome)
         });
-        self.works.insert(name.to_owned(), Work { number, job, handle, busy });
+        self.works.insert(name.to_owned(), Work { number, job, handle });
+    }
+
+    fn busy(&mut self, name: &str) -> Arc<Mutex<()>> {
+        Arc::clone(self.busy.entry(name.to_owned()).or_default())
     }
 
     fn had(&mut self, name: &str, service: &Arc<Service>) {
-        let had = self.had.entry(name.to_owned()).or_default();
-        had.retain(|it| it != service);
-        had.insert(0, Arc::clone(service));
-        had.truncate(MAX_DEFINITIONS);
+        put_first(self.had.entry(name.to_owned()).or_default(), service);
     }
 
-    /// Aborts a job. Its result is discarded.
+    /// Aborts a job. Its result is discarded. Changes continue.
     pub(super) fn abort(&mut self, name: &str) {
         self.pending.remove(name);
-        self.changes.remove(name);
         if let Some(work) = self.works.get_mut(name) {
             work.handle.abort();
             work.number = 0;
@@ -255,14 +271,27 @@ impl Jobs {
             let Ok((name, number, outcome)) = ended else { continue };
             if self.works.get(&name).is_some_and(|work| work.number == number) {
                 self.works.remove(&name);
-                let nothing = matches!(outcome, Outcome::Stopped | Outcome::Absent);
-                let had = if nothing { self.had.remove(&name) } else { None };
-                if had.is_some_and(|had| had.len() > 1) {
-                    // An older definition may have contained other systemd units.
-                    self.restore_triggers();
+                if matches!(outcome, Outcome::Stopped | Outcome::Absent) {
+                    self.drop_definitions(&name);
                 }
                 return News::Ended(name, outcome);
             }
+        }
+    }
+
+    /// Accepts the confirmation of an operator that nothing of a service runs here.
+    pub(super) fn forget(&mut self, name: &str) {
+        for service in self.had.get(name).into_iter().flatten().chain(self.services.get(name)) {
+            resources::internal::forget(&self.runner, service);
+        }
+        self.drop_definitions(name);
+    }
+
+    fn drop_definitions(&mut self, name: &str) {
+        self.interrupted.remove(name);
+        if self.had.remove(name).is_some_and(|had| had.len() > 1) {
+            // An older definition may have contained other systemd units.
+            self.restore_triggers();
         }
     }
 
@@ -298,12 +327,13 @@ impl Jobs {
                 Some(new) if idle && old.root != new.root => {
                     let (runner, journal) = (Arc::clone(&self.runner), self.journal.clone());
                     let reports = self.reports.0.clone();
-                    let look = async move { look(&runner, &new, &journal, &reports).await };
+                    let look = async move { look(&runner, &[new], &journal, &reports).await };
                     self.spawn(&name, Job::Look, look);
                 }
                 Some(_) => {}
             }
         }
+        self.busy.retain(|_, lock| Arc::strong_count(lock) > 1);
         let redefined = self.had.keys().filter(|name| self.definitions_of(name).is_some());
         self.redefined = redefined.cloned().collect();
         self.restore_triggers();
@@ -332,42 +362,6 @@ impl Jobs {
         }
     }
 
-    /// Applies a changed definition to a running service, and watches it. Returns `false` if there
-    /// is no change, or the cluster is in maintenance mode. It is applied afterwards then.
-    fn change(&mut self, name: &str) -> bool {
-        let is_held = self.maintenance.load(Ordering::Relaxed);
-        let Some((old, new)) = self.definitions_of(name).filter(|_| !is_held) else { return false };
-        let (old, new) = (Arc::clone(old), Arc::clone(new));
-        self.had(name, &new);
-        let (runner, journal) = (Arc::clone(&self.runner), self.journal.clone());
-        let (reports, maintenance) = (self.reports.0.clone(), Arc::clone(&self.maintenance));
-        // Instances sort before their primaries, so they restart before the next promotion.
-        let locked = self.clone_locks.queue(&new);
-        let stops = !Delta::between(&Layout::new(&old.root), &Layout::new(&new.root)).is_quiet();
-        let primaries = if stops { self.primaries(&old) } else { Vec::new() };
-        let is_done = Arc::<AtomicBool>::default();
-        self.changes.insert(name.to_owned(), Arc::clone(&is_done));
-        self.spawn(name, Job::Watch, async move {
-            let alone = locked.await;
-            if let Some(words) = demote(&runner, &primaries).await {
-                return Outcome::Broken(words);
-            }
-            let applied = runner.apply(&old, &new).await;
-            drop(alone);
-            // After a failure, the service does not count as running before its recovery.
-            is_done.store(applied.outcome.is_good(), Ordering::Relaxed);
-            // A full queue wakes the manager too.
-            let _ = reports.try_send(News::Applied);
-            journal.log_service(&new.name, &applied.delta.to_string());
-            runner.hold_triggers(&new, true).await;
-            match broken(&applied.outcome) {
-                Some(words) => Outcome::Broken(words),
-                None => watch(&runner, &new, &maintenance, &journal, &reports).await,
-            }
-        });
-        true
-    }
-
     /// Ends the pending jobs of services that are no longer configured. Their definitions will
     /// never reach this node.
     pub(super) fn give_up(&mut self) -> Vec<(String, Outcome)> {
@@ -384,3 +378,12 @@ impl Jobs {
         std::mem::take(&mut self.pending).into_iter().map(answer).collect()
     }
 }
+
+fn put_first(definitions: &mut Vec<Arc<Service>>, service: &Arc<Service>) {
+    definitions.retain(|it| it != service);
+    definitions.insert(0, Arc::clone(service));
+    definitions.truncate(MAX_DEFINITIONS);
+}
+
+#[cfg(test)]
+mod tests;

@@ -139,10 +139,24 @@ async fn the_next_job_finishes_the_interrupted_stop_of_a_part() {
 }
 
 #[tokio::test]
-async fn a_part_is_checked_if_the_change_that_made_it_critical_was_not_applied() {
-    let lab = Lab::new("part-unapplied");
-    lab.mark("web");
-    assert!(lab.runner.probe(&lab.service(NON_CRITICAL).await).await.is_up);
-    let critical = lab.service(&NON_CRITICAL.replace("__independent_subtree=\"2\"", "")).await;
-    assert!(!check_now(&lab, &critical).await.outcome.is_good());
+async fn a_change_that_interrupts_a_restart_starts_the_parent_first() {
+    let lab = Lab::new("restart-interrupted");
+    let text = "<thing name=\"disk\" __independent_subtree=\"1\"><thing name=\"db\"/></thing>";
+    let old = lab.service(text).await;
+    let new = lab.service(&text.replace("/>", " colour=\"red\"/>")).await;
+    assert!(lab.runner.start(&old).await.is_good());
+    fs::remove_file(lab.dir.join("disk")).unwrap();
+    let hang = lab.mark("disk.hang");
+    let restarts = async {
+        while !fs::read(lab.dir.join("log")).is_ok_and(|log| log.ends_with(b"stop disk\n")) {
+            tokio::task::yield_now().await;
+        }
+    };
+    tokio::select! {
+        checked = check_now(&lab, &old) => panic!("the restart hangs: {checked:?}"),
+        () = restarts => fs::remove_file(hang).unwrap(),
+    }
+    lab.log();
+    assert!(lab.runner.apply(&old, &new).await.outcome.is_good());
+    assert_eq!(lab.log(), ["stop db", "start disk", "start db"]);
 }

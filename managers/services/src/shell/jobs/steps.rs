@@ -1,4 +1,4 @@
-//! Probes, starts, stops and checks a service.
+//! Probes, starts, stops and checks a service. Lists of its definitions begin with the one in use.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -22,13 +22,14 @@ const RETRY_DELAY: Duration = Duration::from_secs(5);
 /// running nor as stopped.
 pub(super) async fn look(
     runner: &Runner,
-    service: &Service,
+    definitions: &[Arc<Service>],
     journal: &Journal,
     reports: &mpsc::Sender<News>,
 ) -> Outcome {
+    let (service, older) = (&*definitions[0], &definitions[1..]);
     let mut reason = String::new();
     let found = loop {
-        let found = runner.probe(service).await;
+        let found = resources::internal::probe(runner, service, older).await;
         let Some(unanswered) = found.unanswered.first() else { break found };
         let now = format!("{}: {}", unanswered.resource, unanswered.reason);
         if now != reason {
@@ -83,17 +84,18 @@ pub(super) async fn demote(runner: &Runner, primaries: &[Arc<Service>]) -> Optio
 /// reported.
 pub(super) async fn watch(
     runner: &Runner,
-    service: &Service,
+    definitions: &[Arc<Service>],
     maintenance: &AtomicBool,
     journal: &Journal,
     reports: &mpsc::Sender<News>,
 ) -> Outcome {
+    let (service, older) = (&*definitions[0], &definitions[1..]);
     // The first result is always reported, because reports of earlier probes are out of date.
     let mut reported = None;
     loop {
         let only_probes = maintenance.load(Ordering::Relaxed);
         let (checked, stopped) = if only_probes {
-            probed(runner.probe(service).await)
+            probed(resources::internal::probe(runner, service, older).await)
         } else {
             (runner.check(service).await, false)
         };

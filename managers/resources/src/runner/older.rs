@@ -1,0 +1,70 @@
+//! Resources of older definitions of a service. They may still run if a change was not completed.
+//! Otherwise they may belong to another service by now.
+
+use std::sync::Arc;
+
+use super::job::Answer;
+use super::{Failure, Found, Runner};
+use crate::backend::ResourceBackend;
+use crate::plan::{Resource, Role, Service};
+
+impl Runner {
+    pub(crate) async fn probe_with(&self, service: &Service, older: &[Arc<Service>]) -> Found {
+        let (name, current) = (&service.name, service.root.all());
+        // This comes first, because the probe clears the record of a resource with the same id.
+        let mut started = Vec::new();
+        for resource in older.iter().flat_map(|it| it.root.all()) {
+            let has_status = resource.means != ResourceBackend::Nothing && !resource.stays();
+            if has_status && self.has_run(name, &resource.id()) && !current.contains(&resource) {
+                started.push(resource);
+            }
+        }
+        let mut found = self.probe(service).await;
+        started.iter().for_each(|it| self.set_ran(name, &it.id(), true));
+        for resource in &started {
+            if !found.is_stopped() {
+                break;
+            }
+            let id = resource.id();
+            let is_stuck = self.memory().stuck.contains(&(name.clone(), id.clone()));
+            match self.observe(resource).await {
+                Answer::Done => found.running.push(id),
+                Answer::Stopped => {}
+                // Without a failed stop, it may have been removed because it never worked.
+                Answer::Absent(reason) | Answer::Failed(reason) | Answer::Unknown(reason) => {
+                    found.unsure.extend(is_stuck.then_some(Failure { resource: id, reason }));
+                }
+            }
+        }
+        if found.is_stopped() {
+            started.iter().for_each(|it| self.set_ran(name, &it.id(), false));
+        }
+        found
+    }
+
+    pub(crate) fn forget(&self, service: &Service) {
+        self.memory().stuck.retain(|(name, _)| *name != service.name);
+        service.root.all().iter().for_each(|it| self.set_ran(&service.name, &it.id(), false));
+    }
+
+    pub(crate) fn without_passed_on(
+        &self,
+        older: &Service,
+        configured: Option<&Service>,
+    ) -> Service {
+        let kept: Vec<_> =
+            configured.iter().flat_map(|it| it.root.all()).map(Resource::id).collect();
+        let mut service = older.clone();
+        let mut resources = vec![&mut service.root];
+        while let Some(resource) = resources.pop() {
+            let id = resource.id();
+            // An instance and its primary share their resource.
+            let is_removed = resource.role == Role::Plain && !kept.contains(&id);
+            if is_removed && self.memory().ran.is_foreign(&older.name, &id) {
+                resource.means = ResourceBackend::Nothing;
+            }
+            resources.extend(&mut resource.children);
+        }
+        service
+    }
+}
