@@ -20,6 +20,8 @@ pub(super) enum Condition {
     Applied,
     /// None of these services is probed, started or stopped. Without names, this applies to all.
     Settled(Vec<String>),
+    /// Like [`Self::Settled`], and none of their resources is being changed.
+    AtRest(Vec<String>),
     /// Each primary could fail over: no instance starts or stops, and all that run are confirmed.
     SecondariesReady,
     /// No service is left on a node, and the `moving` ones run again.
@@ -62,7 +64,7 @@ impl fmt::Display for Condition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Applied => f.write_str("rgmanager applies it"),
-            Self::Settled(_) => f.write_str("no service is starting or stopping"),
+            Self::Settled(_) | Self::AtRest(_) => f.write_str("no service is starting or stopping"),
             Self::SecondariesReady => f.write_str("the secondaries are ready"),
             Self::Moved { node, .. } => write!(f, "the services of {node} have moved"),
             Self::Running(_) | Self::Resumed { .. } | Self::AllRunning => {
@@ -107,6 +109,7 @@ impl Condition {
             Self::NoCopyOn(node) => pending_if(has_stuck_copy(view()?, node), "the proof"),
             Self::Applied => applied(facts, view()?),
             Self::Settled(names) => settled(facts, view()?, names),
+            Self::AtRest(names) => at_rest(facts, view()?, names),
             Self::SecondariesReady => {
                 let view = view()?;
                 current(facts, view)?;
@@ -164,6 +167,21 @@ fn settled(facts: &Facts, view: &ServiceView, names: &[String]) -> Result<(), Un
     pending_if(view.acting && !lines.is_empty(), lines.join("; "))
 }
 
+fn at_rest(facts: &Facts, view: &ServiceView, names: &[String]) -> Result<(), Unmet> {
+    settled(facts, view, names)?;
+    let answers = |id| view.acting && !view.services.unresponsive().contains(&id);
+    let changing = view.services.services().iter().find(|(name, it)| {
+        may_change(&view.services, name)
+            && it.owner.is_some_and(answers)
+            && (names.is_empty() || names.contains(name))
+    });
+    changing.map_or(Ok(()), |(name, _)| Err(Unmet::Pending(being_changed(name))))
+}
+
+fn being_changed(name: &str) -> String {
+    format!("the resources of {name} are being changed")
+}
+
 fn moved(view: &ServiceView, node: &str, leaves: bool) -> Result<(), Unmet> {
     let policies = view.services.policies();
     let is_left = |(name, record): &(&String, &ServiceRecord)| {
@@ -195,7 +213,7 @@ fn running(facts: &Facts, view: &ServiceView, names: &[String]) -> Result<(), Un
         }
         let mut all = names.iter().flat_map(|name| parts(view, name));
         if let Some((name, _)) = all.find(|(name, _)| may_change(&view.services, name)) {
-            return Err(Unmet::Pending(format!("the resources of {name} are being changed")));
+            return Err(Unmet::Pending(being_changed(name)));
         }
         probed(view, names)?;
         single(facts, view, names)?;

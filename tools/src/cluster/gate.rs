@@ -5,6 +5,7 @@
 
 pub(super) mod approval;
 pub(crate) mod config;
+mod handover;
 mod releases;
 
 use api::forecast::{Change, Effect, EffectKind, forecast};

@@ -138,7 +138,7 @@ pub(super) fn maintenance(cluster: &dyn Inspect, facts: &Facts, on: bool) -> Che
     let set = ModeChange { mode: Mode::Maintenance, on }.plan(cluster, facts.here())?;
     // A service that is moving would stay stopped.
     let waits = on && set.is_some() && facts.services.is_ok();
-    let settled = waits.then_some(Step::Wait(Condition::Settled(Vec::new())));
+    let settled = waits.then_some(Step::Wait(Condition::AtRest(Vec::new())));
     // Both changes are the way out of trouble, so the gate only predicts.
     let effects = gate::check(cluster, facts, &[Change::Maintenance(on)], true)?;
     let mut steps = match set {

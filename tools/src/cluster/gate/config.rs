@@ -19,7 +19,7 @@ use confdb::{Handle, Problem, Severity, Tree};
 use health::Remedy;
 
 use super::approval::Approval;
-use super::releases;
+use super::{handover, releases};
 use crate::cluster::access::{AccessList, ring};
 use crate::cluster::backend::{Inspect, RealCluster};
 use crate::cluster::command::{Checked, Plan, Status, Step};
@@ -288,6 +288,9 @@ impl Proposal {
     ) -> (Vec<Effect>, Vec<Finding>) {
         let mut unable = hosts::check(&cluster.remote, testers, &self.before, &self.text);
         unable.extend(self.staying(cluster, facts));
+        if let Ok(view) = &facts.services {
+            unable.extend(handover::objections(view, &self.before, &self.after));
+        }
         let unable = accept(unable, force).into_iter();
         match super::check(cluster, facts, std::slice::from_ref(&self.change), force) {
             Ok(effects) => (effects, unable.collect()),

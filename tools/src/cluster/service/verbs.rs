@@ -118,7 +118,9 @@ fn in_order<'v>(
 
 /// With `waits`, each request waits until the primaries could fail over.
 fn requests(names: &[String], operation: Operation, is_clone: bool, waits: bool) -> Vec<Step> {
-    let settled = || Step::Wait(Condition::Settled(names.to_vec()));
+    // A move or a restart interrupts a change, but a freeze does not.
+    let state = if operation == Operation::Freeze { Condition::AtRest } else { Condition::Settled };
+    let settled = || Step::Wait(state(names.to_vec()));
     let request = |name: &String| {
         let wait = waits.then_some(Step::Wait(Condition::SecondariesReady));
         wait.into_iter().chain([Step::Operate(vec![name.clone()], operation)])

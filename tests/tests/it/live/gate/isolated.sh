@@ -184,3 +184,21 @@ with_defaults() {
 }
 gives 0 '<cluster name="web"' with_defaults cluster config show
 gives 0 'Cluster name: web' with_defaults ccs_tool lsnode
+
+# An address passes between running services.
+cp job second
+gives 0 'service:vip runs' cluster service add vip --ip 192.168.10.101/24 --script "$PWD/second"
+sed 's,<ip [^>]*>,,; s,<script name="www",<ip address="192.168.10.101/24"/>&,' "$CLUSTER_CONF" >changed
+gives 3 'service:www could use 192.168.10.101 before service:vip' cluster apply changed
+has 'cluster service disable service:vip' output
+cluster service disable service:vip
+gives 0 'the cluster matches' cluster apply changed
+gives 0 192.168.10.101 ip address
+
+# A freeze follows a slow change.
+sed 's/^start) /&sleep 4; /' job >slow && chmod +x slow
+sed "s,<script name=\"www\",<script name=\"slow\" file=\"$PWD/slow\"/>&," "$CLUSTER_CONF" >changed
+cluster apply changed >/dev/null 2>&1 &
+until cluster log | grep -q 'changing'; do sleep 0.1; done
+cluster service freeze www
+test -e slow.iscsi1

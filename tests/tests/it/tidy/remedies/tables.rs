@@ -28,6 +28,10 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
     ),
     ("a_removed_node_is_erased_or_locked_out", &[("cluster/key.rs", "cluster replace {}")]),
     (
+        "a_running_service_keeps_its_address_to_itself",
+        &[("gate/handover.rs", "cluster service disable")],
+    ),
+    (
         "an_incomplete_lock_out_is_reported_and_completed",
         &[
             ("access/check.rs", "cluster key revoke"),

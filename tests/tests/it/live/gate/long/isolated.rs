@@ -41,6 +41,16 @@ fn a_name_with_a_blank_at_its_end_is_refused() {
 }
 
 #[test]
+fn a_running_service_keeps_its_address_to_itself() {
+    on_cluster("An address passes");
+}
+
+#[test]
+fn a_freeze_waits_for_a_change() {
+    on_cluster("A freeze follows");
+}
+
+#[test]
 fn no_name_reverses_a_line_of_the_status() {
     on_cluster("A name reverses");
 }

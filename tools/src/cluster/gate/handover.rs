@@ -1,0 +1,43 @@
+//! Refuses to pass an address or a disk of a running service to another one. Nodes apply a version
+//! independently, so two of them could use it at the same time.
+
+use std::collections::BTreeMap;
+
+use api::ServiceView;
+
+use crate::cluster::finding::Finding;
+use crate::cluster::live;
+use crate::cluster::service::hosts::Definition;
+
+type Definitions = BTreeMap<String, Definition>;
+
+/// The address or disk of a resource, if only one node may use it.
+fn exclusive(kind: &str, keys: &BTreeMap<String, String>) -> Option<String> {
+    // A reference to an address may omit the prefix length, and then has no attributes.
+    let named = |name: &str| keys.get("ref").filter(|_| name == "address");
+    confdb::resources::exclusive(kind, |name| keys.get(name).or_else(|| named(name)).cloned())
+}
+
+pub(super) fn objections(
+    view: &ServiceView,
+    before: &Definitions,
+    after: &Definitions,
+) -> Vec<Finding> {
+    let mut users: BTreeMap<String, Vec<&String>> = BTreeMap::new();
+    for (id, service) in before {
+        for used in service.resources.iter().filter_map(|(kind, keys)| exclusive(kind, keys)) {
+            users.entry(used).or_default().push(id);
+        }
+    }
+    let objection = |(id, (kind, keys)): (&String, &(String, _))| {
+        let used = exclusive(kind, keys)?;
+        // The last user of a promotable clone is its primary.
+        let old = *users.get(&used).filter(|all| !all.contains(&id))?.last()?;
+        let owner = live::parts(view, old).find_map(|(_, it)| it.owner)?;
+        let what = format!("{id} could use {used} before {old} has released it");
+        let remedy = format!("stop it first: cluster service disable {}", text::quote(old));
+        Some(Finding::problem([view.services.policies().name(owner)], what, remedy))
+    };
+    let resources = after.iter().flat_map(|(id, it)| it.resources.iter().map(move |it| (id, it)));
+    resources.filter_map(objection).collect()
+}
