@@ -6,7 +6,7 @@ use std::time::Duration;
 
 pub use crate::check::{Check, CheckResult, checks_of};
 pub use crate::runner::shared::{Primary, Shared, Vetoes};
-use crate::{Applied, Found, Outcome, Runner, Service};
+use crate::{Applied, Found, Outcome, Role, Runner, Service};
 
 /// The state that the services of a runner share.
 #[must_use]
@@ -47,6 +47,13 @@ pub fn without_passed_on(
     configured: Option<&Service>,
 ) -> Service {
     runner.without_passed_on(older, configured)
+}
+
+/// Whether the runner has promoted a primary or found it running, and has not demoted it since.
+#[must_use]
+pub fn is_promoted(runner: &Runner, primary: &Service) -> bool {
+    let mut promoted = primary.root.all().into_iter().filter(|it| it.role == Role::Primary);
+    promoted.all(|it| runner.has_run(&primary.name, &it.id()))
 }
 
 /// Records that no resource of this definition runs, whatever its agents report.

@@ -207,7 +207,7 @@ impl Runner {
         let (before, after) = (Layout::new(&old.root), Layout::new(&new.root));
         self.finish_stops(&old.name, &before).await;
         let mut delta = Delta::between(&before, &after);
-        self.resume_restart(&new.name, &after, &mut delta);
+        self.resume_restart(&new.name, &before, &after, &mut delta);
         self.adapt_to_parts(&new.name, &after, &mut delta);
         let mut stops = Sequence::stop(&before, &delta.stop);
         self.take(&old.name, &before, &mut stops).await;
@@ -312,7 +312,7 @@ impl Runner {
     }
 
     /// Whether a resource may have been started on this host, and not stopped since.
-    fn has_run(&self, service: &str, resource: &str) -> bool {
+    pub(crate) fn has_run(&self, service: &str, resource: &str) -> bool {
         self.memory().ran.contains(service, resource)
     }
 

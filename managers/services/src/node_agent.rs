@@ -235,7 +235,10 @@ impl NodeAgent {
             Standing::Acting => {}
             Standing::Outside if !self.lost => return actions,
             Standing::Outside | Standing::Lost => {
-                self.lost = true;
+                if !std::mem::replace(&mut self.lost, true) {
+                    // The failed stop of a removed service must not delay the others.
+                    self.stop_at = None;
+                }
                 self.outbox.clear();
                 // The operators have already received an error.
                 self.requests.clear();

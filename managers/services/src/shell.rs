@@ -345,7 +345,8 @@ impl Manager {
     fn on_news(&mut self, news: News) {
         match news {
             News::Ended(service, outcome) => {
-                let is_sure = self.state.shared.services().get(&service).is_some_and(|it| it.sure);
+                let record = self.state.shared.services().get(&service);
+                let is_sure = record.is_some_and(|it| it.sure && it.owner == Some(self.me));
                 if is_sure && matches!(outcome, Outcome::NotStopped(_)) {
                     self.jobs.forget(&service);
                 }

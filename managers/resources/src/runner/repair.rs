@@ -38,6 +38,8 @@ impl Runner {
         let mut handled = BTreeSet::new();
         let mut outcome = Outcome::Done;
         let answers = self.ask_these(&layout, which.collect()).await;
+        // After a freeze, these answers show what is left to do of an interrupted restart.
+        self.replace_restarting(&service.name, None);
         let unanswered = self.unanswered(service, &layout, &answers);
         for (place, answer) in answers {
             let reason = match answer {
@@ -144,13 +146,22 @@ impl Runner {
         std::mem::replace(&mut self.memory().watches.get_mut(service)?.restarting, root)
     }
 
-    /// Adds the starts of a restart that the change has interrupted. Otherwise it could start a
-    /// child without its parent.
-    pub(super) fn resume_restart(&self, service: &str, layout: &Layout<'_>, delta: &mut Delta) {
+    /// Adds a restart that the change has interrupted. Otherwise the change could start a child
+    /// without its parent.
+    pub(super) fn resume_restart(
+        &self,
+        service: &str,
+        old: &Layout<'_>,
+        new: &Layout<'_>,
+        delta: &mut Delta,
+    ) {
         let Some(id) = self.replace_restarting(service, None) else { return };
-        if let Some(root) = (0..layout.count()).find(|it| layout.resource(*it).id() == id) {
-            delta.start_too(layout, &layout.subtree(root));
-        }
+        let subtree = |layout: &Layout<'_>| {
+            let root = (0..layout.count()).find(|it| layout.resource(*it).id() == id);
+            root.map(|it| layout.subtree(it)).unwrap_or_default()
+        };
+        delta.stop.extend(subtree(old));
+        delta.start_too(new, &subtree(new));
     }
 
     /// Recovers the smallest independent subtree that contains the failed resource. Returns the

@@ -6,7 +6,7 @@
 
 mod witness;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use common::internal::copies::Ballot;
@@ -42,6 +42,8 @@ pub struct Promotions {
     /// The records on disk. Only these are reported.
     stored: Records,
     vetoes: Vetoes,
+    /// Primaries that a change may have demoted here, whatever the state shows.
+    pub(crate) demoted: BTreeSet<String>,
     observed: BTreeMap<String, Observed>,
     /// The last generation in which each primary has run here. It outlasts the observations.
     last_runs: BTreeMap<String, u64>,
@@ -96,6 +98,7 @@ impl Promotions {
             records,
             stored,
             vetoes,
+            demoted: BTreeSet::new(),
             observed,
             last_runs: BTreeMap::new(),
             began: Duration::from_millis(agent.arrival),
@@ -212,12 +215,9 @@ impl Promotions {
         name: &str,
         primary: &Service,
     ) -> BTreeMap<u32, Duration> {
-        // A change can demote the primary without a step of its service.
-        let instance = services.instance_for(name, self.me);
-        let may_be_demoted =
-            services.may_change(name) || instance.is_some_and(|(it, _)| services.may_change(it));
-        let is_primary =
-            self.observed[name].is_fresh && primary.owner == Some(self.me) && !may_be_demoted;
+        let is_primary = self.observed[name].is_fresh
+            && primary.owner == Some(self.me)
+            && !self.demoted.contains(name);
         let reports = services.evidence(name).into_iter().flat_map(|it| &it.reports);
         reports
             .filter(|(id, _)| is_primary && **id != self.me && services.follows(name, **id))

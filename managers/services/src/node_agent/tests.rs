@@ -182,3 +182,13 @@ fn a_service_that_no_node_could_start_is_tried_again_after_the_backoff() {
     assert_eq!(jobs_after(START_BACKOFF), []);
     plant(None);
 }
+
+#[test]
+fn a_removed_service_that_does_not_stop_delays_no_stop_after_a_loss_of_quorum() {
+    let mut node = running(Recovery::Restart);
+    let outcome = Outcome::NotStopped("its script is missing".to_owned());
+    let failed = || Input::Ended { service: "service:old".to_owned(), outcome: outcome.clone() };
+    assert_eq!(node.step(Standing::Acting, failed()), [Job::Stop]);
+    assert_eq!(node.step(Standing::Acting, failed()), []);
+    assert_eq!(node.step(Standing::Lost, Input::Nothing), [Job::Stop, Job::Stop]);
+}

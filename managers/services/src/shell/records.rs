@@ -54,7 +54,12 @@ impl Manager {
             Some((clone.clone(), Primary { node, is_forced, is_elsewhere }))
         };
         self.jobs.shared().set_primaries(services.primaries().filter_map(primary).collect());
+        let demoted = services.primaries().map(|(_, name)| name).filter(|name| {
+            let instance = services.instance_for(name, self.me);
+            instance.is_some_and(|(instance, _)| self.jobs.may_be_demoted(name, instance))
+        });
         if let Some(promotions) = Promotions::of(&mut self.node_agent) {
+            promotions.demoted = demoted.cloned().collect();
             promotions.set_vetoes(self.vetoes.borrow().clone());
             promotions.set_witness(self.witness.view());
         }

@@ -158,5 +158,5 @@ async fn a_change_that_interrupts_a_restart_starts_the_parent_first() {
     }
     lab.log();
     assert!(lab.runner.apply(&old, &new).await.outcome.is_good());
-    assert_eq!(lab.log(), ["stop db", "start disk", "start db"]);
+    assert_eq!(lab.log(), ["stop db", "stop disk", "start disk", "start db"]);
 }

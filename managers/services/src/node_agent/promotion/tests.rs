@@ -10,7 +10,7 @@ use common::replica::{Standing, announce};
 
 use super::{MAX_PAUSE, Promotions, Records};
 use crate::clones::ClonePolicy;
-use crate::machine::promotion::{CONSENT, Message};
+use crate::machine::promotion::CONSENT;
 use crate::machine::{
     Command, Job, Operation, Outcome, Phase, RULES, RULES_3, Request, Services, Ticket,
 };
@@ -168,14 +168,12 @@ fn a_secondary_is_current_only_after_the_manager_of_the_primary_has_seen_it() {
 
 #[test]
 fn no_secondary_becomes_current_during_a_change_of_the_primary() {
-    for changing in [PRIMARY, "clone:db@node1"] {
-        let mut pair = Pair::new(RULES);
-        for names in [vec![changing.to_owned()], Vec::new()] {
-            let report = pair.services.due_changes(1, 1, names.iter(), BTreeMap::new()).unwrap();
-            pair.services.on_message(1, Message::Changes(report, 0));
-            pair.request("clone:db@node2", Operation::Restart);
-            assert_eq!(pair.are_current(), [true, names.is_empty()], "{changing}");
-        }
+    let mut pair = Pair::new(RULES);
+    for is_demoted in [true, false] {
+        let promotions = Promotions::of(pair.agents.get_mut(&1).unwrap()).unwrap();
+        promotions.demoted = is_demoted.then(|| PRIMARY.to_owned()).into_iter().collect();
+        pair.request("clone:db@node2", Operation::Restart);
+        assert_eq!(pair.are_current(), [true, !is_demoted]);
     }
 }
 

@@ -37,6 +37,13 @@ impl Jobs {
         self.changes.get(name).is_some_and(|it| *it.last.borrow() != Some(Ok(())))
     }
 
+    /// Whether a change may have demoted a primary, which the state still shows as running.
+    pub(in crate::shell) fn may_be_demoted(&self, primary: &str, instance: &str) -> bool {
+        let used = self.had.get(primary).and_then(|all| all.first());
+        let is_promoted = used.is_some_and(|it| resources::internal::is_promoted(&self.runner, it));
+        !is_promoted || self.is_changing(primary) || self.is_changing(instance)
+    }
+
     /// The services whose new definitions are being applied, or have to be.
     pub(in crate::shell) fn unchanged(&self) -> impl Iterator<Item = &String> {
         let changing = self.changes.keys().filter(|name| self.is_changing(name));

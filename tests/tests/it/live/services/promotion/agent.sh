@@ -1,7 +1,7 @@
 #!/bin/sh
 # A promotable OCF agent that logs its actions in a directory of all hosts. With a file veto.HOST,
 # a secondary must not be promoted. A demotion restarts the instance, as that of PostgreSQL does.
-# With a file slow, a start takes some seconds, and a promotion longer.
+# With a file slow, a start takes some seconds, and a promotion longer. With broken.HOST, that fails.
 dir=$OCF_RESKEY_dir
 role=$dir/role.$(cat /proc/sys/kernel/random/boot_id)
 case $1 in
@@ -23,6 +23,7 @@ start)
 stop) rm -f "$role" ;;
 promote)
     [ ! -e "$dir/slow" ] || sleep 8
+    [ ! -e "$dir/broken.$(hostname)" ] || exit 1
     echo 8 >"$role"
     ;;
 demote)

@@ -165,6 +165,25 @@ fn a_consent_on_a_wiped_host_is_not_overruled_by_an_old_primary() {
 }
 
 #[test]
+fn a_secondary_that_starts_after_a_change_has_demoted_the_primary_is_not_promoted() {
+    with_site(true, |site| {
+        site.boot_all();
+        site.ok(0, "cluster standby iscsi2 --force && cluster service freeze db");
+        let change = "cluster service change db --force --resource ocf:type=test:db";
+        site.ok(0, &format!("{change},dir={}/.", site.dir));
+        site.ok(0, &format!("grep -x 'demote iscsi1' {}/log", site.dir));
+        site.ok(0, "cluster unstandby iscsi2");
+        site.until(0, "clustat | grep -E 'clone:db@iscsi2 .* started'");
+        site.actions();
+        site.ok(0, &format!("touch {0}/slow {0}/broken.iscsi1 && clusvcadm -U db", site.dir));
+        let is_down = "clustat | grep -E 'service:db .* stopped'";
+        site.until(0, &format!("grep promote {}/log || {is_down}", site.dir));
+        assert!(!site.actions().contains(&"promote iscsi2".to_owned()));
+        site.ok(0, "cluster service show db | grep 'iscsi2: it may have missed writes'");
+    });
+}
+
+#[test]
 fn a_restart_of_the_whole_clone_needs_no_consent() {
     with_site(true, |site| {
         site.rack.on(&[0, 1, 2]);
