@@ -70,3 +70,15 @@ fn force_expected_applies_to_all_members() {
     assert_eq!(electorate.voter(node(2)).expected, Votes::new(2));
     assert_eq!(electorate.voter(node(3)).expected, Votes::new(4), "the configured number");
 }
+
+#[test]
+fn a_new_configuration_keeps_what_a_member_has_announced_of_its_witness() {
+    let mut electorate = electorate();
+    electorate.enter(node(1), Votes::new(4));
+    electorate.set_device(node(1), Votes::ONE, true);
+    electorate.set_losses(node(1), 7);
+    let votes = [1, 2].map(|id| (node(id), Votes::ONE));
+    electorate.reconfigure(&Config::new(node(1), votes.into(), None, false).expect("valid"));
+    let Voter { device, is_witness, losses, .. } = electorate.voter(node(1));
+    assert_eq!((device, is_witness, losses), (Votes::ONE, true, 7));
+}

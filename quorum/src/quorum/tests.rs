@@ -415,3 +415,31 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn with_the_two_node_rule_of_corosync_the_absent_node_is_a_rival() {
+    for two_node in [false, true] {
+        let mut quorum = configured(&[1, 1], None, false);
+        join(&mut quorum, &[1], 2);
+        let config = quorum.config.clone();
+        let config = config.with_corosync_rules(two_node, Rules::default(), Rules::default());
+        assert_eq!(quorum.rivals(&config).is_some(), two_node);
+    }
+}
+
+#[test]
+fn two_nodes_that_start_together_in_two_node_mode_report_no_difference() {
+    let mut quorum = configured(&[1, 1], Some(1), true);
+    join(&mut quorum, &[1, 2], 1);
+    while let Some(output) = quorum.poll() {
+        assert!(!matches!(output, Output::ConfigDiffers { .. }), "{output:?}");
+    }
+}
+
+#[test]
+fn nodes_without_quorum_wait_for_all_if_one_of_them_has_that_rule() {
+    let mut quorum = configured(&[1, 1, 1], None, false);
+    let waiting = State { wait_for_all: true, ..state(3) };
+    quorum.on_states(NOW, &[(node(1), state(3)), (node(2), waiting)].into());
+    assert_eq!(shown(&quorum), (3, 2, 2, false));
+}

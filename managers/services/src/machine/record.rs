@@ -219,3 +219,14 @@ impl Service {
         }
     }
 }
+
+#[test]
+fn a_problem_of_the_checks_is_dated_by_its_first_report() {
+    let mut service = Service::default();
+    for (words, stopped, at, since) in
+        [("slow", false, 1, 1), ("hangs", false, 2, 1), ("down", true, 3, 3), ("", false, 4, 0)]
+    {
+        service.on_unanswered(words.to_owned(), stopped, at);
+        assert_eq!(service.unanswered_since, since, "{words}");
+    }
+}

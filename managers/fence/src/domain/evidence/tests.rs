@@ -1,5 +1,7 @@
 use super::{Domain, Evidence};
-use crate::domain::{Command, FenceAttempt, Host, Proof, RULES, Report, Seen, Verdict};
+use crate::domain::{
+    Command, FenceAttempt, FenceReason, Host, Proof, RULES, Report, Seen, Verdict,
+};
 
 /// Fence domain with two nodes. All daemons support the new rules.
 fn two() -> Domain {
@@ -332,4 +334,15 @@ fn under_the_old_rules_a_node_that_left_without_services_is_away() {
     let mut never_joined = one_under(0, &[1, 2]);
     report(&mut never_joined, &[1], true);
     assert_eq!(proof(&never_joined, ""), Some(Evidence::Away));
+}
+
+/// A node that is only absent would get the delay of a late start.
+#[test]
+fn a_lost_node_with_services_counts_as_dead() {
+    let mut domain = two();
+    domain.on_command(2, Command::Leave { at: 4 });
+    domain.on_view([(1, 1)]);
+    report(&mut domain, &[1], false);
+    domain.on_command(1, Command::Guard { node: 2, boot: "second".to_owned() });
+    assert_eq!(domain.nodes[&2].victim.as_ref().map(|it| it.why), Some(FenceReason::Died));
 }
