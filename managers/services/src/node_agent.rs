@@ -333,6 +333,12 @@ impl NodeAgent {
         }
     }
 
+    /// Ends the attempts to stop a service of which, by the word of an operator, nothing runs here.
+    pub(crate) fn forget(&mut self, service: &str) {
+        self.local.remove(service);
+        self.half_stopped.remove(service);
+    }
+
     /// Stops all services after a loss of quorum.
     fn give_up(&mut self, now: Duration, services: &Services, actions: &mut Vec<Action>) {
         if planted!(LossIgnored) {

@@ -347,10 +347,12 @@ impl Manager {
             News::Ended(service, outcome) => {
                 let record = self.state.shared.services().get(&service);
                 let is_sure = record.is_some_and(|it| it.sure && it.owner == Some(self.me));
-                if is_sure && matches!(outcome, Outcome::NotStopped(_)) {
+                let is_confirmed = is_sure && matches!(outcome, Outcome::NotStopped(_));
+                self.defer(Input::Ended { service: service.clone(), outcome });
+                if is_confirmed {
                     self.jobs.forget(&service);
+                    self.node_agent.forget(&service);
                 }
-                self.defer(Input::Ended { service, outcome });
             }
             News::Unanswered(service, report) => self.defer(Input::Unanswered { service, report }),
             // The step resumes the health checks, and reports the end of the change.

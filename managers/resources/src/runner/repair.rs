@@ -8,7 +8,7 @@ use super::job::{Answer, JobAction};
 use super::{Checked, Failure, Outcome, Runner};
 use crate::delta::Delta;
 use crate::order::{Failed, Layout, Sequence};
-use crate::plan::{FailureScope, Service};
+use crate::plan::{FailureScope, Role, Service};
 use crate::schedule::Watch;
 
 /// Interval for truncating the output files of services.
@@ -38,8 +38,7 @@ impl Runner {
         let mut handled = BTreeSet::new();
         let mut outcome = Outcome::Done;
         let answers = self.ask_these(&layout, which.collect()).await;
-        // After a freeze, these answers show what is left to do of an interrupted restart.
-        self.replace_restarting(&service.name, None);
+        self.note_repairs(&service.name, &layout, &answers);
         let unanswered = self.unanswered(service, &layout, &answers);
         for (place, answer) in answers {
             let reason = match answer {
@@ -140,6 +139,21 @@ impl Runner {
             (self.log)(&format!("{id} failed and has recovered: {reason}"));
         }
         recovered
+    }
+
+    /// Notes what an operator may have done during a freeze: a promotion, or the rest of a restart.
+    fn note_repairs(&self, service: &str, layout: &Layout<'_>, answers: &[(usize, Answer)]) {
+        if answers.iter().any(|(_, answer)| *answer != Answer::Done) {
+            return;
+        }
+        for resource in answers.iter().map(|(place, _)| layout.resource(*place)) {
+            if resource.role == Role::Primary {
+                self.set_ran(service, &resource.id(), true);
+            }
+            if let Some(watch) = self.memory().watches.get_mut(service) {
+                watch.restarting.take_if(|root| *root == resource.id());
+            }
+        }
     }
 
     fn replace_restarting(&self, service: &str, root: Option<String>) -> Option<String> {

@@ -267,7 +267,8 @@ impl Promotions {
         if runs {
             observed.has_run = true;
             self.last_runs.insert(name.to_owned(), primary.generation);
-            let follows = |id: &u32| *id != me && services.follows(name, *id);
+            let counts = |id: &u32| !self.demoted.contains(name) || record.secondaries.contains(id);
+            let follows = |id: &u32| *id != me && services.follows(name, *id) && counts(id);
             secondaries = nodes.iter().copied().filter(follows).collect();
         }
         let is_due = runs && (record.is_tentative() || now >= observed.ticked.1 + TICK)

@@ -192,3 +192,13 @@ fn a_removed_service_that_does_not_stop_delays_no_stop_after_a_loss_of_quorum() 
     assert_eq!(node.step(Standing::Acting, failed()), []);
     assert_eq!(node.step(Standing::Lost, Input::Nothing), [Job::Stop, Job::Stop]);
 }
+
+#[test]
+fn a_removed_service_is_left_alone_after_the_confirmation_of_its_stop() {
+    let mut node = running(Recovery::Restart);
+    let outcome = Outcome::NotStopped("its script is missing".to_owned());
+    node.node_agent.receive(node.now, Input::Ended { service: "service:old".to_owned(), outcome });
+    node.node_agent.forget("service:old");
+    assert_eq!(node.step(Standing::Acting, Input::Nothing), []);
+    assert_eq!(node.node_agent.weight(), 1);
+}

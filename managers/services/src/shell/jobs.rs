@@ -284,10 +284,7 @@ impl Jobs {
         for service in self.had.get(name).into_iter().flatten().chain(self.services.get(name)) {
             resources::internal::forget(&self.runner, service);
         }
-        // The node agent repeats the stop of a removed service, which needs a definition.
-        if self.services.contains_key(name) {
-            self.drop_definitions(name);
-        }
+        self.drop_definitions(name);
     }
 
     fn drop_definitions(&mut self, name: &str) {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::{Lab, failed};
-use crate::internal::Primary;
+use crate::internal::{Primary, is_promoted};
 use crate::order::Layout;
 use crate::plan::{FailureScope, Plan, Service};
 use crate::runner::{Outcome, Runner};
@@ -236,4 +236,18 @@ async fn an_agent_learns_the_primary_and_can_forbid_its_promotion() {
     set(true);
     assert_eq!(lab.runner.start(&primary).await, Outcome::Done);
     assert!(shared.vetoes().borrow().is_empty());
+}
+
+#[tokio::test]
+async fn a_primary_that_was_promoted_by_hand_counts_after_its_next_check() {
+    let lab = Lab::new("promoted-by-hand");
+    let clone = "<clone name=\"db\" promotable=\"1\"><ocf type=\"test:roles\" dir=\"DIR\">\
+                 <action name=\"status\" interval=\"10\"/></ocf></clone>";
+    let primary = services(&lab, clone).await.remove(1);
+    std::fs::write(lab.dir.join("role"), "8").unwrap();
+    assert!(!is_promoted(&lab.runner, &primary));
+    lab.runner.check(&primary).await;
+    lab.runner.expire_checks(&primary.name);
+    assert!(lab.runner.check(&primary).await.outcome.is_good());
+    assert!(is_promoted(&lab.runner, &primary));
 }

@@ -172,8 +172,10 @@ fn no_secondary_becomes_current_during_a_change_of_the_primary() {
     for is_demoted in [true, false] {
         let promotions = Promotions::of(pair.agents.get_mut(&1).unwrap()).unwrap();
         promotions.demoted = is_demoted.then(|| PRIMARY.to_owned()).into_iter().collect();
-        pair.request("clone:db@node2", Operation::Restart);
+        pair.request("clone:db@node2", Operation::Disable);
+        pair.request("clone:db@node2", Operation::Enable { target: None, only: false });
         assert_eq!(pair.are_current(), [true, !is_demoted]);
+        assert_eq!(pair.report(1).record.secondaries.is_empty(), is_demoted);
     }
 }
 
