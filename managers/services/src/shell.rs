@@ -497,7 +497,7 @@ impl Manager {
         }
         if self.version >= services.policies().version {
             for (service, outcome) in self.jobs.give_up() {
-                self.defer(Input::Ended { service, outcome });
+                self.on_news(News::Ended(service, outcome));
             }
         }
     }

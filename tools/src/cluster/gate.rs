@@ -5,7 +5,7 @@
 
 pub(super) mod approval;
 pub(crate) mod config;
-mod handover;
+pub(super) mod handover;
 mod releases;
 
 use api::forecast::{Change, Effect, EffectKind, forecast};

@@ -120,6 +120,9 @@ fn remove(draft: &mut Draft, name: &str) -> Checked<Plan> {
     let mut stops = vec![Step::Note(format!("stopping {id}"))];
     // The primary stops first.
     for name in primary.iter().chain([&service]).map(Service::id) {
+        if let Some(objection) = gate::handover::failed_stop(view, &name).filter(|_| !draft.force) {
+            return Err(vec![objection]);
+        }
         let parts = || live::parts(view, &name);
         stops.push(Step::Operate(parts().map(|it| it.0.clone()).collect(), Operation::Disable));
         let due = parts().filter(|(name, it)| live::is_due(view, name, it)).map(|it| it.0.clone());

@@ -143,7 +143,9 @@ impl Runner {
 
     /// Notes what an operator may have done during a freeze: a promotion, or the rest of a restart.
     fn note_repairs(&self, service: &str, layout: &Layout<'_>, answers: &[(usize, Answer)]) {
-        if answers.iter().any(|(_, answer)| *answer != Answer::Done) {
+        // A change of its instance may have stopped a primary during the checks.
+        let is_stopped = !self.memory().watches.contains_key(service);
+        if is_stopped || answers.iter().any(|(_, answer)| *answer != Answer::Done) {
             return;
         }
         for resource in answers.iter().map(|(place, _)| layout.resource(*place)) {

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use api::ServiceView;
+use api::{Phase, ServiceView};
 
 use crate::cluster::finding::Finding;
 use crate::cluster::live;
@@ -16,6 +16,17 @@ fn exclusive(kind: &str, keys: &BTreeMap<String, String>) -> Option<String> {
     // A reference to an address may omit the prefix length, and then has no attributes.
     let named = |name: &str| keys.get("ref").filter(|_| name == "address");
     confdb::resources::exclusive(kind, |name| keys.get(name).or_else(|| named(name)).cloned())
+}
+
+/// Objects if a service may still have its resources. To disable it would confirm the opposite,
+/// which only an operator can know.
+pub(in crate::cluster) fn failed_stop(view: &ServiceView, id: &str) -> Option<Finding> {
+    let (name, record) = live::parts(view, id).find(|(_, it)| it.phase == Phase::Failed)?;
+    let node = record.owner.map(|id| view.services.policies().name(id));
+    let what = format!("{name} has failed to stop, and may still run");
+    let name = text::quote(name);
+    let remedy = format!("make sure that nothing of it runs, then: cluster service disable {name}");
+    Some(Finding::problem(node, what, remedy))
 }
 
 pub(super) fn objections(
@@ -33,6 +44,9 @@ pub(super) fn objections(
         let used = exclusive(kind, keys)?;
         // The last user of a promotable clone is its primary.
         let old = *users.get(&used).filter(|all| !all.contains(&id))?.last()?;
+        if let Some(objection) = failed_stop(view, old) {
+            return Some(objection);
+        }
         let owner = live::parts(view, old).find_map(|(_, it)| it.owner)?;
         let what = format!("{id} could use {used} before {old} has released it");
         let remedy = format!("stop it first: cluster service disable {}", text::quote(old));

@@ -202,3 +202,12 @@ cluster apply changed >/dev/null 2>&1 &
 until cluster log | grep -q 'changing'; do sleep 0.1; done
 cluster service freeze www
 test -e slow.iscsi1
+
+# A removal fails to stop the service.
+sed -i 's/^stop) /&exit 1; /' job
+gives 1 'failed' cluster service remove www
+gives 3 'has failed to stop, and may still run' cluster service remove www
+has 'cluster service disable' output
+rm job.iscsi1
+cluster service disable service:www
+gives 0 'stopped and removed' cluster service remove www

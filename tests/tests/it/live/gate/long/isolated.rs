@@ -46,6 +46,11 @@ fn a_running_service_keeps_its_address_to_itself() {
 }
 
 #[test]
+fn the_removal_of_a_service_does_not_confirm_its_failed_stop() {
+    on_cluster("A removal fails to stop");
+}
+
+#[test]
 fn a_freeze_waits_for_a_change() {
     on_cluster("A freeze follows");
 }
