@@ -120,7 +120,7 @@ fn remove(draft: &mut Draft, name: &str) -> Checked<Plan> {
     let mut stops = vec![Step::Note(format!("stopping {id}"))];
     // The primary stops first.
     for name in primary.iter().chain([&service]).map(Service::id) {
-        if let Some(objection) = gate::handover::failed_stop(view, &name).filter(|_| !draft.force) {
+        if let Some(objection) = gate::handover::failed_stop(view, &name) {
             return Err(vec![objection]);
         }
         let parts = || live::parts(view, &name);

@@ -206,7 +206,7 @@ test -e slow.iscsi1
 # A removal fails to stop the service.
 sed -i 's/^stop) /&exit 1; /' job
 gives 1 'failed' cluster service remove www
-gives 3 'has failed to stop, and may still run' cluster service remove www
+gives 3 'has failed to stop, and may still run' cluster service remove www --force
 has 'cluster service disable' output
 rm job.iscsi1
 cluster service disable service:www
