@@ -65,6 +65,8 @@ impl Pair {
 fn start() -> Receiver<Pair> {
     let name = format!("capi-{}.sock", std::process::id());
     let path = std::env::temp_dir().join(name);
+    // The socket outlives its process, so an earlier test with the same pid may have left one.
+    let _ = std::fs::remove_file(&path);
     let listener = UnixListener::bind(&path).unwrap();
     // SAFETY: all tests that read the environment wait for this function.
     unsafe { std::env::set_var("CLUSTER_SOCKET", &path) };

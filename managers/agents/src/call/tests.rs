@@ -11,7 +11,10 @@ fn shell(script: &str) -> Call {
 /// Child processes keep running, with their output in a file of this name.
 fn staying(name: &str) -> Children {
     let file = format!("agents-{}-{name}", std::process::id());
-    Children::Stay(std::env::temp_dir().join(file))
+    let path = std::env::temp_dir().join(file);
+    // An earlier test with the same pid may have left it.
+    let _ = std::fs::remove_file(&path);
+    Children::Stay(path)
 }
 
 /// Parses the process id that the program printed.

@@ -61,6 +61,8 @@ impl Drop for Lab {
 impl Lab {
     fn new(name: &str) -> Self {
         let dir = std::env::temp_dir().join(format!("resources-{}-{name}", std::process::id()));
+        // An agent of an earlier test with the same pid may have written to it after the cleanup.
+        let _ = fs::remove_dir_all(&dir);
         let folders = Folders { own: dir.join("own"), ocf: dir.join("ocf") };
         let [systemctl, systemd, units, guests, work] =
             ["systemctl", "systemd", "units", "guests", "work"].map(|name| dir.join(name));
