@@ -32,8 +32,8 @@ pub async fn apply(
     runner.apply_with(old, new, before_starts).await
 }
 
-/// Like [`Runner::probe`], but the service does not count as stopped if a resource runs that it has
-/// started with one of the `older` definitions.
+/// Like [`Runner::probe`], but also checks the resources that were started under the `older`
+/// definitions. If one of them runs, the service does not count as stopped.
 pub async fn probe(runner: &Runner, service: &Service, older: &[Arc<Service>]) -> Found {
     runner.probe_with(service, older).await
 }
