@@ -122,7 +122,11 @@ impl Task {
             ]
         };
         let is_offered = |task: &Self| offered.iter().any(|it| it.label() == task.label());
-        all(name).into_iter().filter(is_offered).collect()
+        // Disabling the clone would confirm that nothing of a failed instance runs.
+        let mut records = instances.iter().filter_map(|it| view.services.services().get(&it.name));
+        let has_failed = records.any(|it| it.phase == Phase::Failed);
+        let is_safe = |task: &Self| !(has_failed && matches!(task, Self::Stop { .. }));
+        all(name).into_iter().filter(is_offered).filter(is_safe).collect()
     }
 
     pub(crate) fn for_node(state: &ClusterState, node: &client::Node) -> Option<Self> {
@@ -161,5 +165,37 @@ impl fmt::Display for Task {
             Self::Maintenance { on } => write!(f, "turn maintenance mode {}", switch(*on)),
             Self::Action(action) => action.fmt(f),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use services::machine::{Command, Done, Outcome};
+
+    use super::*;
+    use crate::state::tests::services;
+
+    #[test]
+    fn a_clone_with_an_instance_that_did_not_stop_has_no_stop_button() {
+        let offers_stop = |view: &ServiceView| {
+            let tasks = Task::for_clone(view, "clone:web", &Vec::from_iter(&view.facts()));
+            tasks.iter().any(|it| matches!(it, Task::Stop { .. }))
+        };
+        let mut view = services(false);
+        let name = view.facts().remove(0).name;
+        let mut policies = view.services.policies().clone();
+        policies.version += 1;
+        policies.services.insert("service:second".to_owned(), policies.services[&name].clone());
+        policies.nodes.values_mut().for_each(|it| it.fenced = false);
+        view.services.on_command(1, Command::Configure(Box::new(policies), 2));
+        assert!(offers_stop(&view));
+
+        for result in [Outcome::Broken(String::new()), Outcome::NotStopped(String::new())] {
+            let generation = view.services.services()[&name].generation;
+            let done = Done { service: name.clone(), generation, result, at: 3 };
+            view.services.on_command(1, Command::Done(done));
+        }
+        assert_eq!(view.services.services()[&name].phase, Phase::Failed);
+        assert!(!offers_stop(&view));
     }
 }
