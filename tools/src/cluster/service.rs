@@ -20,11 +20,13 @@ use self::plan::Service;
 use self::verbs::Verb;
 use super::command::{Checked, Plan, Status, Step};
 use super::condition::Condition;
+use super::doubt::warn_of_parts_and_copies;
 use super::draft::Draft;
 use super::edit::{descendants, value};
 use super::finding::Finding;
 use super::gate;
 use super::gate::config::Words;
+use super::gate::handover::check_stoppable;
 use super::{Session, live};
 
 impl Session<'_, '_, '_> {
@@ -120,14 +122,18 @@ fn remove(draft: &mut Draft, name: &str) -> Checked<Plan> {
     let mut stops = vec![Step::Note(format!("stopping {id}"))];
     // The primary stops first.
     for name in primary.iter().chain([&service]).map(Service::id) {
-        if let Some(objection) = gate::handover::failed_stop(view, &name) {
-            return Err(vec![objection]);
-        }
+        check_stoppable(view, &name)?;
+        // It may fail in the meantime, for example while its primary stops.
+        let id = name.clone();
+        stops.push(Step::later(move |cluster| {
+            check_stoppable(live::services(&cluster.facts()?)?, &id).map(|()| Vec::new())
+        }));
         let parts = || live::parts(view, &name);
         stops.push(Step::Operate(parts().map(|it| it.0.clone()).collect(), Operation::Disable));
         let due = parts().filter(|(name, it)| live::is_due(view, name, it)).map(|it| it.0.clone());
         let enable = Operation::Enable { target: None, only: false };
         plan.undo.insert(0, Step::Operate(due.collect(), enable));
+        stops.push(warn_of_parts_and_copies(vec![name]));
     }
     plan.steps.splice(0..0, stops);
     plan.recovery = format!("{} explains its state", gate::show_command(&id));

@@ -3,8 +3,11 @@
 
 use std::collections::BTreeMap;
 
+use api::internal::{stray, stray_problem};
 use api::{Phase, ServiceView};
+use health::internal::Code;
 
+use crate::cluster::command::Checked;
 use crate::cluster::finding::Finding;
 use crate::cluster::live;
 use crate::cluster::service::hosts::Definition;
@@ -18,9 +21,22 @@ fn exclusive(kind: &str, keys: &BTreeMap<String, String>) -> Option<String> {
     confdb::resources::exclusive(kind, |name| keys.get(name).or_else(|| named(name)).cloned())
 }
 
-/// Objects if a service may still have its resources. To disable it would confirm the opposite,
-/// which only an operator can know.
-pub(in crate::cluster) fn failed_stop(view: &ServiceView, id: &str) -> Option<Finding> {
+/// Refuses a service that may keep its resources after a stop. To disable it would confirm the
+/// opposite, which only an operator can know.
+pub(in crate::cluster) fn check_stoppable(view: &ServiceView, id: &str) -> Checked<()> {
+    let copy = || live::parts(view, id).find_map(|(name, _)| stuck_copy(view, name));
+    failed_stop(view, id).or_else(copy).map_or(Ok(()), |objection| Err(vec![objection]))
+}
+
+/// A copy beside that of the owner, which the cluster could not stop.
+fn stuck_copy(view: &ServiceView, name: &str) -> Option<Finding> {
+    let copy = stray(&view.services, name).filter(|it| it.error.is_some())?;
+    let found = stray_problem(view, name).filter(|it| it.code == Code::SecondCopy)?;
+    let health::Problem { what, why, remedy, .. } = found.problem;
+    Some(Finding::problem([copy.node], format!("{what}: {why}"), remedy))
+}
+
+fn failed_stop(view: &ServiceView, id: &str) -> Option<Finding> {
     let (name, record) = live::parts(view, id).find(|(_, it)| it.phase == Phase::Failed)?;
     let node = record.owner.map(|id| view.services.policies().name(id));
     let what = format!("{name} has failed to stop, and may still run");

@@ -87,6 +87,7 @@ fn a_second_copy_that_does_not_stop_is_a_problem() {
     run("cluster wait --services", 1, &problem);
     run("cluster service restart www", 3, &problem);
     run(&format!("cluster service move www {other}"), 3, &problem);
+    run("cluster service remove www", 3, &problem);
     run("cluster status", 1, &remedy);
     // These files would survive the fencing.
     run(&format!("rm {part}.{other}*"), 0, "");
@@ -107,6 +108,18 @@ fn a_disabled_service_that_was_started_by_hand_is_shown_and_left_alone() {
     run(&format!("cluster service disable www && test -e {part}.iscsi1"), "may run on iscsi1");
     run("cluster service enable www && cluster service disable www", "");
     run(&format!("test ! -e {part}.iscsi1 && ! cluster status | grep 'may run on'"), "");
+}
+
+#[test]
+fn the_removal_of_a_disabled_service_warns_of_its_copy() {
+    let dir = Scratch::new("removed-copy").expect("the temporary directory is writable");
+    let Some((lab, part)) = with_part(&dir) else { return };
+    let _rack = start_managers(&lab);
+    let run = |line: &str, text| expect(&lab, 0, line, 0, text);
+    run("cluster wait --services && cluster service disable www && cluster maintenance on", "");
+    run(&format!("touch {part}.iscsi1; cluster maintenance off"), "");
+    run("until cluster status | grep 'may run on iscsi1'; do sleep 0.1; done", "NOTE");
+    run("cluster service remove www", "may run on iscsi1");
 }
 
 mod long {
