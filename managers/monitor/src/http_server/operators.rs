@@ -147,11 +147,13 @@ async fn act(server: &Server, visit: &Visit, fields: &Fields) -> Reply {
     let Some(action) = Task::from_fields(fields) else {
         return text(StatusCode::BAD_REQUEST, "unknown action\n");
     };
-    if matches!(action, Task::Action(Action::Confirm { .. })) {
-        if !fields.contains_key("sure") {
-            return refused(&action.sentence(), "You have not confirmed that the machine is off.");
-        }
-        // The node may have returned since the question, and failed again.
+    let is_confirmation = matches!(action, Task::Action(Action::Confirm { .. }));
+    if is_confirmation && !fields.contains_key("sure") {
+        return refused(&action.sentence(), "You have not confirmed that the machine is off.");
+    }
+    if is_confirmation || matches!(action, Task::Stop { .. }) {
+        // Since the question, the node may have returned and failed again, or the service may have
+        // failed to stop.
         server.watcher.refresh().await;
         if !action.is_offered(&server.watcher.state()) {
             return refused(&action.sentence(), CHANGED);

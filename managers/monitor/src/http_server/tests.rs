@@ -168,15 +168,15 @@ async fn operators_log_in_act_and_log_out() {
     while !send("GET /", cookie, "").await.contains("&lt;standby&gt;&lt;--&gt;&lt;iscsi3&gt;") {}
 
     // Browsers send each line break in a field as CR LF.
-    let stop = crate::task::Task::Stop { service: "a\nb".to_owned() };
-    let question = page::forms::question_of(&ClusterState::default(), &stop);
+    let start = crate::action::Action::Start { service: "a\nb".to_owned() };
+    let question = page::forms::question_of(&ClusterState::default(), &start.into());
     let inputs = question.split("type=\"hidden\" name=\"").skip(1).map(|it| {
         let parts: Vec<&str> = it.split('"').collect();
         (parts[0], parts[2].replace("&amp;", "&").replace('\n', "\r\n"))
     });
     let form = form_urlencoded::Serializer::new(String::new()).extend_pairs(inputs).finish();
     assert!(send("POST /act", cookie, &form).await.starts_with("HTTP/1.1 303 "));
-    assert!(send("GET /", cookie, "").await.contains("Stop a\nb"));
+    assert!(send("GET /", cookie, "").await.contains("Start a\nb"));
     assert!(send("POST /logout", cookie, "").await.contains("Max-Age=0"));
     assert!(send("GET /", cookie, "").await.contains(">Log in</a>"));
 }

@@ -211,3 +211,11 @@ has 'cluster service disable' output
 rm job.iscsi1
 cluster service disable service:www
 gives 0 'stopped and removed' cluster service remove www
+
+# A service fails between the question of the button Stop and its answer.
+log_in
+fetch '/act?do=stop&service=service:www'
+sed -i 's/^stop) /&exit 1; /' job
+gives 1 'failed' cluster service disable www
+gives 22 403 fetch /act -w '%{http_code}' -d 'do=stop&service=service:www'
+gives 0 failed clustat

@@ -51,6 +51,11 @@ fn the_removal_of_a_service_does_not_confirm_its_failed_stop() {
 }
 
 #[test]
+fn the_button_stop_does_not_confirm_a_failed_stop() {
+    on_cluster("A service fails between the question");
+}
+
+#[test]
 fn a_freeze_waits_for_a_change() {
     on_cluster("A freeze follows");
 }
