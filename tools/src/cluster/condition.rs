@@ -33,6 +33,8 @@ pub(super) enum Condition {
     },
     /// No copy that could not be stopped is recorded for a node.
     NoCopyOn(String),
+    /// No node may still run a removed service or clone.
+    NoRemains(String),
     /// These services and clones run, unless they are disabled.
     Running(Vec<String>),
     /// These services run after a maintenance or a freeze, and pass their checks.
@@ -72,6 +74,7 @@ impl fmt::Display for Condition {
             }
             Self::RunsOn(service, node) => write!(f, "{service} runs on {node}"),
             Self::NoCopyOn(node) => write!(f, "rgmanager knows that {node} has stopped"),
+            Self::NoRemains(service) => write!(f, "no copy of {service} runs"),
             Self::Managed(nodes) => write!(f, "rgmanager runs on {}", list(nodes)),
             Self::Member(node) => write!(f, "{node} is a member"),
             Self::Gone(node) => write!(f, "{node} has left"),
@@ -107,6 +110,7 @@ impl Condition {
                 running(facts, view()?, moving)
             }
             Self::NoCopyOn(node) => pending_if(has_stuck_copy(view()?, node), "the proof"),
+            Self::NoRemains(service) => no_remains(view()?, service),
             Self::Applied => applied(facts, view()?),
             Self::Settled(names) => settled(facts, view()?, names),
             Self::AtRest(names) => at_rest(facts, view()?, names),
@@ -256,6 +260,22 @@ fn probed(view: &ServiceView, names: &[String]) -> Result<(), Unmet> {
 pub(super) fn has_stuck_copy(view: &ServiceView, node: &str) -> bool {
     let mut copies = view.services.services().keys().filter_map(|it| stray(&view.services, it));
     copies.any(|it| it.node == node && it.error.is_some())
+}
+
+fn no_remains(view: &ServiceView, service: &str) -> Result<(), Unmet> {
+    for (name, record) in parts(view, service) {
+        if let Some(copy) = stray(&view.services, name) {
+            let what = format!("{name} is removed, but may still run on {}", copy.node);
+            let failed = copy.error.map(|error| Unmet::Failed(format!("{what}: {error}")));
+            return Err(failed.unwrap_or(Unmet::Pending(what)));
+        }
+        let what = format!("{name} is removed, but may still run: {}", describe(view, name));
+        if record.phase == Phase::Failed {
+            return Err(Unmet::Failed(what));
+        }
+        pending_if(record.owner.is_some(), what)?;
+    }
+    Ok(())
 }
 
 /// No other node than its owner has a copy of a service.

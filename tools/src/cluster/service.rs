@@ -11,7 +11,7 @@ mod reload;
 pub(super) mod resource;
 pub(super) mod verbs;
 
-use api::Operation;
+use api::{Goal, Operation};
 use confdb::{Handle, Tree};
 use serde_json::json;
 
@@ -20,7 +20,6 @@ use self::plan::Service;
 use self::verbs::Verb;
 use super::command::{Checked, Plan, Status, Step};
 use super::condition::Condition;
-use super::doubt::warn_of_parts_and_copies;
 use super::draft::Draft;
 use super::edit::{descendants, value};
 use super::finding::Finding;
@@ -131,13 +130,22 @@ fn remove(draft: &mut Draft, name: &str) -> Checked<Plan> {
         let parts = || live::parts(view, &name);
         stops.push(Step::Operate(parts().map(|it| it.0.clone()).collect(), Operation::Disable));
         let due = parts().filter(|(name, it)| live::is_due(view, name, it)).map(|it| it.0.clone());
-        let enable = Operation::Enable { target: None, only: false };
-        plan.undo.insert(0, Step::Operate(due.collect(), enable));
-        stops.push(warn_of_parts_and_copies(vec![name]));
+        plan.undo.insert(0, enable_if_disabled(due.collect()));
+        // The new version stops the copies that were started by hand.
+        plan.steps.push(Step::Wait(Condition::NoRemains(name)));
     }
     plan.steps.splice(0..0, stops);
     plan.recovery = format!("{} explains its state", gate::show_command(&id));
     Ok(plan.with_result(format!("{id} is stopped and removed")))
+}
+
+fn enable_if_disabled(mut names: Vec<String>) -> Step {
+    Step::later(move |cluster| {
+        let facts = cluster.facts()?;
+        let records = live::services(&facts)?.services.services();
+        names.retain(|name| records.get(name).is_some_and(|it| it.goal == Goal::Off));
+        Ok(vec![Step::Operate(names, Operation::Enable { target: None, only: false })])
+    })
 }
 
 /// Resources of a service, as `type:name`.

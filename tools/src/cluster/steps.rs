@@ -401,14 +401,20 @@ impl<'a> Steps<'a> {
             return Ok(());
         }
         let replies = self.cluster.operate(names, operation, self.seconds);
+        let is_done = |code: Code| {
+            // The record of a removed service ends with its stop.
+            let is_gone = code == Code::NoService && operation == Operation::Disable;
+            is_gone || matches!(code, Code::Success | Code::Runs)
+        };
         let is_refused = |reply: &Result<Code, Unknown>| match reply {
+            Ok(code) if is_done(*code) => false,
             Ok(code) => [Code::NoService, Code::Frozen, Code::Permission].contains(code),
             Err(why) => is_refusal(why),
         };
         self.note_reply(replies.iter().all(is_refused));
         for (name, reply) in names.iter().zip(&replies) {
             let why = match reply {
-                Ok(Code::Success | Code::Runs) => continue,
+                Ok(code) if is_done(*code) => continue,
                 Ok(_) if !is_strict && !is_refused(reply) => continue,
                 Ok(code) => {
                     let view = self.cluster.facts().ok().and_then(|facts| facts.services.ok());

@@ -84,7 +84,8 @@ pub(in crate::cluster) fn plan(
     let changes = Vec::from_iter(names.iter().map(|it| Change::Operate(it.clone(), operation)));
     let effects = gate::check(cluster, facts, &changes, force)?;
     let mut plan = Plan { effects, ..Plan::default() };
-    if matches!(verb, Verb::Enable | Verb::Disable) {
+    let is_configured = is_clone || view.services.policies().services.contains_key(&name);
+    if is_configured && matches!(verb, Verb::Enable | Verb::Disable) {
         make_lasting(cluster, facts, &name, verb == Verb::Disable, &mut plan)?;
     }
     let waits = is_clone && verb == Verb::Restart && live::has_primary(facts) && !force;

@@ -111,15 +111,18 @@ fn a_disabled_service_that_was_started_by_hand_is_shown_and_left_alone() {
 }
 
 #[test]
-fn the_removal_of_a_disabled_service_warns_of_its_copy() {
+fn the_removal_of_a_disabled_service_fails_if_its_copy_does_not_stop() {
     let dir = Scratch::new("removed-copy").expect("the temporary directory is writable");
     let Some((lab, part)) = with_part(&dir) else { return };
     let _rack = start_managers(&lab);
-    let run = |line: &str, text| expect(&lab, 0, line, 0, text);
-    run("cluster wait --services && cluster service disable www && cluster maintenance on", "");
-    run(&format!("touch {part}.iscsi1; cluster maintenance off"), "");
-    run("until cluster status | grep 'may run on iscsi1'; do sleep 0.1; done", "NOTE");
-    run("cluster service remove www", "may run on iscsi1");
+    let run = |line: &str, code, text| expect(&lab, 0, line, code, text);
+    run("cluster wait --services && cluster service disable www && cluster maintenance on", 0, "");
+    run(&format!("touch {part}.iscsi1 {part}.iscsi1.no-stop; cluster maintenance off"), 0, "");
+    run("until cluster status | grep 'may run on iscsi1'; do sleep 0.1; done", 0, "NOTE");
+    run("cluster service remove www", 1, "service:www is removed, but may still run");
+    run("cluster service show service:www", 0, "failed");
+    run(&format!("rm {part}.iscsi1*; cluster service disable service:www"), 0, "");
+    run("while cluster status | grep service:www; do sleep 0.1; done", 0, "");
 }
 
 mod long {
