@@ -25,7 +25,7 @@ use super::edit::{descendants, value};
 use super::finding::Finding;
 use super::gate;
 use super::gate::config::Words;
-use super::gate::handover::check_stoppable;
+use super::gate::handover::{check_stoppable, refuse_new_failures};
 use super::{Session, live};
 
 impl Session<'_, '_, '_> {
@@ -122,13 +122,14 @@ fn remove(draft: &mut Draft, name: &str) -> Checked<Plan> {
     // The primary stops first.
     for name in primary.iter().chain([&service]).map(Service::id) {
         check_stoppable(view, &name)?;
-        // It may fail in the meantime, for example while its primary stops.
-        let id = name.clone();
-        stops.push(Step::later(move |cluster| {
-            check_stoppable(live::services(&cluster.facts()?)?, &id).map(|()| Vec::new())
-        }));
         let parts = || live::parts(view, &name);
-        stops.push(Step::Operate(parts().map(|it| it.0.clone()).collect(), Operation::Disable));
+        let names = Vec::from_iter(parts().map(|it| it.0.clone()));
+        stops.push(refuse_new_failures(view, &names));
+        stops.push(Step::Operate(names.clone(), Operation::Disable));
+        if !draft.force && !names.is_empty() {
+            // A probe may still find a copy.
+            stops.push(Step::Wait(Condition::Settled(names)));
+        }
         let due = parts().filter(|(name, it)| live::is_due(view, name, it)).map(|it| it.0.clone());
         plan.undo.insert(0, enable_if_disabled(due.collect()));
         // The new version stops the copies that were started by hand.

@@ -7,7 +7,7 @@ use api::internal::{stray, stray_problem};
 use api::{Phase, ServiceView};
 use health::internal::Code;
 
-use crate::cluster::command::Checked;
+use crate::cluster::command::{Checked, Step};
 use crate::cluster::finding::Finding;
 use crate::cluster::live;
 use crate::cluster::service::hosts::Definition;
@@ -26,6 +26,18 @@ fn exclusive(kind: &str, keys: &BTreeMap<String, String>) -> Option<String> {
 pub(in crate::cluster) fn check_stoppable(view: &ServiceView, id: &str) -> Checked<()> {
     let copy = || live::parts(view, id).find_map(|(name, _)| stuck_copy(view, name));
     failed_stop(view, id).or_else(copy).map_or(Ok(()), |objection| Err(vec![objection]))
+}
+
+/// The step before a request to disable these services. It ends the command if one of them has
+/// failed since `view`, because the operator has not confirmed that stop.
+pub(in crate::cluster) fn refuse_new_failures(view: &ServiceView, names: &[String]) -> Step {
+    let sound = Vec::from_iter(names.iter().filter(|it| failed_stop(view, it).is_none()).cloned());
+    Step::later(move |cluster| {
+        let facts = cluster.facts()?;
+        let view = live::services(&facts)?;
+        let failed = sound.iter().find_map(|name| failed_stop(view, name));
+        failed.map_or(Ok(Vec::new()), |objection| Err(vec![objection]))
+    })
 }
 
 /// A copy beside that of the owner, which the cluster could not stop.

@@ -84,9 +84,13 @@ pub(in crate::cluster) fn plan(
     let changes = Vec::from_iter(names.iter().map(|it| Change::Operate(it.clone(), operation)));
     let effects = gate::check(cluster, facts, &changes, force)?;
     let mut plan = Plan { effects, ..Plan::default() };
-    let is_configured = is_clone || view.services.policies().services.contains_key(&name);
+    let policies = view.services.policies();
+    let is_configured = parts(view, &name).any(|(part, _)| policies.services.contains_key(part));
     if is_configured && matches!(verb, Verb::Enable | Verb::Disable) {
         make_lasting(cluster, facts, &name, verb == Verb::Disable, &mut plan)?;
+    }
+    if verb == Verb::Disable && !names.is_empty() {
+        plan.steps.push(gate::handover::refuse_new_failures(view, &names));
     }
     let waits = is_clone && verb == Verb::Restart && live::has_primary(facts) && !force;
     plan.steps.extend(requests(&names, operation, is_clone, waits));

@@ -359,3 +359,20 @@ fn a_manager_that_waits_for_a_flush_satisfies_no_wait() {
     model.0.borrow_mut().request(HERE, "service:only3", Operation::Restart);
     assert!(!gate::await_earlier_run(&during_flush()).is_empty());
 }
+
+#[test]
+fn disable_does_not_confirm_a_stop_that_fails_during_the_command() {
+    let (model, name) = (cluster(), "service:only3");
+    let record = || model.world().state.services()[name].clone();
+    model.0.borrow_mut().request(HERE, name, Operation::Restart);
+    let plan = model.plan(Typed::Service(name, Verb::Disable)).unwrap();
+    let result = super::Outcome::NotStopped("busy".to_owned());
+    let done = Done { service: name.to_owned(), generation: record().generation, result, at: 0 };
+    model.0.borrow_mut().state.on_command(3, Command::Done(done));
+
+    let (remote, mut out) = (Remote::new("false", false, []), Vec::new());
+    let options = StepOptions { dry_run: false, seconds: 15 };
+    assert_ne!(Steps::new(&model, &remote, options, &mut out).carry_out(plan).status, 0);
+    assert_eq!(record().phase, api::Phase::Failed);
+    assert_eq!(model.command(Typed::Service(name, Verb::Disable), u32::MAX).0.status, 0);
+}

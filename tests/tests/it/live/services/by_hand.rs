@@ -8,9 +8,10 @@ use testbed::scratch::Scratch;
 
 use super::{conf, httpd, start_managers};
 
-/// It runs while a file exists. Another file makes an action fail.
+/// It runs while a file exists. Other files make an action fail or wait.
 const PART: &str = r#"#!/bin/sh
 file=$0.$(hostname)
+while test -e "$file.hold-$1"; do sleep 0.1; done
 test ! -e "$file.no-$1" || exit 1
 case $1 in start) touch "$file" ;; stop) rm -f "$file" ;; status) test -e "$file" || exit 3 ;; esac
 "#;
@@ -123,6 +124,19 @@ fn the_removal_of_a_disabled_service_fails_if_its_copy_does_not_stop() {
     run("cluster service show service:www", 0, "failed");
     run(&format!("rm {part}.iscsi1*; cluster service disable service:www"), 0, "");
     run("while cluster status | grep service:www; do sleep 0.1; done", 0, "");
+}
+
+#[test]
+fn a_removal_waits_for_the_probes_and_stops_what_they_find() {
+    let dir = Scratch::new("probed-copy").expect("the temporary directory is writable");
+    let Some((lab, part)) = with_part(&dir) else { return };
+    let _rack = start_managers(&lab);
+    let run = |line: &str, code, text| expect(&lab, 0, line, code, text);
+    run("cluster wait --services && cluster service disable www && cluster maintenance on", 0, "");
+    run(&format!("touch {part}.iscsi1 {part}.iscsi1.hold-status"), 0, "");
+    run("cluster maintenance off -t 2; cluster service remove www -t 2", 1, "probes service:www");
+    run(&format!("rm {part}.iscsi1.hold-status; cluster service remove www"), 0, "and removed");
+    run(&format!("test ! -e {part}.iscsi1"), 0, "");
 }
 
 mod long {
