@@ -54,7 +54,7 @@ use self::settings::{Settings, Text, text};
 use crate::machine::changes::ChangeReport;
 use crate::machine::promotion::Message;
 use crate::machine::recovery::HealthReport;
-use crate::machine::{Outcome, Phase};
+use crate::machine::{LocalState, Outcome, Phase};
 use crate::node_agent::promotion::Records;
 use crate::node_agent::{Action, Input, NodeAgent, Proof, Standing};
 
@@ -496,7 +496,9 @@ impl Manager {
             }
         }
         if self.version >= services.policies().version {
-            for (service, outcome) in self.jobs.give_up() {
+            let state = |name: &str| services.services().get(name)?.local_states.get(&self.me);
+            let may_run = |name: &str| state(name).is_some_and(|it| *it != LocalState::Clean);
+            for (service, outcome) in self.jobs.give_up(may_run) {
                 self.on_news(News::Ended(service, outcome));
             }
         }

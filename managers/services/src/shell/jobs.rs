@@ -56,6 +56,8 @@ pub(super) struct Jobs {
     interrupted: BTreeMap<String, Arc<Service>>,
     /// Services that the last configuration has changed while parts of them may have been running.
     redefined: BTreeSet<String>,
+    /// Removed services that are known to have stopped here. Their definitions are gone.
+    ended: BTreeSet<String>,
 }
 
 /// Notifications for the manager.
@@ -94,6 +96,7 @@ impl Jobs {
             changes: BTreeMap::new(),
             interrupted: BTreeMap::new(),
             redefined: BTreeSet::new(),
+            ended: BTreeSet::new(),
         }
     }
 
@@ -289,6 +292,9 @@ impl Jobs {
 
     fn drop_definitions(&mut self, name: &str) {
         self.interrupted.remove(name);
+        if !self.services.contains_key(name) {
+            self.ended.insert(name.to_owned());
+        }
         if self.had.remove(name).is_some_and(|had| had.len() > 1) {
             // An older definition may have contained other systemd units.
             self.restore_triggers();
@@ -333,6 +339,7 @@ impl Jobs {
                 Some(_) => {}
             }
         }
+        self.ended.retain(|name| self.known.contains(name) && !self.services.contains_key(name));
         self.busy.retain(|_, lock| Arc::strong_count(lock) > 1);
         let redefined = self.had.keys().filter(|name| self.definitions_of(name).is_some());
         self.redefined = redefined.cloned().collect();
@@ -363,12 +370,15 @@ impl Jobs {
     }
 
     /// Ends the pending jobs of services that are no longer configured. Their definitions will
-    /// never reach this node.
-    pub(super) fn give_up(&mut self) -> Vec<(String, Outcome)> {
+    /// never reach this node. `may_run` is whether the cluster has last seen a part of one here.
+    pub(super) fn give_up(&mut self, may_run: impl Fn(&str) -> bool) -> Vec<(String, Outcome)> {
         let why = || "it is not in the configuration any more, and was not known here".to_owned();
-        let answer = |(name, job)| {
+        let answer = |(name, job): (String, Job)| {
+            let has_ended = self.ended.contains(&name);
             let outcome = match job {
+                Job::Look if may_run(&name) && !has_ended => Outcome::Partly(why()),
                 Job::Look => Outcome::Absent,
+                Job::Stop if has_ended => Outcome::Stopped,
                 Job::Start => Outcome::NotStarted(why()),
                 Job::Stop => Outcome::NotStopped(why()),
                 Job::Watch => Outcome::Broken(why()),

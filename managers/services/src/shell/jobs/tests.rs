@@ -262,3 +262,22 @@ async fn a_removed_resource_that_did_not_stop_counts_until_an_operator_confirms_
     assert_eq!(node.finish(Job::Look).await, Outcome::Absent);
     assert_eq!(node.finish(Job::Stop).await, Outcome::Stopped);
 }
+
+#[tokio::test]
+async fn without_its_definition_a_service_counts_as_stopped_only_if_that_is_known() {
+    let answer = |jobs: &mut Jobs, job, may_run| {
+        jobs.run(SERVICE, job, false, None);
+        jobs.give_up(|_| may_run).remove(0).1
+    };
+    let mut node = Node::amid_a_change().await;
+    let mut restarted = manager(node.dir.path());
+    assert_eq!(answer(&mut restarted, Job::Look, false), Outcome::Absent);
+    assert!(matches!(answer(&mut restarted, Job::Look, true), Outcome::Partly(_)));
+    assert!(matches!(answer(&mut restarted, Job::Stop, true), Outcome::NotStopped(_)));
+
+    assert_eq!(node.result().await, "ac");
+    node.jobs.configure([].into());
+    assert_eq!(node.finish(Job::Stop).await, Outcome::Stopped);
+    assert_eq!(answer(&mut node.jobs, Job::Look, true), Outcome::Absent);
+    assert_eq!(answer(&mut node.jobs, Job::Stop, true), Outcome::Stopped);
+}
