@@ -450,7 +450,7 @@ impl Relay {
         if !is_complete && number == self.check.number() && self.check.flood_lists() {
             self.send_list(actions);
         }
-        if self.check.note_list(from, number, receives) {
+        if self.check.note_list(now, from, number, receives) {
             self.evaluate(now, actions);
         }
     }

@@ -31,6 +31,12 @@ const MAX_INTERVAL: Duration = Duration::from_secs(1);
 /// Minimum interval during [`Congestion`].
 const CONGESTED_INTERVAL: Duration = Duration::from_millis(500);
 
+/// A list that arrives later shows that the packets of the check still fill the queues. The next
+/// check waits for a multiple of the delay, up to a limit, because its hellos would be late too.
+const LATE_LIST: Duration = Duration::from_millis(45);
+const PAUSE_FACTOR: u32 = 8;
+const MAX_PAUSE: Duration = Duration::from_millis(200);
+
 /// Losses have ended if they requested no check for this long. The next one starts immediately.
 const QUIET: Duration = Duration::from_millis(200);
 
@@ -89,6 +95,8 @@ pub(super) struct PathCheck {
     interval: Duration,
     /// When losses last requested a check.
     requested: Option<Instant>,
+    /// Extension of the interval after the current check, because its lists were late.
+    pause: Duration,
     congestion: Congestion,
 }
 
@@ -113,6 +121,7 @@ impl PathCheck {
             last_urgent: None,
             interval: MIN_INTERVAL,
             requested: None,
+            pause: Duration::ZERO,
             congestion: Congestion::new(),
         }
     }
@@ -155,7 +164,8 @@ impl PathCheck {
 
     /// Starts a check `after` this time.
     pub(super) fn request(&mut self, now: Instant, after: Duration) {
-        let interval = if self.is_congested(now) { CONGESTED_INTERVAL } else { MIN_INTERVAL };
+        let interval =
+            if self.is_congested(now) { CONGESTED_INTERVAL } else { MIN_INTERVAL + self.pause };
         let earliest = self.started.map_or(now, |started| started + interval);
         let at = earliest.max(now + after);
         self.next = Some(self.next.map_or(at, |next| next.min(at)));
@@ -176,7 +186,7 @@ impl PathCheck {
 
     /// Ends the backoff, because a member may be removed before a postponed check would start.
     pub(super) fn reset_backoff(&mut self, now: Instant) {
-        self.interval = MIN_INTERVAL;
+        (self.interval, self.pause) = (MIN_INTERVAL, Duration::ZERO);
         if self.next_urgent {
             self.request(now, Duration::ZERO);
         }
@@ -249,6 +259,7 @@ impl PathCheck {
         (self.stage, self.due) = (Stage::Greeted, Some(now + SECOND_HELLO));
         (self.receives, self.listed, self.floods) = (NodeSet::new(), true, false);
         self.lists.clear();
+        self.pause = Duration::ZERO;
     }
 
     /// A hello has arrived. Returns whether to send a hello to all nodes, or only to this one,
@@ -285,9 +296,19 @@ impl PathCheck {
     }
 
     /// Stores the list of another node. Returns whether a completed check has changed.
-    pub(super) fn note_list(&mut self, from: NodeId, number: u64, receives: NodeSet) -> bool {
+    pub(super) fn note_list(
+        &mut self,
+        now: Instant,
+        from: NodeId,
+        number: u64,
+        receives: NodeSet,
+    ) -> bool {
         if number != self.number {
             return false;
+        }
+        if let Some(started) = self.started {
+            self.pause = MAX_PAUSE.min(PAUSE_FACTOR * now.since(started + LATE_LIST));
+            self.next = self.next.map(|next| next.max(started + MIN_INTERVAL + self.pause));
         }
         self.lists.insert(from, receives.clone());
         self.stage == Stage::Idle && self.graph.insert(from, receives.clone()) != Some(receives)

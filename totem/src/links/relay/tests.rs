@@ -167,7 +167,7 @@ fn a_lost_list_does_not_close_the_paths_to_its_node() {
     assert_eq!(step(&mut check, 0), Some(Step::Hello));
     check.greeted(at(1), node(2), check.number());
     assert_eq!([8, 20].map(|at| step(&mut check, at)), [Some(Step::Hello), Some(Step::List)]);
-    check.note_list(node(2), check.number(), [1, 3].map(node).into());
+    check.note_list(at(21), node(2), check.number(), [1, 3].map(node).into());
     assert_eq!(step(&mut check, 35), Some(Step::Evaluate));
     let open = |from, to| check.is_open(node(from), node(to));
     assert!(open(1, 2) && open(2, 3), "node 3 is alive, because node 2 receives it");
@@ -422,5 +422,21 @@ fn damaged_envelopes_are_ignored() {
     for length in 0..list.len() {
         assert_eq!(envelope::read_hello(&hello[..length.min(9)]), None);
         assert_eq!(envelope::read_list(&list[..length]), None);
+    }
+}
+
+#[test]
+fn late_lists_postpone_the_next_check_unless_a_ring_forms() {
+    for (arrival, next) in [(40, 50), (48, 74), (100, 250)] {
+        let mut check = PathCheck::new(node(1));
+        check.greeted(at(0), node(2), 1);
+        while check.tick(at(35)).is_some() {}
+        check.request_urgently(at(36));
+        check.note_list(at(arrival), node(2), 1, [node(1)].into());
+        assert_eq!(check.due(), Some(at(next)));
+        check.request_urgently(at(arrival));
+        assert_eq!(check.due(), Some(at(next)));
+        check.reset_backoff(at(arrival));
+        assert_eq!(check.due(), Some(at(arrival.max(50))));
     }
 }
