@@ -264,14 +264,14 @@ pub(super) fn has_stuck_copy(view: &ServiceView, node: &str) -> bool {
 
 fn no_remains(view: &ServiceView, service: &str) -> Result<(), Unmet> {
     for (name, record) in parts(view, service) {
+        let what = format!("{name} is removed, but may still run: {}", describe(view, name));
+        if record.phase == Phase::Failed {
+            return Err(Unmet::Failed(what));
+        }
         if let Some(copy) = stray(&view.services, name) {
             let what = format!("{name} is removed, but may still run on {}", copy.node);
             let failed = copy.error.map(|error| Unmet::Failed(format!("{what}: {error}")));
             return Err(failed.unwrap_or(Unmet::Pending(what)));
-        }
-        let what = format!("{name} is removed, but may still run: {}", describe(view, name));
-        if record.phase == Phase::Failed {
-            return Err(Unmet::Failed(what));
         }
         pending_if(record.owner.is_some(), what)?;
     }
