@@ -181,6 +181,8 @@ impl Relay {
         let takes_part = from == self.me || self.known.contains_key(&from);
         if takes_part && self.silence.starts_gathering(now, from) {
             self.check.reset_backoff(now);
+        } else if takes_part {
+            self.check.suspend_pauses(now);
         }
     }
 

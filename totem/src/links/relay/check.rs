@@ -37,6 +37,9 @@ const LATE_LIST: Duration = Duration::from_millis(45);
 const PAUSE_FACTOR: u32 = 8;
 const MAX_PAUSE: Duration = Duration::from_millis(200);
 
+/// There is no such pause for this long after a join or a stall of the ring.
+const UNPAUSED: Duration = Duration::from_millis(500);
+
 /// Losses have ended if they requested no check for this long. The next one starts immediately.
 const QUIET: Duration = Duration::from_millis(200);
 
@@ -97,6 +100,7 @@ pub(super) struct PathCheck {
     requested: Option<Instant>,
     /// Extension of the interval after the current check, because its lists were late.
     pause: Duration,
+    unpaused_until: Instant,
     congestion: Congestion,
 }
 
@@ -122,6 +126,7 @@ impl PathCheck {
             interval: MIN_INTERVAL,
             requested: None,
             pause: Duration::ZERO,
+            unpaused_until: Instant::ORIGIN,
             congestion: Congestion::new(),
         }
     }
@@ -186,10 +191,16 @@ impl PathCheck {
 
     /// Ends the backoff, because a member may be removed before a postponed check would start.
     pub(super) fn reset_backoff(&mut self, now: Instant) {
-        (self.interval, self.pause) = (MIN_INTERVAL, Duration::ZERO);
+        self.interval = MIN_INTERVAL;
+        self.suspend_pauses(now);
         if self.next_urgent {
             self.request(now, Duration::ZERO);
         }
+    }
+
+    /// Lets late lists postpone no check for a while, because the membership may depend on it.
+    pub(super) fn suspend_pauses(&mut self, now: Instant) {
+        (self.pause, self.unpaused_until) = (Duration::ZERO, now + UNPAUSED);
     }
 
     /// Whether the last checks found no reason for the losses, so that the next one has to wait.
@@ -306,7 +317,7 @@ impl PathCheck {
         if number != self.number {
             return false;
         }
-        if let Some(started) = self.started {
+        if let Some(started) = self.started.filter(|_| now >= self.unpaused_until) {
             self.pause = MAX_PAUSE.min(PAUSE_FACTOR * now.since(started + LATE_LIST));
             self.next = self.next.map(|next| next.max(started + MIN_INTERVAL + self.pause));
         }

@@ -437,6 +437,7 @@ fn late_lists_postpone_the_next_check_unless_a_ring_forms() {
         check.request_urgently(at(arrival));
         assert_eq!(check.due(), Some(at(next)));
         check.reset_backoff(at(arrival));
+        check.note_list(at(arrival), node(3), 1, [node(1)].into());
         assert_eq!(check.due(), Some(at(arrival.max(50))));
     }
 }
