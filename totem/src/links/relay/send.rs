@@ -45,7 +45,9 @@ impl Relay {
                 return;
             }
             Some(&KIND_FRAME) if !self.has_few_neighbours() => {
-                self.send_routed(&receivers, packet, actions);
+                // After a false alarm, all paths count as repaired. Copies for all of them would
+                // overload the relay. A frame that is lost again gets them.
+                self.send_routed(&self.unreached().collect(), packet, actions);
                 return;
             }
             // The relays may have changed as well.
