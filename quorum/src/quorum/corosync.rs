@@ -71,9 +71,20 @@ impl Quorum {
     /// Raises the expected votes to those present.
     pub(super) fn raise_expected(&mut self) {
         let count = self.electorate.count();
-        if self.follows_corosync() && count.total > count.highest_expected {
-            self.electorate.force_expected(Votes::saturated(count.total));
+        let votes = count.total.max(self.votes_beyond_file().unwrap_or(0));
+        if self.follows_corosync() && votes > count.highest_expected {
+            self.electorate.force_expected(Votes::saturated(votes));
         }
+    }
+
+    /// The votes of the members and the configured device, if the file expects fewer. A device
+    /// that has not voted here could otherwise give a quorum to another partition. An operator
+    /// who has lowered the expected votes has ruled that out.
+    fn votes_beyond_file(&self) -> Option<u64> {
+        let device = self.config.device.filter(|_| self.all_have_release_5())?;
+        let votes = self.electorate.votes_present() + device.to_u64();
+        let is_lowered = self.electorate.expected() < self.config.expected;
+        (votes > self.config.expected.to_u64() && !is_lowered).then_some(votes)
     }
 
     /// Members at the last exchange of states.

@@ -67,6 +67,12 @@ impl Quorum {
         Self { handover: Handover::default(), ..self.clone() }
     }
 
+    /// Whether all members run release 0.5 or later, which is the first to send confirmations.
+    /// Known only with a `corosync.conf` or a tie-breaker.
+    pub(super) const fn all_have_release_5(&self) -> bool {
+        self.handover.is_required
+    }
+
     /// Whether the selected node may decide a tie.
     pub(super) fn is_handed_over(&self) -> bool {
         let Handover { is_required, confirmed, .. } = self.handover;

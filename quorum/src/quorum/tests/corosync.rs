@@ -214,3 +214,21 @@ fn only_quorate_members_restore_lower_expected_votes() {
     let mut minority = first_after_split(&[0, 0, 1, 1, 1], &Rules::default());
     assert_eq!(request(&mut minority, 3), None);
 }
+
+#[test]
+fn a_silent_device_raises_too_few_expected_votes_unless_a_member_is_older() {
+    for (in_file, are_upgraded, expected) in [(5, true, 7), (5, false, 5), (8, true, 8)] {
+        let mut cluster = started(4, false, Some(in_file), &Rules::default());
+        for (counter, config) in cluster.counters.iter_mut().zip(&cluster.configs) {
+            *counter = Quorum::new(&config.clone().with_device(Votes::new(3)));
+            crate::quorum::handover::begin(counter, are_upgraded);
+        }
+        cluster.divide(&[0, 0, 0, 0], &NodeSet::new());
+        assert_eq!(cluster.counters[0].verdict.expected, Votes::new(expected));
+
+        cluster.divide(&[0, 0, 0, 1], &NodeSet::new());
+        let first = &mut cluster.counters[0];
+        assert_eq!(first.on_expected(Votes::new(3)), Ok(()));
+        assert!(first.verdict.quorate, "{}", first.verdict);
+    }
+}
