@@ -36,6 +36,7 @@ NAMED_ONLY = (
     "tests/fuzzer",
     "tests/lab/src/bin/scale.rs",
     "tests/lab/src/bin/soak.rs",
+    "tests/lab/src/differential",
     "tests/macos",
     "tests/mutants",
     "tests/mutants.txt",

@@ -163,9 +163,14 @@ fn keeps_quorum(
         }
         Some(Step::ReturnOlder(..)) => {
             let verdict = ["Quorate", "Flags"];
-            keeps_votes
-                && pairs
-                    .all(|(theirs, ours)| verdict.iter().all(|it| theirs.get(it) == ours.get(it)))
+            let awaits_kept_votes = |ours: &View| {
+                let lacks_votes = ours.number("Total votes") < ours.number("Expected votes");
+                lacks_votes && !ours.is_quorate() && ours.get("Flags").contains("WaitForAll")
+            };
+            let agrees = |(theirs, ours): (&View, &View)| {
+                verdict.iter().all(|it| theirs.get(it) == ours.get(it)) || awaits_kept_votes(ours)
+            };
+            keeps_votes && pairs.all(agrees)
         }
         Some(_) | None => false,
     }

@@ -76,6 +76,12 @@ fn quorum_options_combine_as_in_corosync() {
 }
 
 #[test]
+fn a_device_that_does_not_vote_raises_too_few_expected_votes() {
+    let quorum = "expected_votes: 3\ndevice {\nmodel: net\nvotes: 1\n}";
+    assert_same_files(&[file("", quorum, 3, &format!("{LINK0}\nquorum_votes: 3"))]);
+}
+
+#[test]
 fn sections_can_be_nested() {
     let monitor = "resources {\nsystem {\nmemory_used {\nrecovery: none\nmax: 80\n}\n}\n}\n";
     assert_same_files(&[file("", "", 3, LINK0) + monitor]);
@@ -269,6 +275,16 @@ mod histories {
         let stop = [Step::Stop(2), Step::Stop(1), Step::Start(1)];
         let change = [Step::Expected(0, 3), Step::Expected(0, 5), Step::Votes(0, 2)];
         assert_history(Conf::new(3, "wait_for_all: 1"), [stop, change].concat());
+    }
+
+    #[test]
+    fn nodes_wait_for_raised_expected_votes_which_only_corosync_drops_at_a_reload() {
+        let conf = || Conf::new(3, "wait_for_all: 1");
+        assert_history(conf(), vec![Step::Expected(1, 4), Step::Stop(0)]);
+        let plan = Plan::new(conf(), vec![Step::Expected(1, 4), Step::ReturnOlder(0, 1200)]);
+        let Some(engines) = engines() else { return };
+        let intended = Verdict::Intended(["reload-keeps-quorum"].into());
+        assert_eq!(history::compare(&engines, &plan), intended);
     }
 
     #[test]
