@@ -30,6 +30,8 @@ pub struct Config {
     pub(crate) expected: Votes,
     /// Expected votes without those of the quorum device, unless the file sets `expected_votes`.
     pub(crate) expected_without_device: Votes,
+    /// The `expected_votes` of the file. Unlike `expected`, they are the same on all members.
+    pub(crate) expected_in_file: Option<Votes>,
     pub(crate) device: Option<Votes>,
     pub(crate) witness: Option<Witness>,
     /// The expected votes are the sum of the votes of the nodes and the device.
@@ -130,6 +132,7 @@ impl Config {
             votes,
             expected,
             expected_without_device: expected,
+            expected_in_file: None,
             device: None,
             witness: None,
             derives_expected,

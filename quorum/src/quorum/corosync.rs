@@ -31,6 +31,8 @@ use crate::votes::Votes;
 pub(super) struct Votequorum {
     /// A node runs a release without these rules.
     is_suspended: bool,
+    /// All members expect the votes of a configured device before it has voted.
+    pub(super) expects_silent_device: bool,
     /// Members and their votes at the last exchange of states. The tie-breaker node is selected
     /// among them.
     synced: (NodeSet, u64),
@@ -68,23 +70,24 @@ impl Quorum {
         }
     }
 
-    /// Raises the expected votes to those present.
+    /// Raises the expected votes to those present, or to [`Self::votes_beyond_file`].
     pub(super) fn raise_expected(&mut self) {
         let count = self.electorate.count();
-        let votes = count.total.max(self.votes_beyond_file().unwrap_or(0));
+        let votes = count.total.max(self.votes_beyond_file(&self.electorate).unwrap_or(0));
         if self.follows_corosync() && votes > count.highest_expected {
             self.electorate.force_expected(Votes::saturated(votes));
         }
     }
 
     /// The votes of the members and the configured device, if the file expects fewer. A device
-    /// that has not voted here could otherwise give a quorum to another partition. An operator
-    /// who has lowered the expected votes has ruled that out.
-    fn votes_beyond_file(&self) -> Option<u64> {
-        let device = self.config.device.filter(|_| self.all_have_release_5())?;
-        let votes = self.electorate.votes_present() + device.to_u64();
-        let is_lowered = self.electorate.expected() < self.config.expected;
-        (votes > self.config.expected.to_u64() && !is_lowered).then_some(votes)
+    /// that has not voted here could otherwise give a quorum to another partition. `None` if the
+    /// expected votes are below those of the file, so that an operator can still lower them.
+    fn votes_beyond_file(&self, electorate: &Electorate) -> Option<u64> {
+        let device = self.config.device.filter(|_| self.votequorum.expects_silent_device)?;
+        let votes = electorate.votes_present() + device.to_u64();
+        let in_file = self.config.expected_in_file?.to_u64();
+        let is_lowered = electorate.expected().to_u64().max(electorate.count().total) < in_file;
+        (self.follows_corosync() && votes > in_file && !is_lowered).then_some(votes)
     }
 
     /// Members at the last exchange of states.
@@ -176,6 +179,9 @@ impl Quorum {
     pub(super) fn check_expected(&self, votes: Votes) -> Result<(), Refused> {
         let mut trial = self.electorate.clone();
         trial.force_expected(votes);
+        if let Some(raised) = self.votes_beyond_file(&trial) {
+            trial.force_expected(votes.max(Votes::saturated(raised)));
+        }
         self.check_votes(&trial).or_else(|why| {
             let costs_quorum = self.verdict.quorate && matches!(why, Refused::TooMany { .. });
             if self.follows_corosync() && !costs_quorum { Ok(()) } else { Err(why) }

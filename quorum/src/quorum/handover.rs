@@ -31,6 +31,8 @@ pub(super) struct Handover {
 pub fn begin(quorum: &mut Quorum, is_required: bool) {
     let confirmed = quorum.selected().filter(|_| quorum.is_handed_over());
     quorum.handover = Handover { is_required, confirmed, selections: Some(BTreeMap::new()) };
+    // Both rules need release 0.5 on all members.
+    quorum.votequorum.expects_silent_device = is_required;
 }
 
 /// The tie-breaker node that this member has to confirm.
@@ -65,12 +67,6 @@ impl Quorum {
     /// A copy that needs no confirmations, because no messages arrive between predicted steps.
     pub(super) fn for_prediction(&self) -> Self {
         Self { handover: Handover::default(), ..self.clone() }
-    }
-
-    /// Whether all members run release 0.5 or later, which is the first to send confirmations.
-    /// Known only with a `corosync.conf` or a tie-breaker.
-    pub(super) const fn all_have_release_5(&self) -> bool {
-        self.handover.is_required
     }
 
     /// Whether the selected node may decide a tie.

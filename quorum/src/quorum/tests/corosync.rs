@@ -2,6 +2,7 @@
 
 use super::cluster::Cluster;
 use super::*;
+use crate::internal::with_expected_in_file;
 
 /// Nodes with one vote each, which have all started alone.
 fn started(nodes: usize, two_node: bool, expected: Option<u32>, rules: &Rules) -> Cluster {
@@ -220,15 +221,61 @@ fn a_silent_device_raises_too_few_expected_votes_unless_a_member_is_older() {
     for (in_file, are_upgraded, expected) in [(5, true, 7), (5, false, 5), (8, true, 8)] {
         let mut cluster = started(4, false, Some(in_file), &Rules::default());
         for (counter, config) in cluster.counters.iter_mut().zip(&cluster.configs) {
-            *counter = Quorum::new(&config.clone().with_device(Votes::new(3)));
+            let config = with_expected_in_file(config.clone(), Some(Votes::new(in_file)));
+            *counter = Quorum::new(&config.with_device(Votes::new(3)));
             crate::quorum::handover::begin(counter, are_upgraded);
         }
+        cluster.divide(&[0, 0, 0, 1], &NodeSet::new());
+        let join = crate::WhatIfStep::Join([cluster.configs[3].me].into());
+        let predicted = cluster.counters[0].what_if(&[join]);
         cluster.divide(&[0, 0, 0, 0], &NodeSet::new());
         assert_eq!(cluster.counters[0].verdict.expected, Votes::new(expected));
+        assert_eq!(predicted, Ok([cluster.counters[0].verdict].into()));
 
         cluster.divide(&[0, 0, 0, 1], &NodeSet::new());
         let first = &mut cluster.counters[0];
         assert_eq!(first.on_expected(Votes::new(3)), Ok(()));
         assert!(first.verdict.quorate, "{}", first.verdict);
+    }
+}
+
+/// Four upgraded nodes with these expected votes and a silent device. The first number is that of
+/// the file. Three nodes are members.
+fn with_silent_device(expected: [u32; 4], device: u32) -> Cluster {
+    let mut cluster = started(4, false, None, &Rules::default());
+    for (index, counter) in cluster.counters.iter_mut().enumerate() {
+        let configs = started(4, false, Some(expected[index]), &Rules::default()).configs;
+        let config = configs[index].clone().with_device(Votes::new(device));
+        *counter = Quorum::new(&with_expected_in_file(config, Some(Votes::new(expected[0]))));
+        crate::quorum::handover::begin(counter, true);
+    }
+    cluster.divide(&[0, 0, 0, 1], &NodeSet::new());
+    cluster
+}
+
+#[test]
+fn a_silent_device_is_expected_again_when_the_votes_of_the_file_are_present() {
+    let mut cluster = with_silent_device([4; 4], 3);
+    for counter in &mut cluster.counters[..3] {
+        assert_eq!(counter.on_expected(Votes::new(3)), Ok(()));
+    }
+    cluster.divide(&[0, 0, 0, 0], &NodeSet::new());
+    assert!(cluster.counters.iter().all(|it| it.verdict.expected == Votes::new(7)));
+}
+
+#[test]
+fn expected_votes_are_refused_if_a_silent_device_would_then_cost_the_quorum() {
+    let first = &mut with_silent_device([4; 4], 3).counters[0];
+    assert_eq!(first.on_expected(Votes::new(3)), Ok(()));
+    let refused = Refused::TooMany { needed: 4, present: 3 };
+    assert_eq!(first.on_expected(Votes::new(4)), Err(refused));
+}
+
+#[test]
+fn members_that_started_with_different_expected_votes_agree_on_a_silent_device() {
+    for (others, joining) in [(4, 1), (4, 6), (4, 9), (5, 2)] {
+        let mut cluster = with_silent_device([others, others, others, joining], 2);
+        cluster.divide(&[0, 0, 0, 0], &NodeSet::new());
+        assert_eq!(cluster.counters[0].verdict, cluster.counters[3].verdict);
     }
 }
