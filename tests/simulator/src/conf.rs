@@ -60,6 +60,13 @@ pub fn text_with(plan: &Plan, version: u64, serial: u64, change: &VoteChange) ->
     Arc::from(text.as_bytes())
 }
 
+/// The same file with another version.
+#[must_use]
+pub fn renumbered(text: &[u8], new: u64) -> Text {
+    let [old, new] = [version(text), new].map(|it| format!("config_version=\"{it}\""));
+    Arc::from(String::from_utf8_lossy(text).replace(&old, &new).as_bytes())
+}
+
 /// Parses a configuration file.
 ///
 /// # Panics

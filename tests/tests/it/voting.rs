@@ -18,9 +18,14 @@ type Draw = fn(u64) -> Plan;
 /// Number of worlds of each kind.
 const SEEDS: u64 = 60;
 
-/// Seeds of a former bug: a node that received a new version of the configuration waited for all
-/// nodes, although it had joined a quorate partition.
-const REGRESSIONS: [u64; 2] = [281, 634];
+/// Seeds of rare cases:
+///
+/// - 281, 634: a node joins a quorate partition and receives a new version of the configuration.
+///   It must not wait for all nodes.
+/// - 428, 1545: a node returns with a newer version, and joins after the remedy in the log.
+/// - 711: two nodes with different expected votes wait for a new version.
+/// - 961: a node without a vote restarts, and has no new count to announce.
+const REGRESSIONS: [u64; 6] = [281, 428, 634, 711, 961, 1545];
 
 /// Runs the worlds of the selected seeds. Returns the failures.
 fn wrong(draw: Draw) -> Vec<String> {

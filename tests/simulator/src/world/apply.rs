@@ -123,6 +123,7 @@ impl World {
 
     /// Writes a report to the trace. Routine reports appear only at the finest level.
     fn report(&mut self, node: usize, report: &Report) {
+        self.read_log(node, report);
         let text = match report {
             Report::Disallowed { node, what } => format!("disallows {node}: {what:?}"),
             Report::Differs { node, what } => {

@@ -134,11 +134,15 @@ impl World {
                 self.inject(&Fault::Start { node });
             }
         }
-        let finding = if self.places.is_some() { MAX_ADDRESS_DISCOVERY } else { Duration::ZERO };
-        let until = self.now + late + finding + bound(&self.slowest().timing);
+        let until = self.now + late + self.discovery_time() + bound(&self.slowest().timing);
         let (since, quiet) = (self.now, self.now + late);
         self.stage = Stage::Healing { since, quiet, until, deadline: None };
         self.schedule(late, ScheduledEvent::Verifier);
+    }
+
+    /// Time after the repair in which a path may still fail, because a node has an old address.
+    fn discovery_time(&self) -> Duration {
+        if self.places.is_some() { MAX_ADDRESS_DISCOVERY } else { Duration::ZERO }
     }
 
     pub(super) fn judge(&mut self) {
@@ -162,6 +166,9 @@ impl World {
             None if self.now >= forgotten => return self.converged(since),
             None => {}
             Some(Missing::Membership { nodes, detail }) if self.now > until => {
+                if self.follow_advice() {
+                    return self.heal();
+                }
                 let breach = Breach { nodes, ..Breach::default() };
                 self.fail(liveness::NAME, &breach, detail);
             }
@@ -214,7 +221,7 @@ impl World {
         };
         let new: Vec<MessageId> = before.iter().enumerate().flat_map(new).collect();
         self.schedule(self.delivery_time(&new), ScheduledEvent::Verifier);
-        let relayed = (took >= MAX_RELAYING).then(|| self.relayed());
+        let relayed = (took >= self.discovery_time() + MAX_RELAYING).then(|| self.relayed());
         let configurations = self.figures.configurations;
         self.stage = Stage::Stable { configurations, sent: before, relayed };
     }

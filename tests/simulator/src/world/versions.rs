@@ -8,9 +8,9 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 
 use confdb::edit::batch::{self, PathEdit};
-use confdb::replica::Ticket;
+use confdb::replica::{self, Ticket, VersionStatus};
 use daemon::stack::command::RequestId;
-use daemon::stack::effect::{FileJob, NotReloaded, Reloaded};
+use daemon::stack::effect::{FileJob, NotReloaded, Reloaded, Report};
 
 use super::{ScheduledEvent, World};
 use crate::check::versions::Event;
@@ -28,6 +28,11 @@ pub(super) struct Admin {
     newest: u64,
     /// The node that cannot use a text, by text.
     refusers: BTreeMap<Text, usize>,
+    /// How often each node has applied an operator's change of votes.
+    vote_changes: BTreeMap<usize, u32>,
+    /// The member whose log asks for a higher version, because another node is ahead.
+    advised: Option<usize>,
+    has_followed_advice: bool,
 }
 
 /// A finished task of a daemon's helper process.
@@ -72,6 +77,43 @@ impl World {
         });
         self.nodes[node].reload(self.now, text);
         self.settle(node);
+    }
+
+    /// Notes what [`Self::follow_advice`] needs from the log of a node.
+    pub(super) fn read_log(&mut self, node: usize, report: &Report) {
+        if let Report::VotesSet { .. } = report {
+            *self.admin.vote_changes.entry(node).or_default() += 1;
+        }
+        if let Report::Version { event, .. } = report
+            && let replica::Event::VersionMismatch { status, wanted, .. } = *event
+            && status == VersionStatus::Ahead
+            && self.checks.versions().of(node) == Some(wanted)
+        {
+            self.admin.advised = Some(node);
+        }
+    }
+
+    /// Whether the manual permits a quorum of nodes that have all missed a version: in two-node
+    /// mode, or after an operator has set votes on only some of the nodes.
+    fn may_diverge(&self) -> bool {
+        let changes = |node| self.admin.vote_changes.get(&node);
+        self.plan.two_node || (1..self.nodes.len()).any(|node| changes(node) != changes(0))
+    }
+
+    /// Activates the higher version that a log asks for, once in a run. Returns whether it did.
+    pub(super) fn follow_advice(&mut self) -> bool {
+        let version = |node| self.checks.versions().of(node);
+        let newest = (0..self.nodes.len()).filter_map(version).max();
+        let is_due = self.may_diverge() && !self.admin.has_followed_advice;
+        let advised = self.admin.advised.filter(|&node| is_due && version(node) < newest);
+        let Some(node) = advised else { return false };
+        self.admin.has_followed_advice = true;
+        let text = conf::renumbered(self.nodes[node].text(), self.admin.newest + 1);
+        self.observe_version(0, Event::Wrote(text.clone()));
+        self.trace.story(self.now, Some(node), || "version -r, as the log advises".into());
+        self.nodes[node].reload(self.now, text);
+        self.settle(node);
+        true
     }
 
     pub(super) fn revote(&mut self, node: usize, change: &VoteChange) {

@@ -71,7 +71,7 @@ impl Alike {
                 (view.ring, voters, true)
             }
             What::Started => {
-                self.fresh[node] = None;
+                (self.fresh[node], self.counts[node]) = (None, Count::default());
                 return Ok(());
             }
             What::Settled => return self.close(node),
@@ -118,6 +118,8 @@ impl Alike {
             let detail = format!("{before} votes were needed, {} after nodes joined", count.needed);
             return Err(Breach::about([node], detail));
         }
+        // Without any vote, a node is no member or may not have announced a count yet.
+        let count = if count.present == 0 { Count { needed: 0, ..count } } else { count };
         let (first, theirs) = *self.first.entry(membership).or_insert((node, count));
         if theirs == count {
             return Ok(());
