@@ -176,6 +176,20 @@ fn keeps_quorum(
     }
 }
 
+/// Whether a difference follows from the limits of a tie in `docs/votes.md`: it needs
+/// `wait_for_all` with an odd number of votes, and counts as a quorum when an operator sets votes.
+fn is_limit_of_tie(step: Option<&Step>, [theirs, ours]: [&Views; 2], outcomes: &[View; 2]) -> bool {
+    if outcomes[0] == outcomes[1] {
+        let is_odd = |it: &View| it.number("Expected votes") % 2 == 1;
+        let may_split = |it: &View| is_odd(it) && !it.get("Flags").contains("WaitForAll");
+        let mut pairs = theirs.values().zip(ours.values());
+        return pairs.all(|(one, own)| one == own || one.wins_tie_unlike(own) && may_split(own));
+    }
+    let Some(Step::Votes(host, _)) = step else { return false };
+    let has_tie = |it: &View| it.is_quorate() && it.number("Total votes") < it.number("Quorum");
+    theirs == ours && outcomes[1].get("exit") == "Some(0)" && ours.get(host).is_some_and(has_tie)
+}
+
 /// The entry of the table that explains a difference.
 fn intended(
     step: Option<&Step>,
@@ -210,6 +224,7 @@ fn intended(
         || step == Some(&Step::Partition(Vec::new()));
     let name = match step {
         _ if keeps_quorum(step, now, [theirs, ours], outcomes) => "reload-keeps-quorum",
+        _ if is_limit_of_tie(step, [theirs, ours], outcomes) => "tie-is-only-kept",
         _ if outcomes[0] != outcomes[1] => return None,
         Some(Step::Restart(Change::Votes(..))) if differing().all(expects_more) => {
             "restart-lowers-votes"
