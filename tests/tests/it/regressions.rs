@@ -103,6 +103,7 @@ const SEEDS: &[(Kind, u64, &str)] = &[
     (Kind::Switches, 21, "floods of lost frames overloaded busy hosts"),
     (Kind::Switches, 314, "the lists of one path check delayed the hellos of the next one"),
     (Kind::Switches, 325, "copies of frames for paths that worked overloaded their relay"),
+    (Kind::Switches, 414, "a late list made busy hosts relay for seconds on paths that worked"),
     (Kind::Moving, 100_973, "two nodes that had both moved ignored lookups after a failed trial"),
     (Kind::Moving, 102_690, "a node without an address gave up the new address of another one"),
     (Kind::Moving, 103_099, "the same"),

@@ -107,6 +107,8 @@ pub struct Relayed {
 #[derive(Clone, Copy, Debug)]
 struct Broken {
     since: Instant,
+    /// Number of the check that found it first.
+    check: u64,
     /// When packets began to arrive again.
     repaired: Option<Instant>,
     /// Last packet from the node, directly or through relays.
@@ -371,6 +373,12 @@ impl Relay {
 
     /// Updates the broken paths of this node, and reports them to the operator.
     fn evaluate(&mut self, now: Instant, actions: &mut VecDeque<Action>) {
+        // A list that is only late shows that a path never failed. Copies of its packets would add
+        // to the load of a host that is already slow.
+        self.broken.retain(|&node, broken| {
+            let is_unconfirmed = broken.check == self.check.number() && !broken.reported;
+            !(is_unconfirmed && self.check.is_open(self.me, node))
+        });
         for (node, known) in self.known.clone() {
             if self.check.is_open(self.me, node) {
                 self.note_working(now, node);
@@ -400,7 +408,8 @@ impl Relay {
 
     /// A check has shown that they do not.
     fn note_broken(&mut self, now: Instant, node: NodeId) {
-        let new = Broken { since: now, repaired: None, heard: None, reported: false };
+        let check = self.check.number();
+        let new = Broken { since: now, check, repaired: None, heard: None, reported: false };
         let broken = self.broken.entry(node).or_insert(new);
         if broken.repaired.take().is_some() {
             broken.since = now;

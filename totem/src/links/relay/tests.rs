@@ -441,3 +441,17 @@ fn late_lists_postpone_the_next_check_unless_a_ring_forms() {
         assert_eq!(check.due(), Some(at(arrival.max(50))));
     }
 }
+
+#[test]
+fn a_late_list_ends_the_relaying_unless_an_earlier_check_has_found_the_fault() {
+    for (end, is_relayed) in [(1_040, false), (2_100, true)] {
+        let mut relays = cluster(3);
+        relays[0].doubt(at(1_000), node(2));
+        run(&mut relays, 1_000..end, |from, to| (from, to) != (1, 2));
+        let first = &mut relays[0];
+        assert!(first.is_relayed(node(2)));
+        let list = envelope::list(first.check.number(), &peers(&[1, 3]).able);
+        first.note_list(at(end), node(2), &list, &mut VecDeque::new());
+        assert_eq!(first.is_relayed(node(2)), is_relayed);
+    }
+}
