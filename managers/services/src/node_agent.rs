@@ -312,6 +312,7 @@ impl NodeAgent {
     }
 
     fn ended(&mut self, now: Duration, service: &str, outcome: Outcome) {
+        self.promotions.iter_mut().for_each(|it| it.end_job(service, &outcome));
         let nothing = matches!(outcome, Outcome::Absent | Outcome::Stopped);
         if nothing {
             self.local.remove(service);
@@ -399,6 +400,16 @@ impl NodeAgent {
             }
         }
         self.jobs = kept;
+        self.start_jobs(services, duty, actions);
+    }
+
+    /// Starts the tasks of services that have no job.
+    fn start_jobs(
+        &mut self,
+        services: &Services,
+        duty: BTreeMap<&str, Task>,
+        actions: &mut Vec<Action>,
+    ) {
         for (service, task) in duty {
             if self.jobs.contains_key(service) {
                 continue;
@@ -415,6 +426,12 @@ impl NodeAgent {
                 }
                 self.local.insert(service.to_owned());
                 self.redefined.remove(service);
+            }
+            let promotions = self.promotions.as_mut();
+            let outcome = promotions.and_then(|it| it.begin_job(services, service, task.job));
+            if outcome.is_some() {
+                self.jobs.insert(service.to_owned(), Work { task, outcome });
+                continue;
             }
             // The report of an earlier check must not be sent with a later generation.
             self.unanswered.remove(service);

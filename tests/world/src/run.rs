@@ -93,6 +93,12 @@ fn the_records_do_not_diverge_after_a_pause_of_the_primary() {
     expect_none(&failures(witness::FIRST_SEED + 511..witness::FIRST_SEED + 512));
 }
 
+/// A new manager stops a primary, and adopts it meanwhile. An instance with old data starts.
+#[test]
+fn a_primary_that_is_adopted_during_its_stop_confirms_no_secondary() {
+    expect_none(&failures(witness::FIRST_SEED + 5670..witness::FIRST_SEED + 5671));
+}
+
 #[test]
 fn the_state_of_a_manager_that_was_left_out_does_not_continue() {
     let seeds = kit::seeds(0..4);

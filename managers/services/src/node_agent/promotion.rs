@@ -17,7 +17,7 @@ use resources::internal::Vetoes;
 
 use super::NodeAgent;
 use crate::machine::promotion::Message;
-use crate::machine::{Phase, Service, Services, shorten};
+use crate::machine::{Job, Outcome, Phase, Service, Services, shorten};
 use crate::promotion::{Obstacle, Presence, Record, Report};
 
 /// Interval at which the node of a primary advances its record.
@@ -44,6 +44,9 @@ pub struct Promotions {
     vetoes: Vetoes,
     /// Primaries that a change may have demoted here, whatever the state shows.
     pub(crate) demoted: BTreeSet<String>,
+    /// Primaries whose stop has begun here since they last ran. The state may have adopted one
+    /// during its stop, and then shows it as running.
+    stopped: BTreeSet<String>,
     observed: BTreeMap<String, Observed>,
     /// The last generation in which each primary has run here. It outlasts the observations.
     last_runs: BTreeMap<String, u64>,
@@ -99,6 +102,7 @@ impl Promotions {
             stored,
             vetoes,
             demoted: BTreeSet::new(),
+            stopped: BTreeSet::new(),
             observed,
             last_runs: BTreeMap::new(),
             began: Duration::from_millis(agent.arrival),
@@ -208,6 +212,27 @@ impl Promotions {
         observed.is_current(self.records.get(name))
     }
 
+    /// Notes the next job of a service. Returns its outcome if it need not run: a primary that was
+    /// adopted during its stop needs a new promotion, even if the stop has failed.
+    pub(super) fn begin_job(&mut self, all: &Services, name: &str, job: Job) -> Option<Outcome> {
+        if job == Job::Stop && all.is_primary(name) {
+            self.stopped.insert(name.to_owned());
+        }
+        let is_broken = job == Job::Watch && self.stopped.contains(name) && !all.is_held(name);
+        is_broken.then(|| Outcome::Broken("its demotion had already begun".to_owned()))
+    }
+
+    /// Notes the outcome of a job.
+    pub(super) fn end_job(&mut self, name: &str, outcome: &Outcome) {
+        if matches!(outcome, Outcome::Runs | Outcome::Started) {
+            self.stopped.remove(name);
+        }
+    }
+
+    fn may_be_demoted(&self, name: &str) -> bool {
+        self.demoted.contains(name) || self.stopped.contains(name)
+    }
+
     /// The runs that other nodes report while the primary runs here.
     fn confirmed_runs(
         &self,
@@ -217,7 +242,7 @@ impl Promotions {
     ) -> BTreeMap<u32, Duration> {
         let is_primary = self.observed[name].is_fresh
             && primary.owner == Some(self.me)
-            && !self.demoted.contains(name);
+            && !self.may_be_demoted(name);
         let reports = services.evidence(name).into_iter().flat_map(|it| &it.reports);
         reports
             .filter(|(id, _)| is_primary && **id != self.me && services.follows(name, **id))
@@ -226,7 +251,7 @@ impl Promotions {
     }
 
     fn update_record(&mut self, services: &Services, name: &str, primary: &Service) {
-        let (me, now) = (self.me, self.now);
+        let (me, now, may_be_demoted) = (self.me, self.now, self.may_be_demoted(name));
         let Observed { is_fresh, is_last, .. } = self.observed[name];
         if is_fresh && !is_last && services.is_seen_on(primary, me) {
             self.adopt(services, name, primary.generation);
@@ -267,7 +292,7 @@ impl Promotions {
         if runs {
             observed.has_run = true;
             self.last_runs.insert(name.to_owned(), primary.generation);
-            let counts = |id: &u32| !self.demoted.contains(name) || record.secondaries.contains(id);
+            let counts = |id: &u32| !may_be_demoted || record.secondaries.contains(id);
             let follows = |id: &u32| *id != me && services.follows(name, *id) && counts(id);
             secondaries = nodes.iter().copied().filter(follows).collect();
         }
