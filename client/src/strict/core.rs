@@ -284,8 +284,8 @@ impl Core {
         self.excludable.retain(|it| view.members.contains(it));
         self.hung.retain(|it| view.members.contains(it));
         let lost = view.left.iter().any(|(_, why)| *why == Why::NodeDown);
-        if let (Some(state), true, Some(first)) = (&mut self.state, lost, view.members.first()) {
-            state.partition = (view.generation, view.representative, first.node, first.pid);
+        if let Some(state) = self.state.as_mut().filter(|_| lost) {
+            state.note_loss(view);
         }
         self.view = Some((ViewId::of(view), view.members.clone()));
         if !view.members.contains(&self.me) {

@@ -66,6 +66,29 @@ impl StateId {
     pub(super) const fn history(self) -> u64 {
         self.views >> 32
     }
+
+    /// Notes that this view has lost nodes, which may have received other messages.
+    ///
+    /// After an earlier loss, its members may already hold different messages. Their ids must then
+    /// stay different and keep their order, so a further loss only changes the last number.
+    pub(super) fn note_loss(&mut self, view: &View) {
+        let Some(&Member { node, pid }) = view.members.first() else { return };
+        let (_, _, earlier_node, last) = &mut self.partition;
+        if *earlier_node == 0 {
+            self.partition = (view.generation, view.representative, node, pid);
+            return;
+        }
+        let numbers = [*last, view.representative, node, pid].map(u32::to_be_bytes);
+        let bytes = numbers.into_iter().flatten().chain(view.generation.to_be_bytes());
+        let [.., a, b, c, d] = hash(bytes).to_be_bytes();
+        *last = u32::from_be_bytes([a, b, c, d]);
+    }
+}
+
+/// FNV-1a.
+fn hash(bytes: impl Iterator<Item = u8>) -> u64 {
+    let step = |sum: u64, byte| (sum ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3);
+    bytes.fold(0xcbf2_9ce4_8422_2325, step)
 }
 
 const FLUSH: u8 = 1;
@@ -78,14 +101,10 @@ const TOO_LARGE: u64 = 3;
 
 impl ViewId {
     pub(super) fn of(view: &View) -> Self {
-        // FNV-1a. Collisions are harmless: ids are compared within one ring only, and all members
-        // are trusted.
-        let mut sum = 0xcbf2_9ce4_8422_2325_u64;
-        for Member { node, pid } in &view.members {
-            for byte in node.to_be_bytes().into_iter().chain(pid.to_be_bytes()) {
-                sum = (sum ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3);
-            }
-        }
+        // Collisions are harmless: ids are compared within one ring only, and all members are
+        // trusted.
+        let numbers = view.members.iter().flat_map(|it| [it.node, it.pid]);
+        let sum = hash(numbers.flat_map(u32::to_be_bytes));
         let (generation, representative) = (view.generation, view.representative);
         Self { generation, representative, members: sum }
     }

@@ -93,7 +93,14 @@ fn the_records_do_not_diverge_after_a_pause_of_the_primary() {
     expect_none(&failures(witness::FIRST_SEED + 511..witness::FIRST_SEED + 512));
 }
 
-/// A new manager stops a primary, and adopts it meanwhile. An instance with old data starts.
+/// Partitions merge and lose a node, while a manager that hangs prevents every view.
+#[test]
+fn the_replicas_agree_after_two_losses_without_a_view() {
+    expect_none(&failures(6639..6640));
+    expect_none(&failures(6807..6808));
+}
+
+/// A new manager stops a primary, and adopts it in the meantime. An instance with old data starts.
 #[test]
 fn a_primary_that_is_adopted_during_its_stop_confirms_no_secondary() {
     expect_none(&failures(witness::FIRST_SEED + 5670..witness::FIRST_SEED + 5671));
