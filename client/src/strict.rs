@@ -45,9 +45,18 @@
 //!   first to the second. Run a member on every node that has a vote.
 //! - Quorum moves to another partition without a new ring, by a quorum device or by a change of the
 //!   votes. The partition that was quorate first may then win, even without messages of its own.
+//!
+//! A member gives up its own state when it starts to wait for a snapshot. If all members with the
+//! chosen state are lost before that arrives, a new history begins with what the first member has
+//! applied. It can lack messages that others have delivered. A loss of quorum restarts the wait.
+//!
+//! While a member is older than release 0.5.0, replicas can keep different states if partitions
+//! merge, and lose a node before they have installed a view. The same holds if quorum ends and
+//! returns while that member waits for a snapshot.
 
 pub(crate) mod core;
 pub(crate) mod fuzz;
+mod losses;
 mod message;
 
 use std::collections::VecDeque;

@@ -4,13 +4,17 @@
 //! Its decisions depend only on data that all members receive at the same position in the message
 //! order: views, flushes and the announcement of a flush timeout.
 
+mod flush;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
 use bytes::Bytes;
 
+use self::flush::Flush;
+use super::losses::Losses;
 use super::message::{Extension, Message, StateId, ViewId};
-use super::{Event, Options, StrictView};
+use super::{Event, Options};
 use crate::error::Error;
 use crate::groups::{GroupEvent, GroupMessage, Member, View, Why};
 
@@ -41,14 +45,16 @@ pub enum Action {
 /// Progress of the current view of the group.
 #[derive(Debug, Default)]
 struct Round {
-    /// The last flush of each member: quorate, and the id of its state.
-    flushed: BTreeMap<Member, (bool, Option<StateId>)>,
+    /// The last flush of each member.
+    flushed: BTreeMap<Member, Flush>,
     /// Members that have sent [`Extension::Hello`].
     greeted: BTreeSet<Member>,
     /// Members that missed the flush timeout.
     excluded: BTreeSet<Member>,
     /// Whether a message of an earlier view has arrived during the flush.
     has_late_messages: bool,
+    /// Snapshots that this view has requested, and that have not arrived.
+    pending_snapshots: u32,
 }
 
 /// Membership, view and state of one member.
@@ -85,6 +91,9 @@ pub struct Core {
     last: Option<ViewId>,
     /// Id of the current state, or of the one that `awaits_snapshot` refers to.
     state: Option<StateId>,
+    losses: Losses,
+    /// The losses for the next flush of each member. They outlast a view, because its id can recur.
+    announced_losses: BTreeMap<Member, Losses>,
     /// The snapshot has not arrived yet.
     awaits_snapshot: bool,
     /// Messages received while waiting for the snapshot, or between two views.
@@ -116,6 +125,8 @@ impl Core {
             installed: None,
             last: None,
             state: None,
+            losses: Losses::default(),
+            announced_losses: BTreeMap::new(),
             awaits_snapshot: false,
             held_messages: Vec::new(),
             transitional_messages: Vec::new(),
@@ -261,7 +272,10 @@ impl Core {
     /// Handles a change of quorum on this node.
     fn on_verdict(&mut self, quorate: bool) -> Vec<Action> {
         let changed = std::mem::replace(&mut self.quorate, quorate) != quorate;
-        if changed { self.flush().into_iter().collect() } else { Vec::new() }
+        if changed && self.awaits_snapshot {
+            return self.restart_transfer();
+        }
+        if changed { self.flush() } else { Vec::new() }
     }
 
     /// Handles a change of the members of the group.
@@ -283,9 +297,11 @@ impl Core {
         self.round = Round::default();
         self.excludable.retain(|it| view.members.contains(it));
         self.hung.retain(|it| view.members.contains(it));
+        self.announced_losses.retain(|it, _| view.members.contains(it));
         let lost = view.left.iter().any(|(_, why)| *why == Why::NodeDown);
-        if let Some(state) = self.state.as_mut().filter(|_| lost) {
-            state.note_loss(view);
+        if let (Some(state), true, Some(first)) = (&mut self.state, lost, view.members.first()) {
+            self.losses.push(state.partition);
+            state.partition = (view.generation, view.representative, first.node, first.pid);
         }
         self.view = Some((ViewId::of(view), view.members.clone()));
         if !view.members.contains(&self.me) {
@@ -323,15 +339,19 @@ impl Core {
     fn take(&mut self, from: Member, message: Message) -> Vec<Action> {
         match message {
             Message::Flush { view, quorate, state } => {
+                let losses = self.announced_losses.remove(&from);
                 if !self.takes_part(from, view) {
                     return Vec::new();
                 }
-                self.round.flushed.insert(from, (quorate, state));
+                self.round.flushed.insert(from, Flush { quorate, state, losses });
                 self.decide()
             }
             Message::Extension { view, extension } => self.on_extension(from, view, extension),
             Message::Content { view, content } => self.on_content(from, view, content),
             Message::Snapshot { view, content } => {
+                if self.takes_part(from, view) {
+                    self.round.pending_snapshots = self.round.pending_snapshots.saturating_sub(1);
+                }
                 if !self.awaits_snapshot || self.installed != Some(view) {
                     return Vec::new();
                 }
@@ -352,10 +372,12 @@ impl Core {
     }
 
     fn on_extension(&mut self, from: Member, view: ViewId, extension: Extension) -> Vec<Action> {
-        if !self.takes_part(from, view) {
-            return Vec::new();
-        }
         match extension {
+            Extension::Losses(losses) => {
+                self.announced_losses.insert(from, losses);
+                Vec::new()
+            }
+            _ if !self.takes_part(from, view) => Vec::new(),
             Extension::Hello => {
                 self.round.greeted.insert(from);
                 Vec::new()
@@ -395,13 +417,26 @@ impl Core {
         self.rejoin()
     }
 
-    /// Leaves the group. Joining it again starts a new view, which transfers the state.
+    /// Handles a loss of quorum before the snapshot. If the same view were installed again, this
+    /// member could count as a holder of the state, or accept the earlier snapshot.
+    fn restart_transfer(&mut self) -> Vec<Action> {
+        self.block();
+        if self.quorate { vec![self.leave()] } else { self.rejoin() }
+    }
+
+    /// Suspends this member until it has joined again.
     fn rejoin(&mut self) -> Vec<Action> {
+        self.suspend().into_iter().chain([self.leave()]).collect()
+    }
+
+    /// Leaves the group. Joining it again starts a new view, which transfers the state.
+    fn leave(&mut self) -> Action {
         (self.is_leaving, self.view) = (true, None);
         self.excludable.clear();
         self.hung.clear();
+        self.announced_losses.clear();
         self.transitional_messages.clear();
-        self.suspend().into_iter().chain([Action::Leave]).collect()
+        Action::Leave
     }
 
     fn suspend(&mut self) -> Option<Action> {
@@ -441,99 +476,6 @@ impl Core {
                 self.last = None;
             }
         }
-    }
-
-    fn flush(&self) -> Option<Action> {
-        let (view, quorate) = (self.view.as_ref()?.0, self.quorate);
-        // A state that no message has changed gives way to every other one.
-        let is_initial = |state: &StateId| state.history() != 0 && !self.is_written;
-        let state = self.state.map(|state| StateId {
-            generation: if is_initial(&state) { 0 } else { state.generation },
-            ..state
-        });
-        Some(Action::Send(Message::Flush { view, quorate, state }.encode()))
-    }
-
-    /// Installs or suspends the view, once all members have sent a flush.
-    fn decide(&mut self) -> Vec<Action> {
-        let Some((view_id, _)) = self.view else { return Vec::new() };
-        let unflushed = self.unflushed();
-        if !unflushed.is_empty() {
-            let is_in_vain = unflushed.iter().all(|it| self.hung.contains(it));
-            return if is_in_vain { self.on_timeout() } else { Vec::new() };
-        }
-        let flushed: Vec<_> = self.round.flushed.iter().map(|(it, &(q, s))| (*it, q, s)).collect();
-        if !flushed.iter().all(|(_, quorate, _)| *quorate) {
-            self.block();
-            let mine = self.round.flushed.get(&self.me).is_some_and(|(quorate, _)| *quorate);
-            // The node may be about to become quorate together with the others.
-            return if mine { Vec::new() } else { self.suspend_again() };
-        }
-        if self.installed.is_some() {
-            return Vec::new();
-        }
-        self.install(view_id, &flushed)
-    }
-
-    fn install(
-        &mut self,
-        view_id: ViewId,
-        flushed: &[(Member, bool, Option<StateId>)],
-    ) -> Vec<Action> {
-        let highest = flushed.iter().map(|(_, _, state)| *state).max().flatten();
-        let has_it = |state: Option<StateId>| highest.is_some() && state == highest;
-        let with_it = flushed.iter().find(|(_, _, state)| has_it(*state));
-        // If no member has a state, the one of the first member is used.
-        let Some(&(provider, ..)) = with_it.or(flushed.first()) else { return Vec::new() };
-        let holds = |&(member, _, state): &(Member, bool, Option<StateId>)| {
-            member == provider || has_it(state)
-        };
-        let members: Vec<Member> = flushed.iter().map(|(member, ..)| *member).collect();
-        let newcomers: Vec<Member> =
-            flushed.iter().filter(|it| !holds(it)).map(|(member, ..)| *member).collect();
-        let history = |state: Option<StateId>| state.map(StateId::history);
-        self.has_conflict = self.options.protects_history
-            && self.is_written
-            && self.state.is_some()
-            && history(self.state) != history(highest);
-        if self.has_conflict {
-            // The state and its id stay. They are the highest again if the other history ends.
-            self.excludable.clear();
-            return self.suspend_again();
-        }
-        self.excludable.extend(self.round.greeted.union(&self.round.excluded));
-        self.is_written = self.round.has_late_messages
-            || highest.is_some_and(|state| state.generation != 0)
-            || self.is_written && !newcomers.contains(&self.me);
-        let mut done = Vec::new();
-        let held_messages = std::mem::take(&mut self.held_messages);
-        self.awaits_snapshot = newcomers.contains(&self.me);
-        if !self.awaits_snapshot {
-            done.extend(held_messages.into_iter().map(|(from, content)| notice(from, content)));
-        }
-        let all_greeted = members.iter().all(|it| self.round.greeted.contains(it));
-        let initial = if all_greeted { view_id.new_history() } else { 0 };
-        let views = highest.map_or(initial, |state| state.views) + 1;
-        // Two partitions can be quorate at the same time: in a cluster of two nodes, until one is
-        // fenced. Their rings can have the same number, but not the same representative.
-        let partition = (view_id.generation, view_id.representative, 0, 0);
-        self.state = Some(StateId { generation: self.rank(view_id, highest), views, partition });
-        (self.installed, self.last, self.suspended) = (Some(view_id), None, false);
-        self.is_left_out = false;
-        let wanted = provider == self.me && !newcomers.is_empty();
-        done.push(Action::Emit(Event::View(StrictView { members, newcomers })));
-        if wanted {
-            done.push(Action::Emit(Event::Wanted));
-        }
-        done
-    }
-
-    /// The [`StateId::generation`] for a view that continues the state `highest`. Quorum can return
-    /// on a later ring than that of the view, and can be lost again before the flush arrives. A
-    /// member with a lower result, as before release 0.5, gets a snapshot in the next view.
-    fn rank(&self, view_id: ViewId, highest: Option<StateId>) -> u64 {
-        let ring = if self.quorate { self.ring } else { 0 };
-        view_id.generation.max(ring).max(highest.map_or(0, |state| state.generation))
     }
 }
 

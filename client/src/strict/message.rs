@@ -16,8 +16,9 @@
 
 use bytes::{Buf, Bytes};
 
+use super::losses::{Losses, Partition, encode_partition, hash, read_partition};
 use crate::error::Error;
-use crate::groups::{Member, View};
+use crate::groups::View;
 
 /// Identifies a view of the group.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -38,7 +39,7 @@ pub(super) struct StateId {
     /// Members that have the state together: the id of their ring and, if they have lost others
     /// since that view, the first of them. Release 0.2.0 has zeros while nobody was lost. In a view
     /// with such members, they get the same state again.
-    pub(super) partition: (u64, u32, u32, u32),
+    pub(super) partition: Partition,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -49,8 +50,8 @@ pub(super) enum Message {
     Extension { view: ViewId, extension: Extension },
 }
 
-/// Messages since release 0.4.0.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+/// Messages since release 0.4.0. It ignores those that were added later.
+#[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum Extension {
     /// The sender supports extensions and history ids. Precedes its first flush in each view.
     Hello,
@@ -58,6 +59,8 @@ pub(super) enum Extension {
     Timeout,
     /// There will be no snapshot, because it has this many bytes and exceeds the limit.
     TooLarge(u64),
+    /// Completes the id of the state in the next flush. Precedes every flush since release 0.5.0.
+    Losses(Losses),
 }
 
 impl StateId {
@@ -66,29 +69,6 @@ impl StateId {
     pub(super) const fn history(self) -> u64 {
         self.views >> 32
     }
-
-    /// Notes that this view has lost nodes, which may have received other messages.
-    ///
-    /// After an earlier loss, its members may already hold different messages. Their ids must then
-    /// stay different and keep their order, so a further loss only changes the last number.
-    pub(super) fn note_loss(&mut self, view: &View) {
-        let Some(&Member { node, pid }) = view.members.first() else { return };
-        let (_, _, earlier_node, last) = &mut self.partition;
-        if *earlier_node == 0 {
-            self.partition = (view.generation, view.representative, node, pid);
-            return;
-        }
-        let numbers = [*last, view.representative, node, pid].map(u32::to_be_bytes);
-        let bytes = numbers.into_iter().flatten().chain(view.generation.to_be_bytes());
-        let [.., a, b, c, d] = hash(bytes).to_be_bytes();
-        *last = u32::from_be_bytes([a, b, c, d]);
-    }
-}
-
-/// FNV-1a.
-fn hash(bytes: impl Iterator<Item = u8>) -> u64 {
-    let step = |sum: u64, byte| (sum ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3);
-    bytes.fold(0xcbf2_9ce4_8422_2325, step)
 }
 
 const FLUSH: u8 = 1;
@@ -98,6 +78,7 @@ const SNAPSHOT: u8 = 3;
 const HELLO: u64 = 1;
 const TIMEOUT: u64 = 2;
 const TOO_LARGE: u64 = 3;
+const LOSSES: u64 = 4;
 
 impl ViewId {
     pub(super) fn of(view: &View) -> Self {
@@ -144,22 +125,20 @@ impl Message {
                 let StateId { generation, views, partition } = state.unwrap_or_default();
                 bytes.extend(generation.to_be_bytes());
                 bytes.extend(views.to_be_bytes());
-                bytes.extend(partition.0.to_be_bytes());
-                for number in [partition.1, partition.2, partition.3] {
-                    bytes.extend(number.to_be_bytes());
-                }
+                bytes.extend(encode_partition(partition));
                 bytes
             }
             Self::Content { view, content } => [&view.put(MESSAGE), &content[..]].concat(),
             Self::Snapshot { view, content } => [&view.put(SNAPSHOT), &content[..]].concat(),
             Self::Extension { view, extension } => {
                 let (number, value) = match extension {
-                    Extension::Hello => (HELLO, 0),
-                    Extension::Timeout => (TIMEOUT, 0),
-                    Extension::TooLarge(size) => (TOO_LARGE, *size),
+                    Extension::Hello => (HELLO, vec![0; 8]),
+                    Extension::Timeout => (TIMEOUT, vec![0; 8]),
+                    Extension::TooLarge(size) => (TOO_LARGE, size.to_be_bytes().into()),
+                    Extension::Losses(losses) => (LOSSES, losses.encode()),
                 };
                 let outer = ViewId::of_extension(number).put(SNAPSHOT);
-                [&outer, &view.put(0)[1..], &value.to_be_bytes()].concat()
+                [&outer, &view.put(0)[1..], &value].concat()
             }
         }
     }
@@ -182,9 +161,7 @@ impl Message {
                 let (quorate, has) = (flag(&mut bytes)?, flag(&mut bytes)?);
                 let generation = bytes.try_get_u64().ok()?;
                 let views = bytes.try_get_u64().ok()?;
-                let ring = bytes.try_get_u64().ok()?;
-                let mut number = || bytes.try_get_u32().ok();
-                let partition = (ring, number()?, number()?, number()?);
+                let partition = read_partition(&mut bytes)?;
                 let state = has.then_some(StateId { generation, views, partition });
                 bytes.is_empty().then_some(Self::Flush { view, quorate, state })
             }
@@ -206,6 +183,7 @@ impl Message {
             HELLO => Extension::Hello,
             TIMEOUT => Extension::Timeout,
             TOO_LARGE => Extension::TooLarge(value),
+            LOSSES => Extension::Losses(Losses::read(value, &mut bytes)?),
             _ => return None,
         };
         Some(Self::Extension { view, extension })

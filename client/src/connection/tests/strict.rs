@@ -36,6 +36,7 @@ fn with_joining_member(daemon: &mut Daemon) {
     notice(daemon, notice::What::GroupView(view));
     // Neither member has state, so both send the same flush.
     let _hello = received_message(daemon);
+    let _losses = received_message(daemon);
     let (_, flush) = received_message(daemon);
     for (node, pid) in members {
         let payload = flush.slice(1..);

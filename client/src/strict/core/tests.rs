@@ -4,7 +4,9 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::evs::Guarantee;
+use crate::strict::losses::MAX_LOSSES;
 
+mod losses;
 mod recovery;
 mod rings;
 
@@ -166,8 +168,10 @@ fn no_view_is_installed_without_quorum_or_before_all_flushes() {
     cluster.settle(&[1, 2]);
     assert_eq!(cluster.open(), []);
     cluster.ring(&[1, 2], &[], &[], true);
-    assert!(cluster.deliver(&[1, 2], false));
-    assert_eq!(cluster.open(), []);
+    while cluster.in_flight.len() > 1 {
+        cluster.deliver(&[1, 2], false);
+        assert_eq!(cluster.open(), []);
+    }
     cluster.settle(&[1, 2]);
     assert_eq!(cluster.open(), [1, 2]);
 }
@@ -381,7 +385,10 @@ proptest! {
         let view = ViewId::of(&view);
         let state = has.then_some(StateId { generation, views, partition: (ring, a, b, c) });
         let content = Bytes::from(content);
+        let mut losses = Losses::default();
+        content.iter().for_each(|it| losses.push((ring, a, b, u32::from(*it))));
         for message in [
+            Message::Extension { view, extension: Extension::Losses(losses) },
             Message::Flush { view, quorate, state },
             Message::Content { view, content: content.clone() },
             Message::Snapshot { view, content },

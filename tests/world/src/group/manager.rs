@@ -79,7 +79,7 @@ impl<S: Shared> Manager<S> {
     pub(super) fn new(now: u64, session: Session) -> Self {
         let mut options = replica::options::<S>();
         if common_rules([session.member.pid]) == 0 {
-            // Without a timeout, the core sends only the messages of the old releases.
+            // Without a timeout, the core is never left out, like that of an old release.
             options = options.flush_timeout(None);
         }
         Self {

@@ -217,3 +217,30 @@ fn a_state_above_the_limit_is_an_error_only_for_the_newcomer() {
     assert_eq!(cluster.other_actions, [(3, Action::TooLarge(1 << 30))]);
     assert_eq!(cluster.open(), [1, 2]);
 }
+
+#[test]
+fn no_member_accepts_a_snapshot_from_before_a_loss_of_quorum() {
+    for (node, holders) in [(2, &[2][..]), (3, &[1, 2])] {
+        let mut cluster = three();
+        cluster.start(3);
+        cluster.ring(&[1, 2, 3], &[3], &[], true);
+        while !cluster.cores[&1].is_open() {
+            assert!(cluster.deliver(&[1, 2, 3], false));
+        }
+        let snapshot = std::mem::take(&mut cluster.in_flight);
+        cluster.send(2, b"a");
+        for quorate in [false, true] {
+            let actions = cluster.core(node).on_verdict(quorate);
+            cluster.carry_out(node, actions);
+        }
+        cluster.in_flight.extend(snapshot);
+        cluster.settle(&[1, 2, 3]);
+        assert_eq!(cluster.open(), holders);
+        for (other, action) in std::mem::take(&mut cluster.other_actions) {
+            assert_eq!(action, Action::Leave);
+            cluster.core(other).is_leaving = false;
+        }
+        merge(&mut cluster);
+        assert_eq!(logs(&cluster), ["1a", "1a", "1a"]);
+    }
+}
