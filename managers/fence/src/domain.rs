@@ -73,8 +73,11 @@ const RULES_1: u32 = 1;
 /// cover the boot that the domain learns next.
 const RULES_2: u32 = 2;
 
+/// Since this version of the rules, a fencing covers only a boot that was known when it began.
+const RULES_3: u32 = 3;
+
 /// Newest version of the rules that this release supports.
-pub(crate) const RULES: u32 = RULES_2;
+pub(crate) const RULES: u32 = RULES_3;
 
 impl Domain {
     /// Known nodes by id.

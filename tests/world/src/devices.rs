@@ -96,7 +96,9 @@ impl World {
         if caller == Caller::Manager && self.is_new() {
             self.expect_pauses(victim);
         }
-        if matches!(caller, Caller::Fenced(_)) {
+        if let Caller::Fenced(attempt) = &caller
+            && self.hosts[&victim].late_incarnation != Some(attempt.incarnation)
+        {
             let late = self.hosts[&victim].refused.is_some_and(|until| until <= self.now);
             let lost = act == Act::On || self.hosts[&victim].suspect || late;
             self.require(lost, format_args!("{victim} is fenced, and was not lost since"));

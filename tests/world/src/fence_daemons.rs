@@ -171,7 +171,7 @@ impl World {
         for (id, message) in std::mem::take(&mut self.fences.observed.delivered) {
             if !split && matches!(serde_json::from_slice(&message), Ok(Command::Join(_))) {
                 let host = self.hosts.get_mut(&id).expect("it exists");
-                (host.suspect, host.refused) = (false, None);
+                (host.suspect, host.refused, host.late_incarnation) = (false, None, None);
             }
         }
     }

@@ -66,6 +66,9 @@ pub(crate) struct Host {
     pub(crate) closing: bool,
     /// The host was lost since it was last stopped, and may be fenced.
     pub(crate) suspect: bool,
+    /// The incarnation for a boot that the domain has learnt only after the loss of the host. It
+    /// may need a fencing of its own.
+    pub(crate) late_incarnation: Option<u64>,
     /// The cluster daemon has crashed, and the host has not been in a complete ring since.
     pub(crate) crashed: bool,
     /// After a crash of the cluster daemon: time until which the others wait for the host.
@@ -124,6 +127,7 @@ impl Host {
             locked: 0,
             closing: false,
             suspect: true,
+            late_incarnation: None,
             crashed: false,
             refused: None,
             waits: None,

@@ -157,12 +157,25 @@ impl World {
             self.step_fenced(id, fence::node_agent::Input::Nothing);
         }
         for (node, boot) in nodes.into_iter().filter(|_| guards) {
-            self.send_fence(id, &fence::domain::Command::Guard { node, boot });
+            self.guard(id, node, boot);
         }
         if changed {
             self.log(format_args!("manager {id} knows {found:?}"));
             self.step_manager(id, Input::Proven(found));
         }
+    }
+
+    /// Sends the request of the manager on host `by` that the domain guards a node.
+    fn guard(&mut self, by: u32, node: u32, boot: String) {
+        if let Some(known) = self.domain(by).and_then(|domain| domain.nodes().get(&node))
+            && !boot.is_empty()
+            && known.boot != boot
+            && (known.victim.is_some() || known.is_stopped())
+        {
+            let next = known.incarnation + 1;
+            self.hosts.get_mut(&node).expect("it exists").late_incarnation = Some(next);
+        }
+        self.send_fence(by, &fence::domain::Command::Guard { node, boot });
     }
 
     fn end_if_done(&mut self, id: u32) {

@@ -100,6 +100,12 @@ fn the_replicas_agree_after_two_losses_without_a_view() {
     expect_none(&failures(6807..6808));
 }
 
+/// A host boots without `fenced` and is lost. The domain learns that boot after its fencing.
+#[test]
+fn a_boot_that_becomes_known_late_gets_a_fencing_of_its_own() {
+    expect_none(&failures(8731..8732));
+}
+
 /// A new manager stops a primary, and adopts it in the meantime. An instance with old data starts.
 #[test]
 fn a_primary_that_is_adopted_during_its_stop_confirms_no_secondary() {

@@ -6,7 +6,7 @@
 
 use common::planted;
 
-use super::{Attempt, Domain, FenceReason, Node, Proof, Safe, Victim};
+use super::{Attempt, Domain, FenceReason, Node, Proof, RULES_3, Safe, Victim};
 
 /// Reason why a fencing success was revoked. The name of the node precedes it.
 pub const STILL_MEMBER: &str = "is still a member: the device does not control it";
@@ -23,8 +23,12 @@ impl Domain {
         if answered {
             return;
         }
-        if node.boot.is_empty() && !node.member && node.is_stopped() {
-            // The node was fenced before the domain received its boot id.
+        // An attempt that has already begun may have ended only an earlier boot.
+        let is_new_boot = self.rules >= RULES_3 && !boot.is_empty() && node.boot != boot;
+        let is_late =
+            is_new_boot && node.safe.as_ref().is_some_and(|it| it.proof != Proof::Acknowledged);
+        if node.boot.is_empty() && !node.member && node.is_stopped() && !is_late {
+            // The node was stopped before the domain received its boot id.
             node.boot = boot;
             node.end_boot_as_proven();
             return;
@@ -34,7 +38,8 @@ impl Domain {
             node.boot = boot;
         }
         if pending {
-            // The pending fencing covers this boot too, because the node has not rejoined since.
+            // Only an attempt for the new incarnation proves the end of this boot.
+            node.incarnation += u64::from(is_new_boot);
             return;
         }
         node.incarnation += 1;

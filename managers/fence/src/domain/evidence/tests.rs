@@ -1,6 +1,6 @@
 use super::{Domain, Evidence};
 use crate::domain::{
-    Command, FenceAttempt, FenceReason, Host, Proof, RULES, Report, Seen, Verdict,
+    Call, Command, FenceAttempt, FenceReason, Host, Proof, RULES, Report, Seen, Verdict,
 };
 
 /// Fence domain with two nodes. All daemons support the new rules.
@@ -66,7 +66,7 @@ fn fencing_of_an_earlier_incarnation_is_no_evidence() {
     let shooting = domain.duty(1).orders[0].shooting;
     assert_eq!(shooting, FenceAttempt { victim: 2, incarnation: 1, attempt: 0 });
     let verdict = Verdict { stopped: true, method: "power".into(), words: String::new() };
-    let call = crate::domain::Call { shooting, number: 0, gives: false };
+    let call = Call { shooting, number: 0, gives: false };
     domain.on_command(1, Command::Begin(call));
     domain.on_command(1, Command::End { shooting, verdict, at: 3, millis: 1 });
     assert_eq!(proof(&domain, "first"), Some(Evidence::Fenced(1)));
@@ -86,7 +86,7 @@ fn a_fencing_that_ends_after_the_return_of_an_unknown_node_does_not_cover_its_ne
         join(&mut domain, 1, "one");
         report(&mut domain, &[1], false);
         let shooting = domain.duty(1).orders[0].shooting;
-        let call = crate::domain::Call { shooting, number: 0, gives: false };
+        let call = Call { shooting, number: 0, gives: false };
         domain.on_command(1, Command::Begin(call));
         report(&mut domain, &[1, 2], false);
         let verdict = Verdict { stopped: true, method: "power".into(), words: String::new() };
@@ -345,4 +345,33 @@ fn a_lost_node_with_services_counts_as_dead() {
     report(&mut domain, &[1], false);
     domain.on_command(1, Command::Guard { node: 2, boot: "second".to_owned() });
     assert_eq!(domain.nodes[&2].victim.as_ref().map(|it| it.why), Some(FenceReason::Died));
+}
+
+/// The device reboots the node, which runs services without `fenced` and is lost again before the
+/// agent has answered.
+#[test]
+fn a_fencing_does_not_cover_a_boot_that_became_known_after_it_began() {
+    let guard = Command::Guard { node: 2, boot: "second".into() };
+    let domains = |rules| [two_under(rules), one_under(rules, &[1])].map(|it| (rules, it));
+    for (rules, mut domain) in [2, 3].into_iter().flat_map(domains) {
+        domain.on_view([(1, 1)]);
+        report(&mut domain, &[1], false);
+        let shooting = domain.duty(1).orders[0].shooting;
+        domain.on_command(1, Command::Begin(Call { shooting, number: 0, gives: false }));
+        report(&mut domain, &[1, 2], false);
+        report(&mut domain, &[1], false);
+        let verdict = Verdict { stopped: true, method: "bmc".into(), words: String::new() };
+        let end = Command::End { shooting, verdict, at: 5, millis: 1 };
+        let is_unknown = domain.nodes()[&2].boot.is_empty();
+        for (order, old_rules_cover) in [([&guard, &end], true), ([&end, &guard], is_unknown)] {
+            let mut domain = domain.clone();
+            for command in order {
+                domain.on_command(1, command.clone());
+            }
+            // Beside release 0.4, all replicas must make its mistake.
+            let is_covered = rules == 2 && old_rules_cover;
+            assert_eq!(proof(&domain, "second").is_some(), is_covered, "{rules} {order:?}");
+            assert_eq!(domain.duty(1).orders.is_empty(), is_covered, "{rules} {order:?}");
+        }
+    }
 }
