@@ -8,6 +8,7 @@
 //! The module does no I/O and reads no clock. Times are relative to a point that the caller
 //! chooses.
 
+mod commands;
 pub(crate) mod fencing;
 mod notes;
 pub(crate) mod promotion;
@@ -23,7 +24,7 @@ pub use common::replica::Standing;
 use self::fencing::Fencing;
 use self::promotion::Promotions;
 use crate::machine::{
-    CheckReport, Command, Done, Job, LocalState, Outcome, Phase, Request, Service, Services, Task,
+    CheckReport, Command, Job, LocalState, Outcome, Phase, Request, Service, Services, Task,
 };
 use crate::policy::ClusterPolicy;
 
@@ -471,79 +472,6 @@ impl NodeAgent {
                 actions.push(Action::Run { service, job: Job::Stop });
             }
         }
-    }
-
-    /// Sends the commands whose effect is not yet visible in the replicated state.
-    fn send_commands(&mut self, now: Now, services: &Services, actions: &mut Vec<Action>) {
-        self.requests.retain(|request| services.reply(request.ticket).is_none());
-        let wanted = self.wanted(now.elapsed, services);
-        let service = |command: &Command| command.service().map(str::to_owned);
-        let due = self.outbox.due_by_key(now.elapsed, wanted, service, Command::eq);
-        actions.extend(due.into_iter().map(|command| Action::Send(command.at(now.unix))));
-    }
-
-    /// Whether the replicated state contains the current membership of this node.
-    fn has_joined(&self, services: &Services) -> bool {
-        services
-            .nodes()
-            .get(&self.me)
-            .is_some_and(|node| node.here && node.arrival == self.arrival && node.boot == self.boot)
-    }
-
-    /// Commands to send, with the time 0.
-    fn wanted(&mut self, now: Duration, services: &Services) -> Vec<Command> {
-        let mut wanted = Vec::new();
-        let at = 0;
-        let first = services.present().next() == Some(self.me);
-        let newer = self.policies.version >= services.policies().version;
-        let differs = |policies: &ClusterPolicy| policies != services.policies();
-        if first
-            && newer
-            && differs(&self.policies)
-            && differs(&services.supported(self.policies.clone()))
-        {
-            wanted.push(Command::Configure(Box::new(self.policies.clone()), at));
-        }
-        if !self.has_joined(services) {
-            let (boot, arrival, first) = (self.boot.clone(), self.arrival, self.first);
-            wanted.push(Command::Arrive { boot, arrival, first, at });
-            return wanted;
-        }
-        if self.leaving && services.nodes().get(&self.me).is_some_and(|node| !node.leaving) {
-            wanted.push(Command::Leave { at });
-        }
-        for Proof { node, boot, how } in &self.proofs {
-            let known = services.nodes().get(node);
-            let of_it = known.map_or("", |it| it.boot.as_str()) == boot || planted!(OffOfAnyBoot);
-            let off = known.is_some_and(|it| it.off.is_some());
-            let present = services.present().any(|id| id == *node);
-            if of_it && !off && !present {
-                let (node, boot, how) = (*node, boot.clone(), how.clone());
-                wanted.push(Command::Off { node, boot, how, at });
-            }
-        }
-        for (service, work) in &self.jobs {
-            if let Some(outcome) = &work.outcome {
-                let (service, result) = (service.clone(), outcome.clone());
-                wanted.push(Command::Done(Done {
-                    service,
-                    generation: work.task.generation,
-                    result,
-                    at,
-                }));
-            }
-        }
-        wanted.extend(self.fencing.wanted());
-        wanted.extend(self.doubts(services));
-        let unknown = self.requests.iter().filter(|request| !services.knows(request.ticket));
-        wanted.extend(unknown.cloned().map(Command::Ask));
-        wanted.extend(self.retries(services));
-        if first {
-            wanted.extend(self.rested(now, services));
-        } else {
-            self.resting.clear();
-        }
-        wanted
     }
 }
 

@@ -180,6 +180,21 @@ fn no_secondary_becomes_current_during_a_change_of_the_primary() {
 }
 
 #[test]
+fn a_primary_whose_stop_has_begun_confirms_no_secondary_until_it_runs_again() {
+    let failure = Outcome::NotStopped("the demotion has failed".to_owned());
+    for (outcome, runs) in [(Outcome::Stopped, false), (failure, false), (Outcome::Started, true)] {
+        let mut pair = Pair::new(RULES);
+        let promotions = Promotions::of(pair.agents.get_mut(&1).unwrap()).unwrap();
+        assert_eq!(promotions.begin_job(&pair.services, PRIMARY, Job::Stop), None);
+        promotions.end_job(PRIMARY, &outcome);
+        let check = promotions.begin_job(&pair.services, PRIMARY, Job::Watch);
+        assert_eq!(matches!(check, Some(Outcome::Broken(_))), !runs, "{outcome:?}");
+        pair.request("clone:db@node2", Operation::Restart);
+        assert_eq!(pair.are_current(), [true, runs], "{outcome:?}");
+    }
+}
+
+#[test]
 fn a_former_primary_counts_as_a_secondary() {
     let mut pair = Pair::new(RULES);
     pair.request(PRIMARY, Operation::Relocate { target: Some(2) });
