@@ -373,8 +373,8 @@ impl Relay {
 
     /// Updates the broken paths of this node, and reports them to the operator.
     fn evaluate(&mut self, now: Instant, actions: &mut VecDeque<Action>) {
-        // A list that is only late shows that a path never failed. Copies of its packets would add
-        // to the load of a host that is already slow.
+        // A list that is only late shows that a path worked during this check. Copies of its
+        // packets would add to the load of a host that is already slow.
         self.broken.retain(|&node, broken| {
             let is_unconfirmed = broken.check == self.check.number() && !broken.reported;
             !(is_unconfirmed && self.check.is_open(self.me, node))

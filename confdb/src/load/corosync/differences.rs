@@ -64,8 +64,10 @@ pub const ALL: &[Difference] = &[
         name: "tie-is-only-kept",
         subject: "`auto_tie_breaker`",
         corosync: "half of the votes may also become quorate when nodes join or form a new ring, \
-                   or when the expected votes are lowered",
-        clusterd: "half of the votes only stay quorate",
+                   or when the expected votes are lowered. After a change of votes, fewer than \
+                   half can win without `wait_for_all`",
+        clusterd: "half of the votes only stay quorate, and then accept `corosync-quorumtool -v` \
+                   with the present votes",
         reason: "with Corosync, both halves can be quorate",
         scope: Scope::Files(|it| it.cluster.voting.rules.tie_breaker.is_some()),
     },

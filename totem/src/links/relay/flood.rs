@@ -41,8 +41,8 @@ impl Relay {
     ///
     /// After losses to a node, its route is in doubt until the next check ends. With few
     /// neighbours, floods are cheap enough for the packets that stall the ring: lost ones, and
-    /// tokens until a second check has confirmed new routes. During congestion, packets are late
-    /// and not lost.
+    /// tokens from a change of the routes until the end of the next check. During congestion,
+    /// packets are late and not lost.
     pub(super) fn must_flood(
         &self,
         now: Instant,
