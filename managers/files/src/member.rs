@@ -1,20 +1,21 @@
 //! The part of this node in one group: performs the steps that [`agent`](crate::agent) decides,
 //! with the store and the other nodes. The daemon and the simulation both use it.
 
+pub(crate) mod actions;
 mod automatic;
 mod leftovers;
 mod propose;
 mod revert;
 mod update;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use common::planted;
-use confdb::cluster::files::{Conflicts, Policy};
+use confdb::cluster::files::{Action, Conflicts, Policy};
 
 use crate::agent::{Local, Next};
 use crate::control::Adopted;
@@ -58,6 +59,7 @@ pub(crate) struct Roles {
     pub(crate) policy: Policy,
     /// Ids and names of the nodes, in the order of the configuration.
     pub(crate) nodes: Vec<(u32, String)>,
+    pub(crate) actions: Vec<Action>,
 }
 
 impl Roles {
@@ -85,7 +87,7 @@ impl Roles {
 #[derive(Debug)]
 pub(crate) struct Member {
     pub(crate) store: Store,
-    pub(crate) roles: Roles,
+    roles: Roles,
     /// Directory for the contents of a revert.
     contents: PathBuf,
     proposal: Option<Arc<Proposal>>,
@@ -93,8 +95,7 @@ pub(crate) struct Member {
     /// Files whose actions are running, and the version that was installed when they began.
     acting: Option<(Arc<Changed>, u64)>,
     done: u64,
-    /// Failed actions by their position in the group.
-    failed_actions: BTreeMap<usize, (u64, String)>,
+    failed_actions: Vec<actions::Failure>,
     failure: Option<String>,
 }
 
@@ -152,6 +153,9 @@ impl Member {
             && !self.is_installing()
         {
             self.done = store.base().number;
+        } else if !store.changed().is_empty() && !planted!(EarlyExit) {
+            // A repair adds files to a version whose first actions have begun or ended.
+            self.done = self.done.min(store.base().number.saturating_sub(1));
         }
         let (pending, conflicts): (Vec<Kept<'_>>, Vec<Kept<'_>>) =
             store.kept().partition(|it| it.is_pending);
@@ -183,7 +187,7 @@ impl Member {
             failure: self.failure.clone(),
             pending: lacking,
             conflicts: conflict,
-            actions: self.failed_actions.values().cloned().collect(),
+            actions: self.action_problems(),
             unmounted: unmounted
                 .map(|it| format!("cannot read {}: {}", display(it), crate::mounts::reason(it))),
             edited,
@@ -194,36 +198,6 @@ impl Member {
 
     fn is_installing(&self) -> bool {
         self.store.prepared().is_some_and(|it| it.has_begun)
-    }
-
-    /// Returns the files whose actions have to run now. [`Member::acted`] must follow.
-    pub(crate) fn begin_actions(&mut self) -> Option<Arc<Changed>> {
-        if (self.acting.is_some() && !planted!(RepeatedActions))
-            || self.store.changed().is_empty()
-            || self.is_installing()
-        {
-            return None;
-        }
-        let changed = Arc::new(self.store.changed().clone());
-        self.acting = Some((Arc::clone(&changed), self.store.base().number));
-        Some(changed)
-    }
-
-    /// Ends the actions. `results` has the position of each one that ran, and its failure.
-    pub(crate) fn acted(&mut self, results: Vec<(usize, Option<String>)>) {
-        let Some((changed, number)) = self.acting.take() else { return };
-        for (index, failure) in results {
-            self.failed_actions.remove(&index);
-            self.failed_actions.extend(failure.map(|why| (index, (number, why))));
-        }
-        self.done = self.done.max(number);
-        // If this cannot be stored, the actions run again after a restart.
-        let _ = self.store.clear_changed(&changed);
-    }
-
-    /// Forgets failures of actions, whose positions a new configuration may have changed.
-    pub(crate) fn forget_actions(&mut self) {
-        self.failed_actions.clear();
     }
 
     /// Performs a step. Returns the refusal of a change. Other failures appear in the note.
@@ -409,10 +383,6 @@ impl Member {
             .map_err(|refusal| refusal.why)?;
         let files = self.store.replaced().len();
         self.store.commit().map_err(|why| why.to_string())?;
-        // A push that still waits must also wait for the actions of these files.
-        if !self.store.changed().is_empty() && !planted!(EarlyExit) {
-            self.done = self.done.min(number.saturating_sub(1));
-        }
         let unavailable =
             unavailable.into_iter().map(|(path, why)| (self.store.display(&path), why));
         Ok(Adopted { files, unavailable: unavailable.collect() })

@@ -81,10 +81,14 @@ impl Table {
         let reached = installed(node)
             .filter(|it| it.has_same_files(version) || own.is_some_and(|own| own == *it));
         let number = version.number;
+        // A failed action counts at once, because its next run can succeed for other files.
+        let has_acted = |note: &Note, installed: &Version| {
+            note.done >= installed.number || note.actions.iter().any(|(at, _)| *at >= number)
+        };
         match self.note(node, group) {
             None if reached.is_some() && self.is_older(node) => Progress::Done,
             Some(note)
-                if reached.is_some_and(|it| note.done >= it.number) || note.failure.is_some() =>
+                if reached.is_some_and(|it| has_acted(note, it)) || note.failure.is_some() =>
             {
                 match note.problems_since(number) {
                     problems if problems.is_empty() || planted!(SilentFailure) => Progress::Done,
@@ -130,5 +134,28 @@ impl Shared for Replicated {
             Message::Notes(notes) => drop(self.0.notes.insert(from, notes)),
             Message::Command(command) => self.0.on_command(from, command),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::table::Report;
+
+    #[test]
+    fn a_failed_action_of_the_version_ends_the_wait_for_further_actions() {
+        let version = Version { number: 2, ..Version::default() };
+        let progress_after_failure_at = |number| {
+            let mut state = Replicated::default();
+            state.on_view([(1, 1)].into_iter());
+            let installed = [("etc".to_owned(), version.clone())].into();
+            state.0.on_command(1, Command::Report(Report { installed, ..Report::default() }));
+            let actions = vec![(number, "failed".to_owned())];
+            let note = Note { done: 1, actions, ..Note::default() };
+            state.on_command(1, Message::Notes([("etc".to_owned(), note)].into()));
+            state.0.progress(1, "etc", &version, 1)
+        };
+        assert_eq!(progress_after_failure_at(1), Progress::Working);
+        assert_eq!(progress_after_failure_at(2), Progress::Failed(vec!["failed".to_owned()]));
     }
 }

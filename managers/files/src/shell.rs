@@ -317,7 +317,7 @@ impl Manager {
         (group.local, group.note) = (local, Some(note));
         self.watch.add_directories(&name, visited);
         if let Some(changed) = changed {
-            self.act(name, &changed);
+            self.act(name, changed);
         }
     }
 

@@ -323,7 +323,7 @@ impl World {
                 changed.installed.iter().any(|it| it.ends_with(format!("/etc/{name}").as_bytes()))
             };
             self.users.borrow_mut().owed[index(node)].retain(|it| !has_run(it));
-            member.acted(Vec::new());
+            member.acted(&changed, Vec::new());
         }
         let (local, mut note) = (member.local(), member.note(0));
         let installed = BTreeMap::from([(GROUP.to_owned(), local.installed.clone())]);

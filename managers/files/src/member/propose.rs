@@ -155,6 +155,20 @@ impl Member {
         Ok(plan)
     }
 
+    /// The edits of another node of the group.
+    fn edits_of(&self, node: u32, network: &Network<'_>) -> Result<Vec<Arc<Entry>>, String> {
+        let (name, group) = (self.roles.name(node), network.group);
+        match network.table.report(node).and_then(|it| it.installed.get(group)) {
+            None => {
+                Err(format!("{name} has not read the group {group} yet: try again in a minute"))
+            }
+            Some(version) if !version.has_same_files(&self.store.installed()) => {
+                Err("the nodes have different versions: try again in a minute".to_owned())
+            }
+            Some(_) => Ok((network.connect)(node)?.edits()?.into_iter().map(Arc::new).collect()),
+        }
+    }
+
     /// Keeps the version a tree. A removed or replaced directory may have agreed files that the
     /// source has never had, or cannot read. Only `--force` removes the former.
     fn settle_orphans(
@@ -260,14 +274,12 @@ impl Member {
         let (store, is_own) = (&self.store, request.source == network.me);
         let edits = if is_own {
             self.with_directories(store.user_edits())
+        } else if self.roles.nodes.iter().any(|(id, _)| *id == request.source) {
+            self.edits_of(request.source, network)?
+        } else if request.files.iter().any(|it| store.scope().includes(it)) {
+            return Err(format!("that node does not belong to the group {}", network.group));
         } else {
-            let installed =
-                network.table.report(request.source).and_then(|it| it.installed.get(network.group));
-            if installed.is_some_and(|it| !it.has_same_files(&store.installed())) {
-                return Err("the nodes have different versions: try again in a minute".to_owned());
-            }
-            let edits = installed.map(|_| (network.connect)(request.source)?.edits());
-            edits.unwrap_or(Ok(Vec::new()))?.into_iter().map(Arc::new).collect()
+            return Ok(Vec::new());
         };
         let mut entries = selection::named(store, &request.files, edits);
         let skipped = self.skip_leftovers(request, &mut entries, network)?;

@@ -1,4 +1,4 @@
-//! Returning nodes with real stores, beside nodes of release 0.4.
+//! Members with real stores: returning nodes beside those of release 0.4, and actions.
 
 use std::fs;
 
@@ -158,4 +158,47 @@ fn the_log_of_a_catch_up_of_release_0_4_does_not_make_a_dropped_version_an_ances
 
     node.follow(&agreed, &[agreed.old_export(), third]);
     assert_eq!(["a", "b"].map(|it| node.content(it).unwrap()), ["dropped", "2"]);
+}
+
+#[test]
+fn results_of_actions_follow_a_reload_and_belong_to_one_run() {
+    let action = |it: &str| Action { command: it.to_owned(), patterns: Vec::new(), local: true };
+    let failed = |command| (action(command), Some("exit status 1".to_owned()));
+    let mut node = Node::new(0);
+    let roles = node.member.roles.clone();
+    let with = |all: [&str; 2]| Roles { actions: all.map(action).into(), ..roles.clone() };
+    node.member.set_roles(with(["a", "b"]));
+    node.push("file", "1");
+    let first = node.member.begin_actions().unwrap();
+    node.member.acted(&first, vec![failed("b")]);
+
+    node.push("file", "2");
+    let second = node.member.begin_actions().unwrap();
+    node.member.set_roles(with(["b", "c"]));
+    node.member.acted(&first, vec![(action("b"), None)]);
+    assert_eq!(node.member.note(0).done, 1);
+    node.member.acted(&second, vec![failed("a")]);
+    assert_eq!(node.member.note(0).done, 1);
+    let repeated = node.member.begin_actions().unwrap();
+    assert_eq!(repeated.distributed, second.distributed);
+    node.member.acted(&repeated, vec![(action("c"), None)]);
+    let note = node.member.note(0);
+    assert_eq!(note.done, 2);
+    assert_eq!(note.problems(), ["failed to run command 1 of the group (b): exit status 1"]);
+}
+
+#[test]
+fn accept_refuses_a_node_whose_edits_are_unknown() {
+    let mut node = Node::new(0);
+    node.push("a", "1");
+    let (inside, outside) = (node.path("a"), node.root.path().join("other"));
+    let mut accept = |source, file: &Path| {
+        let files = vec![file.as_os_str().as_encoded_bytes().to_vec()];
+        let request = Request { source, files, ..Request::default() };
+        let plan = node.with(&[], &[], |member, network| member.propose(&request, network));
+        plan.map(|it| it.proposal.entries.len())
+    };
+    assert!(accept(1, &inside).unwrap_err().contains("1 has not read the group etc"));
+    assert!(accept(3, &inside).unwrap_err().contains("does not belong to the group etc"));
+    assert_eq!(accept(3, &outside), Ok(0));
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::path::Path;
+use std::sync::Arc;
 
 use agents::{Call, Ended};
 use confdb::cluster::files::Action;
@@ -10,6 +11,7 @@ use tracing::info;
 use super::Manager;
 use super::worker::Job;
 use crate::entry::as_path;
+use crate::member::actions::label;
 use crate::rules::Rules;
 use crate::store::Changed;
 use crate::transfer::export::Provider;
@@ -19,18 +21,18 @@ const MAX_ARGUMENTS: usize = 1 << 20;
 
 impl Manager {
     /// Runs the actions for files that have changed on this node, each once.
-    pub(super) fn act(&self, name: String, changed: &Changed) {
+    pub(super) fn act(&self, name: String, changed: Arc<Changed>) {
         let (worker, scope) =
             (self.worker.clone(), self.worker.export(&name).unwrap_or_default().scope);
         let configured = self.settings.iter().flat_map(|files| &files.groups);
         let actions = configured.filter(|group| group.name == name).flat_map(|it| &it.actions);
         let calls = actions.enumerate().filter_map(|(index, it)| {
-            Some((index, label(index, it), call(it, &scope.rules, changed)?))
+            Some((it.clone(), label(index, it), call(it, &scope.rules, &changed)?))
         });
-        let calls: Vec<(usize, String, Call)> = calls.collect();
+        let calls: Vec<(Action, String, Call)> = calls.collect();
         tokio::spawn(async move {
             let mut results = Vec::new();
-            for (index, label, call) in calls {
+            for (action, label, call) in calls {
                 let outcome = agents::run(&call).await;
                 let failure = match outcome.ended {
                     Ended::Exited(0) => None,
@@ -42,17 +44,11 @@ impl Manager {
                 if failure.is_none() {
                     info!(group = name, "group {name}: ran {label}");
                 }
-                results.push((index, failure.map(|why| format!("failed to run {label}: {why}"))));
+                results.push((action, failure));
             }
-            worker.give(Job::Acted(name, results));
+            worker.give(Job::Acted(name, changed, results));
         });
     }
-}
-
-/// Names an action in messages, which every user can read. Arguments and output may have secrets.
-fn label(index: usize, action: &Action) -> String {
-    let program = action.command.split_whitespace().next().filter(|word| !word.contains('='));
-    format!("command {} of the group ({})", index + 1, text::printable(program.unwrap_or("sh")))
 }
 
 /// The call of an action; `None` if it applies to none of the changed files. The shell gets the

@@ -196,7 +196,8 @@ impl Manager {
         let nodes = self.names.iter().filter(|(_, name)| group.has_node(name));
         let mut nodes: Vec<(u32, String)> = nodes.map(|(id, name)| (*id, name.clone())).collect();
         nodes.sort_by_key(|(_, name)| group.nodes.iter().position(|it| it == name));
-        Roles { policy: self.policies.groups.get(&group.name).cloned().unwrap_or_default(), nodes }
+        let policy = self.policies.groups.get(&group.name).cloned().unwrap_or_default();
+        Roles { policy, nodes, actions: group.actions.clone() }
     }
 
     /// The state of the cluster on this host.

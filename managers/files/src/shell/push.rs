@@ -20,7 +20,7 @@ use crate::entry::{display, parse};
 use crate::history::Record;
 use crate::member::{Plan, Request};
 use crate::requests::{Push, Pushed, Reply};
-use crate::table::Table;
+use crate::table::{Table, Version};
 use crate::transfer::Details;
 use crate::transfer::export::Export;
 use crate::witness::{Need, Selection};
@@ -40,6 +40,13 @@ const MAX_MESSAGE: usize = 4096;
 /// Groups with more files use the digest that needs no pass over all of them.
 const MIN_FOR_SUM: usize = 5000;
 
+/// The dry run of a push for one group.
+struct Planned {
+    group: files::Group,
+    request: Request,
+    plan: Plan,
+}
+
 /// Distributes files, one group after the other. In each group, all nodes get them or none.
 pub(super) async fn push(context: &mut Context, push: &Push) -> Result<Pushed, Reply> {
     context.report("another push on this node".to_owned());
@@ -48,51 +55,21 @@ pub(super) async fn push(context: &mut Context, push: &Push) -> Result<Pushed, R
         return Err(Reply::Refused("this node is not in a quorate cluster".to_owned()));
     }
     let planned = plan(context, push).await.map_err(Reply::Refused)?;
-    let (mut pushed, max) = (Pushed::default(), push.max_listed.unwrap_or(usize::MAX));
-    if let Some(why) = planned.iter().find_map(|(_, _, plan)| plan.large_removal.as_ref()) {
+    let mut pushed = Pushed::default();
+    if let Some(why) = planned.iter().find_map(|it| it.plan.large_removal.as_ref()) {
         let why = format!("{why}. If that is intended, add --allow-removals");
         if !push.base.dry_run {
             return Err(Reply::Refused(why));
         }
         pushed.large_removal = Some(why);
     }
-    for (group, request, plan) in planned {
-        if push.base.from.is_none() {
-            pushed.unreadable.extend(plan.unreadable.clone());
-        }
-        pushed.left_out.extend(plan.left_out.clone());
-        let affected = Affected::find(context, &group.name, &request, &plan).await;
-        let export = context.export(&group.name);
-        let listing = Listing { group: &group.name, export, request: &request, affected, max };
-        if push.base.dry_run {
-            listing.add(context, &plan, &mut pushed);
-            continue;
-        } else if listing.affected.is_idle(&listing.export.installed.1, &plan) {
-            // A node may still lack the present version, or its command may have failed.
-            if plan.base.number > 0 {
-                let need = need_of(context, push, &group.name, &plan);
-                finish(context, &group, &plan.base, need, &mut pushed).await;
-            }
-            continue;
-        }
-        drop(plan);
-        let request = Request { dry_run: false, is_scanned: true, ..request.clone() };
-        match push_group(context, &group, request, &mut pushed).await {
-            Ok(plan) => {
-                // A file may have been readable for the first plan only.
-                if push.base.from.is_none() {
-                    pushed.unreadable.extend(plan.unreadable.clone());
-                }
-                let before = pushed.replaced.len();
-                listing.add(context, &plan, &mut pushed);
-                for (node, file) in &pushed.replaced[before..] {
-                    let group = &group.name;
-                    info!(group, file, "group {group}: replaced the edit of {file} on {node}");
-                }
-            }
+    for planned in planned {
+        let name = planned.group.name.clone();
+        match carry_out(context, push, planned, &mut pushed).await {
+            Ok(()) => {}
             Err(refusal) if pushed.versions.is_empty() => return Err(refusal),
             Err(refusal) => {
-                pushed.stopped = Some((group.name, Box::new(refusal)));
+                pushed.stopped = Some((name, Box::new(refusal)));
                 break;
             }
         }
@@ -100,6 +77,69 @@ pub(super) async fn push(context: &mut Context, push: &Push) -> Result<Pushed, R
     pushed.later.sort();
     pushed.later.dedup();
     Ok(pushed)
+}
+
+/// Does the part of a push that concerns one group, and adds the result to `pushed`.
+async fn carry_out(
+    context: &mut Context,
+    push: &Push,
+    planned: Planned,
+    pushed: &mut Pushed,
+) -> Result<(), Reply> {
+    let (group, request, mut plan) = (&planned.group, &planned.request, planned.plan);
+    let name = &group.name[..];
+    // Another node can make a version while this push waits for an earlier group.
+    if !plan.proposal.entries.is_empty() && context.export(name).number > plan.base.number {
+        let refused = |why| Reply::Refused(format!("group {name}: {why}"));
+        plan = propose(context, name, request).await.map_err(refused)?;
+    }
+    if push.base.from.is_none() {
+        pushed.unreadable.extend(plan.unreadable.clone());
+    }
+    pushed.left_out.extend(plan.left_out.clone());
+    let affected = Affected::find(context, name, request, &plan).await;
+    let (export, max) = (context.export(name), push.max_listed.unwrap_or(usize::MAX));
+    let listing = Listing { group: name, export, request, affected, max };
+    if push.base.dry_run {
+        listing.add(context, &plan, pushed);
+        return Ok(());
+    } else if listing.affected.is_idle(&listing.export.installed.1, &plan) {
+        finish_idle(context, push, group, &plan, pushed).await;
+        return Ok(());
+    }
+    drop(plan);
+    let request = Request { dry_run: false, is_scanned: true, ..request.clone() };
+    let plan = push_group(context, group, request, pushed).await?;
+    // Another node may have been faster with the same edits.
+    if plan.proposal.entries.is_empty() {
+        finish_idle(context, push, group, &plan, pushed).await;
+    }
+    // A file may have been readable for the first plan only.
+    if push.base.from.is_none() {
+        pushed.unreadable.extend(plan.unreadable.clone());
+    }
+    let before = pushed.replaced.len();
+    listing.add(context, &plan, pushed);
+    for (node, file) in &pushed.replaced[before..] {
+        info!(group = name, file, "group {name}: replaced the edit of {file} on {node}");
+    }
+    Ok(())
+}
+
+/// Waits for the present version: a node may still lack it, or its command may have failed.
+async fn finish_idle(
+    context: &mut Context,
+    push: &Push,
+    group: &files::Group,
+    idle: &Plan,
+    pushed: &mut Pushed,
+) {
+    let Export { number, installed: (digest, _), .. } = context.export(&group.name);
+    if number > 0 {
+        let idle = Plan { base: Version { number, digest, term: 0 }, ..idle.clone() };
+        let need = need_of(context, push, &group.name, &idle);
+        finish(context, group, &idle.base, need, pushed).await;
+    }
 }
 
 /// What a command needs from the witness for a group that is idle.
@@ -115,14 +155,10 @@ fn need_of(context: &Context, push: &Push, group: &str, idle: &Plan) -> Option<N
 }
 
 /// Finds the files in each group, before anything changes.
-async fn plan(
-    context: &mut Context,
-    push: &Push,
-) -> Result<Vec<(files::Group, Request, Plan)>, String> {
+async fn plan(context: &mut Context, push: &Push) -> Result<Vec<Planned>, String> {
     let source = context.node(push.base.from.as_deref())?;
-    if context.shared().0.report(source).is_none() && source != context.me {
-        return Err(format!("cluster-files does not run on {}", context.name(source)));
-    } else if push.message.len() + push.user.len() > MAX_MESSAGE {
+    check_source(context, source)?;
+    if push.message.len() + push.user.len() > MAX_MESSAGE {
         return Err(format!("the message has more than {MAX_MESSAGE} bytes"));
     }
     let groups = match push.revert {
@@ -156,7 +192,7 @@ async fn plan(
         missing.retain(|file, why| {
             plan.unmatched.get(file).inspect(|it| *why = why.clone().max((*it).clone())).is_some()
         });
-        planned.push((group, request, plan));
+        planned.push(Planned { group, request, plan });
     }
     match unmatched.unwrap_or_default().pop_first() {
         Some((file, why)) if why.is_empty() => {
@@ -167,7 +203,15 @@ async fn plan(
     }
 }
 
+fn check_source(context: &Context, source: u32) -> Result<(), String> {
+    if context.shared().0.report(source).is_none() && source != context.me {
+        return Err(format!("cluster-files does not run on {}", context.name(source)));
+    }
+    Ok(())
+}
+
 async fn propose(context: &Context, group: &str, request: &Request) -> Result<Plan, String> {
+    check_source(context, request.source)?;
     context.worker.call(|to| Job::Propose(group.to_owned(), Box::new(request.clone()), to)).await
 }
 

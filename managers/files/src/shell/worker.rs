@@ -16,7 +16,7 @@ use crate::backup::Backups;
 use crate::control::Adopted;
 use crate::entry::as_path;
 use crate::hosts;
-use crate::member::{Member, Network, Plan, Request, Roles};
+use crate::member::{Member, Network, Plan, Request, Roles, actions};
 use crate::notes::{Note, Replicated};
 use crate::rules::Rules;
 use crate::store::{Changed, Options, Store};
@@ -56,7 +56,7 @@ pub(super) enum Job {
     },
     Refill(Vec<u8>, oneshot::Sender<Result<(), String>>),
     /// The actions of a group have ended, see [`Member::acted`].
-    Acted(String, Vec<(usize, Option<String>)>),
+    Acted(String, Arc<Changed>, actions::Results),
 }
 
 /// Settings of a group.
@@ -200,9 +200,9 @@ impl Worker {
             }
             Job::Adopt { keep, files, answer } => drop(answer.send(self.adopt(keep, &files))),
             Job::Refill(path, answer) => drop(answer.send(self.refill(&path))),
-            Job::Acted(group, results) => {
+            Job::Acted(group, changed, results) => {
                 if let Some(member) = self.members.get_mut(&group) {
-                    member.acted(results);
+                    member.acted(&changed, results);
                 }
                 self.publish(&group, Finished::Other);
             }
@@ -258,8 +258,7 @@ impl Worker {
             let directory = self.directory.join("groups").join(&name);
             if let Some(member) = self.members.get_mut(&name) {
                 member.store.configure(rules, backups, options);
-                member.roles = roles;
-                member.forget_actions();
+                member.set_roles(roles);
             } else {
                 match Store::open_with(&directory, rules, backups, options) {
                     Ok(store) => drop(

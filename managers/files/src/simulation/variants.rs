@@ -128,3 +128,9 @@ fn a_current_node_pushes_alone_after_faults_of_the_witness() {
     let Some(directory) = private_mounts() else { return };
     run(Variant::Witness, 112, directory.path()).unwrap_or_else(|trace| panic!("{trace}"));
 }
+
+#[test]
+fn a_push_waits_for_the_actions_of_a_file_that_is_repaired_during_other_actions() {
+    let Some(directory) = private_mounts() else { return };
+    run(Variant::Returning, 576, directory.path()).unwrap_or_else(|trace| panic!("{trace}"));
+}

@@ -1,7 +1,7 @@
 //! The output and the exit status of a push describe what has happened to the files.
 
-use std::fs;
 use std::time::Instant;
+use std::{fs, thread};
 
 use lab::TIMEOUT;
 use rustix::process::Signal;
@@ -103,6 +103,45 @@ mod long {
         hosts.restart(0);
         hosts.ok(0, "cluster-files push");
         assert_eq!(hosts.contents("b"), ["2\n"; 3]);
+    }
+
+    #[test]
+    fn a_failed_action_is_reported_until_its_own_settings_change() {
+        let failing = "<run command=\"false\"/>";
+        let add = |conf: String| conf.replace("</group>", &format!("{failing}</group>"));
+        let Some(hosts) = Hosts::start_with(add) else { return };
+        hosts.write(0, "a", "1\n");
+        hosts.expect(0, "cluster-files push", 1, "iscsi2 failed to run");
+        hosts.write(1, "cache", "1\n");
+        hosts.until(1, "cluster-files push -n", |it| it.stdout.contains("cache"));
+        let others = format!("<exclude path=\"cache\"/><run command=\"true\"/>{failing}");
+        hosts.reconfigure(2, failing, &others);
+        hosts.until(1, "cluster-files push -n", |it| !it.stdout.contains("cache"));
+        hosts.expect(0, "cluster-files push", 1, "iscsi2 failed to run");
+        hosts.reconfigure(3, failing, "");
+        hosts.until(0, "cluster-files push", |it| it.code == Some(0));
+    }
+
+    #[test]
+    fn a_push_whose_edit_another_node_has_just_pushed_reports_its_failed_action() {
+        let second = "<run command=\"until rm $1~; do sleep 0.1; done\" \
+                      path=\"%root%/etc/a\"/>\
+                      </group><group name=\"second\"><include path=\"%root%/second\"/>\
+                      <run command=\"false\"/></group>";
+        let Some(hosts) = Hosts::start_with(|it| it.replace("</group>", second)) else { return };
+        let named =
+            format!("{} {}", hosts.path(0, "a"), hosts.path(0, "").replace("/etc", "/second"));
+        for (content, files) in [("1\n", ""), ("2\n", &named)] {
+            hosts.write(0, "a", content);
+            (0..2).for_each(|host| hosts.write(host, "../second", content));
+            let (line, failure) = (format!("cluster-files push {files}"), "iscsi3 failed to run");
+            thread::scope(|scope| {
+                scope.spawn(|| hosts.expect(0, &line, 1, failure));
+                hosts.until(1, "true", |_| hosts.contents("a") == [content; 3]);
+                hosts.expect(1, "cluster-files push --group second", 1, failure);
+                (1..3).for_each(|host| hosts.write(host, "a~", ""));
+            });
+        }
     }
 
     #[test]
