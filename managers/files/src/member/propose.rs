@@ -11,11 +11,12 @@ use crate::entry::{Entry, Kind, argument, display};
 use crate::lineage::Stamp;
 use crate::manifest::{Format, Manifest};
 use crate::place::split;
+use crate::rules::is_below;
 use crate::selection::{self, is_named};
 use crate::store::{Contest, Store};
 use crate::table::{Change, Command, Replaces, Version};
-use crate::transfer::Details;
 use crate::transfer::export::Proposal;
+use crate::transfer::{Details, Unreadable};
 
 /// Which files of a group a user wants to distribute.
 #[derive(Clone, Debug, Default)]
@@ -155,18 +156,34 @@ impl Member {
         Ok(plan)
     }
 
-    /// The edits of another node of the group.
-    fn edits_of(&self, node: u32, network: &Network<'_>) -> Result<Vec<Arc<Entry>>, String> {
-        let (name, group) = (self.roles.name(node), network.group);
-        match network.table.report(node).and_then(|it| it.installed.get(group)) {
-            None => {
-                Err(format!("{name} has not read the group {group} yet: try again in a minute"))
-            }
-            Some(version) if !version.has_same_files(&self.store.installed()) => {
-                Err("the nodes have different versions: try again in a minute".to_owned())
-            }
-            Some(_) => Ok((network.connect)(node)?.edits()?.into_iter().map(Arc::new).collect()),
+    /// The edits of the source, which is another node of the group. It must be able to read the
+    /// named paths. Unreadable files below them are added to `left_out`.
+    fn edits_of(
+        &self,
+        request: &Request,
+        network: &Network<'_>,
+        left_out: &mut BTreeMap<String, String>,
+    ) -> Result<Vec<Arc<Entry>>, String> {
+        let (name, group) = (self.roles.name(request.source), network.group);
+        let report = network.table.report(request.source);
+        let Some(version) = report.and_then(|it| it.installed.get(group)) else {
+            return Err(format!(
+                "{name} has not read the group {group} yet: try again in a minute"
+            ));
+        };
+        if !version.has_same_files(&self.store.installed()) {
+            return Err("the nodes have different versions: try again in a minute".to_owned());
         }
+        let found = (network.connect)(request.source)?.differences()?;
+        for Unreadable { path, why } in found.unreadable {
+            let (local, why) = (self.store.scope().local(&path), text::printable(&why));
+            if request.files.iter().any(|it| is_below(it, &local)) {
+                return Err(format!("{name} cannot read {}: {why}", display(&local)));
+            } else if is_named(self.store.scope(), &request.files, &path) {
+                left_out.insert(display(&local), format!("{name} cannot read: {why}"));
+            }
+        }
+        Ok(found.edits.into_iter().map(Arc::new).collect())
     }
 
     /// Keeps the version a tree. A removed or replaced directory may have agreed files that the
@@ -275,7 +292,7 @@ impl Member {
         let edits = if is_own {
             self.with_directories(store.user_edits())
         } else if self.roles.nodes.iter().any(|(id, _)| *id == request.source) {
-            self.edits_of(request.source, network)?
+            self.edits_of(request, network, left_out)?
         } else if request.files.iter().any(|it| store.scope().includes(it)) {
             return Err(format!("that node does not belong to the group {}", network.group));
         } else {

@@ -173,7 +173,11 @@ async fn plan(context: &mut Context, push: &Push) -> Result<Vec<Planned>, String
         let files = context.paths(&group.name, &push.base.files);
         context.report("the search for changed files".to_owned());
         if push.base.force || source != context.me || push.revert.is_some() {
-            refresh(context, &group.name, &files).await;
+            let mut scans = refresh(context, &group.name, &files).await;
+            // Any other node that fails refuses the change, or keeps its edit in its own backups.
+            if let Some(Err(why)) = scans.remove(&source) {
+                return Err(format!("the edits of {} are unknown: {why}", context.name(source)));
+            }
         }
         let record =
             Record { user: push.user.clone(), message: push.message.clone(), ..Record::default() };
@@ -216,12 +220,15 @@ async fn propose(context: &Context, group: &str, request: &Request) -> Result<Pl
 }
 
 /// Lets the other nodes search for edits, which the change may replace or distribute.
-async fn refresh(context: &Context, group: &str, files: &[Vec<u8>]) {
+async fn refresh(
+    context: &Context,
+    group: &str,
+    files: &[Vec<u8>],
+) -> BTreeMap<u32, Result<(), String>> {
     let scope = context.export(group).scope;
     let paths: Vec<Vec<u8>> = files.iter().map(|file| scope.common(file)).collect();
     let others = context.shared().0.members(group).filter(|it| *it != context.me).collect();
-    // A node that fails here refuses the change, or keeps its edit in its own backups.
-    super::status::search(context, group, others, paths, |_| Ok(())).await;
+    super::status::search(context, group, others, paths, |_| Ok(())).await
 }
 
 /// Describes the files of a push in one group.

@@ -145,6 +145,19 @@ mod long {
     }
 
     #[test]
+    fn accept_reports_a_node_that_cannot_read_the_file_or_is_busy() {
+        let Some(hosts) = Hosts::start() else { return };
+        hosts.change(0, "mkdir disk && echo 1 | tee a disk/b");
+        let accept = |name| format!("cluster-files accept iscsi2 {}", hosts.path(0, name));
+        hosts.beside(1, &format!("mount -t tmpfs test {}", hosts.path(1, "disk")));
+        hosts.expect(0, &accept("disk/b"), 3, "iscsi2 cannot read");
+        hosts.expect(0, &accept(""), 0, "disk, which iscsi2 cannot read");
+        hosts.write(1, "a", "2\n");
+        hosts.ok(1, &format!("truncate -s 1T {}", hosts.path(1, "large")));
+        hosts.expect(0, &accept(""), 3, "the edits of iscsi2 are unknown");
+    }
+
+    #[test]
     fn a_file_that_was_excluded_for_a_while_does_not_count_as_removed() {
         let Some(mut hosts) = Hosts::start() else { return };
         hosts.change(0, "echo 1 | tee a cache");
