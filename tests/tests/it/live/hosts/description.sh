@@ -29,6 +29,11 @@ play() {
         play.yml "$@" </dev/null >output 2>&1 || { cat output; exit 1; }
     { grep -q "changed=$changes " output && ! grep -q 'hunter[23]' output; } || { cat output; exit 1; }
 }
+# has_members COUNT. These hosts run no fenced, which is a warning after 90 s.
+has_members() {
+    cluster status | tee status | grep "^Votes  *quorate: $1 here, 2 needed, $1 expected" ||
+        { cat status; exit 1; }
+}
 export HOME=/run/play ANSIBLE_REMOTE_TMP=/run/play/tmp LC_ALL=C.UTF-8
 
 ansible-galaxy collection install --offline "$COLLECTION" </dev/null >output 2>&1 || { cat output; exit 1; }
@@ -38,7 +43,7 @@ grep -q 'clusternode name=.*node2' output
 test ! -e /etc/cluster/cluster.conf && test ! -e /run/description
 
 play 4
-cluster status | grep '^OK      quorate, all 2 nodes'
+has_members 2
 grep -q 'password="hunter2"' /etc/cluster/cluster.conf
 
 play 0
@@ -46,13 +51,13 @@ play 0
 # The role as such, as before the collection.
 sed -i 's/clusterd.cluster.clusterd/clusterd/' play.yml
 ANSIBLE_ROLES_PATH=$COLLECTION/roles play 2 --check -e '{"count": 3}'
-grep -q '"+ .*clusternode name=.*node3' output
-cluster status | grep '^OK      quorate, all 2 nodes'
+grep -q '"+ .*clusternode name=.*node3' output || { cat output; exit 1; }
+has_members 2
 test -z "$(find /run -maxdepth 1 -name 'clusterd-ansible-*')"
 
 sed -i 's,</clusternodes>,<clusternode name="node3" nodeid="3"/>&,' /run/description/cluster.xml
 cluster apply /run/description/cluster.xml
-cluster status | grep '^OK      quorate, all 3 nodes'
+has_members 3
 cluster apply /run/description/cluster.xml --json | grep '"changed":false'
 
 status=0
