@@ -552,6 +552,10 @@ mod long {
         cluster.lab.start_all();
         let first = cluster.text(0);
         for (host, token) in [(0, 900), (1, 800), (2, 700)] {
+            // Release 0.4 records the new file after it has written it, and a stop does not wait.
+            if host > 0 {
+                cluster.lab.logged(host, &format!("has version 0.{} now", 2 * host));
+            }
             // One node after the other is upgraded, and misses a reload.
             cluster.stop(host);
             let (other, new) = ((host + 1) % 3, changed(&first, token));
