@@ -97,6 +97,8 @@ def main() -> int:
     options, root = arguments(), Path(__file__).resolve().parents[2]
     try:
         if options.status:
+            # Python ignores this signal, and would print a traceback after `| head`.
+            signal.signal(signal.SIGPIPE, signal.SIG_DFL)
             return 0 if status(root, root) else 1
         if options.all is not None:
             return 0 if run_all(root, options.all) else 1

@@ -77,6 +77,15 @@ class Runs(unittest.TestCase):
         self.commit(row("a"), row("b", "true true", 'crates = ["nested"]'))
         self.assertEqual(self.expect(0, "--all"), ["b"])
 
+    def test_status_ends_quietly_if_its_reader_has_gone(self) -> None:
+        self.commit(row("a"))
+        reader, writer = os.pipe()
+        os.close(reader)
+        self.addCleanup(os.close, writer)
+        command = [str(self.root / "tests/run"), "--status"]
+        ran = subprocess.run(command, stdout=writer, stderr=subprocess.PIPE, timeout=120)
+        self.assertEqual((ran.returncode, ran.stderr), (-signal.SIGPIPE, b""))
+
     def test_all_tests_the_commit_and_not_the_working_tree(self) -> None:
         self.commit(row("a", "test ! -s low/lib.rs"))
         self.write("low/lib.rs", "broken")
