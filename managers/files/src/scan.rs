@@ -101,6 +101,14 @@ impl Scope {
             && self.protected.reason(local).is_none()
     }
 
+    /// Whether a selection of local paths can contain files of the group. An empty one selects all.
+    pub(crate) fn overlaps(&self, selected: &[Vec<u8>]) -> bool {
+        let roots = self.tree.roots();
+        let overlaps =
+            |it: &Vec<u8>| roots.iter().any(|root| is_below(it, root) || is_below(root, it));
+        selected.is_empty() || selected.iter().any(overlaps)
+    }
+
     /// Common paths that lead to all entries below a local path. There are several if a prefix
     /// is inside of it.
     fn starts(&self, manifest: &Manifest, local: &[u8]) -> Vec<Vec<u8>> {

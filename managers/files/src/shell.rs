@@ -76,6 +76,8 @@ struct Manager {
     name: String,
     /// Names of the configured nodes.
     names: Arc<BTreeMap<u32, String>>,
+    /// The names in the settings of the worker. A change of the members updates only `names`.
+    worker_names: Arc<BTreeMap<u32, String>>,
     settings: Option<Files>,
     policies: Policies,
     server: Server,

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
+use std::slice::from_ref;
 use std::sync::Arc;
 
 use common::planted;
@@ -15,7 +16,7 @@ use crate::rules::is_below;
 use crate::selection::{self, is_named};
 use crate::store::{Contest, Store};
 use crate::table::{Change, Command, Replaces, Version};
-use crate::transfer::export::Proposal;
+use crate::transfer::export::{MAX_UNREADABLE, Proposal};
 use crate::transfer::{Details, Unreadable};
 
 /// Which files of a group a user wants to distribute.
@@ -175,6 +176,7 @@ impl Member {
             return Err("the nodes have different versions: try again in a minute".to_owned());
         }
         let found = (network.connect)(request.source)?.differences()?;
+        let is_truncated = found.unreadable.len() >= MAX_UNREADABLE;
         for Unreadable { path, why } in found.unreadable {
             let (local, why) = (self.store.scope().local(&path), text::printable(&why));
             if request.files.iter().any(|it| is_below(it, &local)) {
@@ -182,6 +184,18 @@ impl Member {
             } else if is_named(self.store.scope(), &request.files, &path) {
                 left_out.insert(display(&local), format!("{name} cannot read: {why}"));
             }
+        }
+        // Without the complete list, only an edit proves that a file was readable.
+        let is_read = |file: &Vec<u8>| {
+            let path = self.store.scope().common(file);
+            found.edits.iter().any(|it| it.path == path && it.kind() != Kind::Directory)
+        };
+        let mut named = request.files.iter().filter(|it| self.store.scope().overlaps(from_ref(it)));
+        if is_truncated && (request.files.is_empty() || !named.all(is_read)) {
+            return Err(format!(
+                "{name} cannot read {MAX_UNREADABLE} or more files of the group {group}: \
+                 repair its file systems first"
+            ));
         }
         Ok(found.edits.into_iter().map(Arc::new).collect())
     }
@@ -291,6 +305,8 @@ impl Member {
         let (store, is_own) = (&self.store, request.source == network.me);
         let edits = if is_own {
             self.with_directories(store.user_edits())
+        } else if !store.scope().overlaps(&request.files) {
+            return Ok(Vec::new());
         } else if self.roles.nodes.iter().any(|(id, _)| *id == request.source) {
             self.edits_of(request, network, left_out)?
         } else if request.files.iter().any(|it| store.scope().includes(it)) {
@@ -368,7 +384,7 @@ impl Member {
     fn left_out(&self, request: &Request, entries: &[Arc<Entry>]) -> Plan {
         let (store, scope, mut plan) = (&self.store, self.store.scope(), Plan::default());
         for file in &request.files {
-            let (files, common) = (std::slice::from_ref(file), scope.common(file));
+            let (files, common) = (from_ref(file), scope.common(file));
             let is_unchanged =
                 request.version.is_some() && store.base().manifest.below(&common).next().is_some();
             if !is_unchanged && !entries.iter().any(|it| is_named(scope, files, &it.path)) {

@@ -11,6 +11,7 @@ use crate::history::{History, Item};
 use crate::rules::Rules;
 use crate::store::Options;
 use crate::table::{Command, Report};
+use crate::transfer::Unreadable;
 use crate::transfer::export::direct;
 
 const GROUP: &str = "etc";
@@ -201,4 +202,32 @@ fn accept_refuses_a_node_whose_edits_are_unknown() {
     assert!(accept(1, &inside).unwrap_err().contains("1 has not read the group etc"));
     assert!(accept(3, &inside).unwrap_err().contains("does not belong to the group etc"));
     assert_eq!(accept(3, &outside), Ok(0));
+    // Another group may have that file.
+    assert_eq!(accept(1, &outside), Ok(0));
+}
+
+#[test]
+fn accept_does_not_take_a_truncated_list_of_unreadable_files_for_complete() {
+    let (mut source, mut node) = (Node::new(0), Node::new(1));
+    source.push("hidden", "1");
+    node.follow(&source, &[source.member.export()]);
+    fs::write(source.path("edited"), "2").unwrap();
+    source.member.store.rescan();
+    let scope = source.member.store.scope();
+    let unreadable = |name: String| Unreadable {
+        path: scope.common(source.path(&name).as_os_str().as_encoded_bytes()),
+        why: "Input/output error".to_owned(),
+    };
+    let names = (0..300).map(|it| format!("{it:03}")).chain(["hidden".to_owned()]);
+    let unreadable = Arc::new(names.map(unreadable).collect());
+    let exports = [Export { unreadable, ..source.member.export() }];
+    let versions = [(0, source.member.store.installed())];
+    let mut accept = |name| {
+        let files = vec![node.path(name).as_os_str().as_encoded_bytes().to_vec()];
+        let request = Request { source: 0, files, ..Request::default() };
+        let plan = node.with(&versions, &exports, |it, network| it.propose(&request, network));
+        plan.map(|it| it.proposal.entries.len())
+    };
+    assert!(accept("hidden").unwrap_err().contains("0 cannot read 256 or more files"));
+    assert_eq!(accept("edited"), Ok(1));
 }

@@ -58,6 +58,7 @@ impl Manager {
             me: me.id,
             name: me.name,
             names: Arc::new(BTreeMap::new()),
+            worker_names: Arc::default(),
             settings: None,
             policies: Policies::default(),
             server: Server { token, worker: worker.clone(), port: None, ports: BTreeSet::new() },
@@ -99,7 +100,6 @@ impl Manager {
 
     /// Uses the running configuration.
     pub(super) async fn configure(&mut self) -> Result<(), Error> {
-        let names_before = Arc::clone(&self.names);
         self.look().await?;
         let running = self.daemon.ask(Connection::running).await?;
         let tree = confdb::load::parse("cluster.conf", &running.text).tree;
@@ -117,10 +117,12 @@ impl Manager {
         };
         self.witness.configure(&self.paths.run_dir, confdb::internal::witness::of(&tree).is_some());
         let policies = Policies::read(&tree);
-        if settings == self.settings && policies == self.policies && self.names == names_before {
+        if settings == self.settings && policies == self.policies && self.names == self.worker_names
+        {
             return Ok(());
         }
         self.policies = policies;
+        self.worker_names = Arc::clone(&self.names);
         self.worker.give(Job::Configure(self.groups_of(settings.as_ref())));
         match &settings {
             None => info!("cluster.conf has no element files: nothing to do"),

@@ -93,10 +93,7 @@ async fn carry_out(
         let refused = |why| Reply::Refused(format!("group {name}: {why}"));
         plan = propose(context, name, request).await.map_err(refused)?;
     }
-    if push.base.from.is_none() {
-        pushed.unreadable.extend(plan.unreadable.clone());
-    }
-    pushed.left_out.extend(plan.left_out.clone());
+    add_left_out(push, &plan, pushed);
     let affected = Affected::find(context, name, request, &plan).await;
     let (export, max) = (context.export(name), push.max_listed.unwrap_or(usize::MAX));
     let listing = Listing { group: name, export, request, affected, max };
@@ -115,15 +112,22 @@ async fn carry_out(
         finish_idle(context, push, group, &plan, pushed).await;
     }
     // A file may have been readable for the first plan only.
-    if push.base.from.is_none() {
-        pushed.unreadable.extend(plan.unreadable.clone());
-    }
+    add_left_out(push, &plan, pushed);
     let before = pushed.replaced.len();
     listing.add(context, &plan, pushed);
     for (node, file) in &pushed.replaced[before..] {
         info!(group = name, file, "group {name}: replaced the edit of {file} on {node}");
     }
     Ok(())
+}
+
+/// Adds the files that a plan does not distribute. Those that this node cannot read do not concern
+/// the edits of another one.
+fn add_left_out(push: &Push, plan: &Plan, pushed: &mut Pushed) {
+    if push.base.from.is_none() {
+        pushed.unreadable.extend(plan.unreadable.clone());
+    }
+    pushed.left_out.extend(plan.left_out.clone());
 }
 
 /// Waits for the present version: a node may still lack it, or its command may have failed.
@@ -172,7 +176,8 @@ async fn plan(context: &mut Context, push: &Push) -> Result<Vec<Planned>, String
         ready(context, &group).await?;
         let files = context.paths(&group.name, &push.base.files);
         context.report("the search for changed files".to_owned());
-        if push.base.force || source != context.me || push.revert.is_some() {
+        let needs_edits = push.base.force || source != context.me || push.revert.is_some();
+        if needs_edits && context.export(&group.name).scope.overlaps(&files) {
             let mut scans = refresh(context, &group.name, &files).await;
             // Any other node that fails refuses the change, or keeps its edit in its own backups.
             if let Some(Err(why)) = scans.remove(&source) {

@@ -23,6 +23,9 @@ use crate::scan::Scope;
 /// Maximum number of entries or blocks in a message.
 const MAX_ITEMS: usize = 256;
 
+/// Maximum number of unreadable paths that a node reports. Older releases have the same limit.
+pub(crate) const MAX_UNREADABLE: usize = 256;
+
 /// A change that this node has proposed.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Proposal {
@@ -111,7 +114,7 @@ impl Export {
                 let mut batch = Batch::new(send);
                 self.unreadable
                     .iter()
-                    .take(MAX_ITEMS)
+                    .take(MAX_UNREADABLE)
                     .try_for_each(|it| batch.add(it.clone(), |it| &mut it.unreadable))?;
                 batch.flush()
             }

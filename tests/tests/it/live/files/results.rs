@@ -158,6 +158,29 @@ mod long {
     }
 
     #[test]
+    fn accept_names_the_node_that_loses_a_disk_during_an_earlier_group() {
+        let second = "<run command=\"until rm $1~; do sleep 0.1; done\" \
+                      path=\"%root%/etc/a\"/>\
+                      </group><group name=\"second\"><include path=\"%root%/second\"/></group>";
+        let Some(hosts) = Hosts::start_with(|it| it.replace("</group>", second)) else { return };
+        let disk = hosts.path(1, "").replace("/etc", "/second/disk");
+        hosts.change(0, "mkdir -p ../second/disk && echo 1 >../second/disk/b");
+        for name in ["a", "../second/c", "../second/disk/b"] {
+            hosts.write(1, name, "2\n");
+        }
+        let second = hosts.path(0, "").replace("/etc", "/second");
+        let line = format!("cluster-files accept iscsi2 {} {second}", hosts.path(0, "a"));
+        thread::scope(|scope| {
+            scope.spawn(|| hosts.expect(0, &line, 0, "disk, which iscsi2 cannot read"));
+            hosts.until(1, "true", |_| hosts.contents("a") == ["2\n"; 3]);
+            hosts.beside(1, &format!("mount -t tmpfs test {disk}"));
+            hosts.until(1, "cluster-files status", |it| it.stdout.contains("cannot read"));
+            (0..3).for_each(|host| hosts.write(host, "a~", ""));
+        });
+        assert_eq!(hosts.contents("../second/c"), ["2\n"; 3]);
+    }
+
+    #[test]
     fn a_file_that_was_excluded_for_a_while_does_not_count_as_removed() {
         let Some(mut hosts) = Hosts::start() else { return };
         hosts.change(0, "echo 1 | tee a cache");
