@@ -126,16 +126,26 @@ impl Rules {
     /// Whether a local path belongs to the group.
     #[must_use]
     pub fn includes(&self, path: &[u8]) -> bool {
+        self.decide_path(path).is_some_and(|it| it.included)
+    }
+
+    /// Whether a local path belongs to the group, or a path below it can.
+    pub(crate) fn may_contain(&self, path: &[u8]) -> bool {
+        path == b"/" || self.decide_path(path).is_some_and(|it| it.descend)
+    }
+
+    /// Returns `None` if the patterns do not lead to the directory of the path.
+    fn decide_path(&self, path: &[u8]) -> Option<Decision> {
         let mut last_match = self.root_match();
         let ends = path.iter().enumerate().skip(1).filter(|(_, byte)| **byte == b'/');
         for (end, _) in ends {
             let parent = self.decide(last_match, path.get(..end).unwrap_or_default());
             if !parent.descend {
-                return false;
+                return None;
             }
             last_match = parent.last_match;
         }
-        self.decide(last_match, path).included
+        Some(self.decide(last_match, path))
     }
 
     /// The match of `/`, which a shared root file system includes as a whole.

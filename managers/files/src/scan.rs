@@ -103,9 +103,8 @@ impl Scope {
 
     /// Whether a selection of local paths can contain files of the group. An empty one selects all.
     pub(crate) fn overlaps(&self, selected: &[Vec<u8>]) -> bool {
-        let roots = self.tree.roots();
-        let overlaps =
-            |it: &Vec<u8>| roots.iter().any(|root| is_below(it, root) || is_below(root, it));
+        let has_root = |path: &[u8]| self.tree.roots().iter().any(|root| is_below(root, path));
+        let overlaps = |it: &Vec<u8>| has_root(it) || self.rules.may_contain(it);
         selected.is_empty() || selected.iter().any(overlaps)
     }
 

@@ -188,6 +188,24 @@ pub struct Differences {
     pub unreadable: Vec<Unreadable>,
 }
 
+impl Differences {
+    /// Whether the node may have further unreadable paths.
+    pub(crate) fn is_truncated(&self) -> bool {
+        self.unreadable.len() >= export::MAX_UNREADABLE
+    }
+
+    /// Keeps the differences of one file. If a truncated list has none, the file is unreadable.
+    pub(crate) fn limit_to(&mut self, path: &[u8]) {
+        let is_truncated = self.is_truncated();
+        self.edits.retain(|it| it.path == path);
+        self.unreadable.retain(|it| crate::rules::is_below(path, &it.path));
+        if is_truncated && self.edits.is_empty() && self.unreadable.is_empty() {
+            let why = "its state is unknown, because too many paths are unreadable".to_owned();
+            self.unreadable.push(Unreadable { path: path.to_vec(), why });
+        }
+    }
+}
+
 /// A block of a file.
 #[derive(Clone, PartialEq, Eq, Message)]
 struct Block {

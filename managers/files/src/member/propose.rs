@@ -176,7 +176,7 @@ impl Member {
             return Err("the nodes have different versions: try again in a minute".to_owned());
         }
         let found = (network.connect)(request.source)?.differences()?;
-        let is_truncated = found.unreadable.len() >= MAX_UNREADABLE;
+        let is_truncated = found.is_truncated();
         for Unreadable { path, why } in found.unreadable {
             let (local, why) = (self.store.scope().local(&path), text::printable(&why));
             if request.files.iter().any(|it| is_below(it, &local)) {
@@ -193,7 +193,7 @@ impl Member {
         let mut named = request.files.iter().filter(|it| self.store.scope().overlaps(from_ref(it)));
         if is_truncated && (request.files.is_empty() || !named.all(is_read)) {
             return Err(format!(
-                "{name} cannot read {MAX_UNREADABLE} or more files of the group {group}: \
+                "{name} cannot read {MAX_UNREADABLE} or more paths of the group {group}: \
                  repair its file systems first"
             ));
         }

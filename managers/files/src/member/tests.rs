@@ -31,7 +31,8 @@ impl Node {
         let path = root.path().to_str().unwrap().to_owned();
         let prefix = Prefix { name: "root".to_owned(), host: "*".to_owned(), path };
         let pattern = Pattern { path: format!("%root%/{GROUP}"), include: true };
-        let group = Group { patterns: vec![pattern], ..Group::default() };
+        let excluded = Pattern { path: format!("%root%/{GROUP}/excluded"), include: false };
+        let group = Group { patterns: vec![pattern, excluded], ..Group::default() };
         let rules = Rules::new(&group, &[prefix], "node");
         let backups = Backups { directory: backups, generations: 2 };
         let options = Options { history_size: 1 << 20, ..Options::default() };
@@ -193,6 +194,7 @@ fn accept_refuses_a_node_whose_edits_are_unknown() {
     let mut node = Node::new(0);
     node.push("a", "1");
     let (inside, outside) = (node.path("a"), node.root.path().join("other"));
+    let (excluded, above) = (node.path("excluded/a"), node.root.path().to_owned());
     let mut accept = |source, file: &Path| {
         let files = vec![file.as_os_str().as_encoded_bytes().to_vec()];
         let request = Request { source, files, ..Request::default() };
@@ -202,12 +204,13 @@ fn accept_refuses_a_node_whose_edits_are_unknown() {
     assert!(accept(1, &inside).unwrap_err().contains("1 has not read the group etc"));
     assert!(accept(3, &inside).unwrap_err().contains("does not belong to the group etc"));
     assert_eq!(accept(3, &outside), Ok(0));
-    // Another group may have that file.
-    assert_eq!(accept(1, &outside), Ok(0));
+    // Another group may have these files.
+    assert_eq!([accept(1, &outside), accept(1, &excluded)], [Ok(0), Ok(0)]);
+    assert!(accept(1, &above).unwrap_err().contains("1 has not read the group etc"));
 }
 
 #[test]
-fn accept_does_not_take_a_truncated_list_of_unreadable_files_for_complete() {
+fn a_truncated_list_of_unreadable_paths_is_no_proof_for_other_files() {
     let (mut source, mut node) = (Node::new(0), Node::new(1));
     source.push("hidden", "1");
     node.follow(&source, &[source.member.export()]);
@@ -221,6 +224,11 @@ fn accept_does_not_take_a_truncated_list_of_unreadable_files_for_complete() {
     let names = (0..300).map(|it| format!("{it:03}")).chain(["hidden".to_owned()]);
     let unreadable = Arc::new(names.map(unreadable).collect());
     let exports = [Export { unreadable, ..source.member.export() }];
+    for (name, expected) in [("hidden", (0, 1)), ("edited", (1, 0))] {
+        let mut found = direct::connect(exports[0].clone()).differences().unwrap();
+        found.limit_to(&scope.common(source.path(name).as_os_str().as_encoded_bytes()));
+        assert_eq!((found.edits.len(), found.unreadable.len()), expected, "{name}");
+    }
     let versions = [(0, source.member.store.installed())];
     let mut accept = |name| {
         let files = vec![node.path(name).as_os_str().as_encoded_bytes().to_vec()];
@@ -228,6 +236,6 @@ fn accept_does_not_take_a_truncated_list_of_unreadable_files_for_complete() {
         let plan = node.with(&versions, &exports, |it, network| it.propose(&request, network));
         plan.map(|it| it.proposal.entries.len())
     };
-    assert!(accept("hidden").unwrap_err().contains("0 cannot read 256 or more files"));
+    assert!(accept("hidden").unwrap_err().contains("0 cannot read 256 or more paths"));
     assert_eq!(accept("edited"), Ok(1));
 }

@@ -97,11 +97,12 @@ impl Affected {
         let footprint = Arc::new(Footprint::of(&export, plan));
         let query = move |peer: &mut Peer| {
             paths.iter().try_for_each(|paths| peer.scan(paths))?;
-            let mut found = peer.differences_where(|edit| footprint.affects(edit))?;
+            let found = peer.differences_where(|edit| footprint.affects(edit))?;
             let is_listed =
                 |path: &[u8]| footprint.get(path).is_some() || footprint.has_entry_below(path);
-            found.unreadable.retain(|it| is_listed(&it.path));
-            Ok(found)
+            let is_known =
+                !found.is_truncated() && !found.unreadable.iter().any(|it| is_listed(&it.path));
+            Ok((found.edits, is_known))
         };
         let is_source = |node: &u32| *node == request.source && request.version.is_none();
         let nodes: Vec<u32> = shared.0.members(group).filter(|it| !is_source(it)).collect();
@@ -109,8 +110,8 @@ impl Affected {
         let is_complete = !nodes.iter().any(|it| shared.0.is_older(*it));
         let mut affected = Self { edits: Vec::new(), is_complete };
         for (node, found) in query_all(context, group, nodes, query).await {
-            affected.is_complete &= found.as_ref().is_ok_and(|it| it.unreadable.is_empty());
-            affected.edits.extend(found.into_iter().flat_map(|it| it.edits).map(|it| (node, it)));
+            affected.is_complete &= found.as_ref().is_ok_and(|(_, is_known)| *is_known);
+            affected.edits.extend(found.into_iter().flat_map(|(it, _)| it).map(|it| (node, it)));
         }
         affected
     }

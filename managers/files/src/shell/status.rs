@@ -79,8 +79,7 @@ pub(super) async fn compare(context: &Context, file: Option<&str>) -> Reply {
         let paths = path.iter().cloned().collect();
         let mut edits = search(context, &group.name, nodes, paths, Peer::differences).await;
         for (path, found) in path.iter().cycle().zip(edits.values_mut().flatten()) {
-            found.edits.retain(|it| it.path == *path);
-            found.unreadable.retain(|it| is_below(path, &it.path));
+            found.limit_to(path);
         }
         // The searches may have changed the notes.
         groups.push(describe(context, &context.shared().0, group, &edits, file.is_some()));
