@@ -5,7 +5,7 @@ use std::io;
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
-use agents::Call;
+use agents::{Call, Ended};
 use tokio::time::Instant;
 
 use crate::disk;
@@ -40,7 +40,7 @@ impl Inventory {
         let is_first = self.made.is_none();
         // The state of a half-finished machine must not replace the inventory of its predecessor.
         let is_adopting = || directory.join(ADOPTION).exists() && path.exists();
-        let text = if is_adopting() { None } else { Some(list().await) };
+        let text = if is_adopting() { None } else { Some(list().await?) };
         let Some(text) = text.filter(|_| !is_adopting()) else {
             (self.times, self.made) = (None, Some(Instant::now()));
             return Ok(is_first);
@@ -64,8 +64,8 @@ fn times() -> Vec<SystemTime> {
     paths.filter_map(|path| fs::metadata(path).ok()?.modified().ok()).collect()
 }
 
-/// Lists packages, and enabled and disabled units. Lists that this host does not have are left out.
-async fn list() -> String {
+/// Lists packages, and enabled and disabled units.
+async fn list() -> io::Result<String> {
     let mut text = String::new();
     for (kind, program, arguments) in [
         ("package", "apt-mark", &["showmanual"][..]),
@@ -73,21 +73,42 @@ async fn list() -> String {
         ("unit", "systemctl", &["--root=/", "list-unit-files", "--state=enabled", "--no-legend"]),
         ("off", "systemctl", &["--root=/", "list-unit-files", "--state=disabled", "--no-legend"]),
     ] {
-        let arguments = arguments.iter().map(Into::into).collect();
-        let outcome = agents::run(&Call { arguments, keep: 1 << 20, ..Call::new(program) }).await;
-        if outcome.is_success() {
-            for name in outcome.stdout.text().lines().filter_map(|it| it.split_whitespace().next())
-            {
-                text.push_str(&format!("{kind} {name}\n"));
-            }
+        for name in names(program, arguments).await? {
+            text.push_str(&format!("{kind} {name}\n"));
         }
     }
-    text
+    Ok(text)
+}
+
+/// The first word of each line that a program prints. A host without the program has no such list,
+/// and `systemctl` exits with 1 for an empty one. An interrupted program is an error, because an
+/// incomplete inventory would replace the one on the other nodes.
+async fn names(program: &str, arguments: &[&str]) -> io::Result<Vec<String>> {
+    let arguments = arguments.iter().map(Into::into).collect();
+    let outcome = agents::run(&Call { arguments, keep: 1 << 20, ..Call::new(program) }).await;
+    match outcome.ended {
+        Ended::Exited(0) => {
+            let text = outcome.stdout.text();
+            let names = text.lines().filter_map(|it| it.split_whitespace().next());
+            Ok(names.map(str::to_owned).collect())
+        }
+        Ended::Exited(_) | Ended::Impossible(_) => Ok(Vec::new()),
+        Ended::Killed(_) | Ended::Overdue => {
+            Err(io::Error::other(format!("{program} was killed, or has timed out")))
+        }
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn a_killed_program_is_no_proof_of_an_empty_list() {
+        assert_eq!(names("sh", &["-c", "echo a.timer enabled"]).await.unwrap(), ["a.timer"]);
+        assert!(names("/nonexistent", &[]).await.unwrap().is_empty());
+        assert!(names("sh", &["-c", "echo a.timer; kill -9 $$"]).await.is_err());
+    }
 
     #[tokio::test]
     async fn the_inventory_of_the_predecessor_stays_until_the_adoption_has_ended() {

@@ -87,6 +87,8 @@ fn a_blank_machine_runs_the_service_of_its_predecessor() {
     for host in 0..2 {
         assert_eq!(hosts.run_ok(host, "id -u worker"), "700\n");
         hosts.until(host, &format!("grep 'package nginx' {KEPT} && grep 'unit memcached' {KEPT}"));
+        // An inventory from the time of the installation has both, and the timer as enabled.
+        hosts.until(host, &format!("grep 'off apt-daily.timer' {KEPT}"));
     }
     let network = "echo 'iface lo inet loopback # iscsi3' >/etc/network/interfaces";
     let _ = hosts.run_ok(2, &format!("mkdir -p /etc/network && {network}"));
