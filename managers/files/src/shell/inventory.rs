@@ -7,6 +7,7 @@ use std::time::{Duration, SystemTime};
 
 use agents::{Call, Ended};
 use tokio::time::Instant;
+use tracing::warn;
 
 use crate::disk;
 use crate::hosts::{ADOPTION, INVENTORY};
@@ -40,7 +41,8 @@ impl Inventory {
         let is_first = self.made.is_none();
         // The state of a half-finished machine must not replace the inventory of its predecessor.
         let is_adopting = || directory.join(ADOPTION).exists() && path.exists();
-        let text = if is_adopting() { None } else { Some(list().await?) };
+        let previous = fs::read_to_string(&path).unwrap_or_default();
+        let text = if is_adopting() { None } else { Some(list(&previous).await) };
         let Some(text) = text.filter(|_| !is_adopting()) else {
             (self.times, self.made) = (None, Some(Instant::now()));
             return Ok(is_first);
@@ -64,8 +66,8 @@ fn times() -> Vec<SystemTime> {
     paths.filter_map(|path| fs::metadata(path).ok()?.modified().ok()).collect()
 }
 
-/// Lists packages, and enabled and disabled units.
-async fn list() -> io::Result<String> {
+/// Lists packages, and enabled and disabled units. `previous` is the last inventory.
+async fn list(previous: &str) -> String {
     let mut text = String::new();
     for (kind, program, arguments) in [
         ("package", "apt-mark", &["showmanual"][..]),
@@ -73,30 +75,29 @@ async fn list() -> io::Result<String> {
         ("unit", "systemctl", &["--root=/", "list-unit-files", "--state=enabled", "--no-legend"]),
         ("off", "systemctl", &["--root=/", "list-unit-files", "--state=disabled", "--no-legend"]),
     ] {
-        for name in names(program, arguments).await? {
-            text.push_str(&format!("{kind} {name}\n"));
-        }
+        text += &lines(kind, program, arguments, previous).await;
     }
-    Ok(text)
+    text
 }
 
-/// The first word of each line that a program prints. A host without the program has no such list,
-/// and `systemctl` exits with 1 for an empty one. An interrupted program is an error, because an
-/// incomplete inventory would replace the one on the other nodes.
-async fn names(program: &str, arguments: &[&str]) -> io::Result<Vec<String>> {
+/// The lines of one kind, with the first word of each line that a program prints. If the program
+/// fails, the previous lines stay, because the inventory replaces the copies on the other nodes.
+async fn lines(kind: &str, program: &str, arguments: &[&str], previous: &str) -> String {
     let arguments = arguments.iter().map(Into::into).collect();
     let outcome = agents::run(&Call { arguments, keep: 1 << 20, ..Call::new(program) }).await;
-    match outcome.ended {
-        Ended::Exited(0) => {
-            let text = outcome.stdout.text();
-            let names = text.lines().filter_map(|it| it.split_whitespace().next());
-            Ok(names.map(str::to_owned).collect())
-        }
-        Ended::Exited(_) | Ended::Impossible(_) => Ok(Vec::new()),
-        Ended::Killed(_) | Ended::Overdue => {
-            Err(io::Error::other(format!("{program} was killed, or has timed out")))
-        }
+    let (stdout, stderr) = (outcome.stdout.text(), outcome.stderr.text());
+    // This is how `systemctl` reports an empty list.
+    let is_empty = outcome.ended == Ended::Exited(1) && stdout.is_empty() && stderr.is_empty();
+    if outcome.is_success() || is_empty {
+        let names = stdout.lines().filter_map(|it| it.split_whitespace().next());
+        return names.map(|name| format!("{kind} {name}\n")).collect();
     }
+    let has_kind = |line: &&str| line.split_whitespace().next() == Some(kind);
+    let kept: String = previous.split_inclusive('\n').filter(has_kind).collect();
+    if !kept.is_empty() {
+        warn!(program, "{program} has failed, so the inventory of this host keeps an older list");
+    }
+    kept
 }
 
 #[cfg(test)]
@@ -104,10 +105,17 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_killed_program_is_no_proof_of_an_empty_list() {
-        assert_eq!(names("sh", &["-c", "echo a.timer enabled"]).await.unwrap(), ["a.timer"]);
-        assert!(names("/nonexistent", &[]).await.unwrap().is_empty());
-        assert!(names("sh", &["-c", "echo a.timer; kill -9 $$"]).await.is_err());
+    async fn a_failed_program_is_no_proof_of_an_empty_list() {
+        for (script, expected) in [
+            ("echo new enabled", "unit new\n"),
+            ("exit 1", ""),
+            ("echo broken >&2; exit 1", "unit old\n"),
+            ("exit 100", "unit old\n"),
+            ("echo new; kill -9 $$", "unit old\n"),
+        ] {
+            let found = lines("unit", "sh", &["-c", script], "package a\nunit old\n").await;
+            assert_eq!(found, expected, "{script}");
+        }
     }
 
     #[tokio::test]
