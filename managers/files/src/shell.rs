@@ -9,8 +9,10 @@ mod context;
 mod history;
 mod inventory;
 mod push;
+mod requests;
 mod save;
 mod status;
+mod summary;
 mod watch;
 mod witness;
 mod worker;
@@ -22,7 +24,7 @@ use std::time::{Duration, Instant};
 
 use client::tasks::Daemon;
 use client::{Change, Error};
-use common::control::{PendingRequest, Question, listen};
+use common::control::{Question, listen};
 use common::host_paths::HostPaths;
 use common::internal::copies::{Ballot, Link};
 use common::log::{self, LogFile};
@@ -35,16 +37,16 @@ use tracing::{info, warn};
 
 use self::automatic::Automatic;
 use self::config::Server;
-use self::context::{Context, ProposalUpdate};
+use self::context::ProposalUpdate;
 use self::save::Save;
 use self::watch::Watch;
 use self::worker::{Done, Finished, Handle, Job, Published};
 use crate::agent::{self, Local, Next};
-use crate::entry::{display, parse};
+use crate::entry::display;
 use crate::hosts;
 use crate::member::Plan;
-use crate::notes::{Message, Note, Notes, Replicated};
-use crate::requests::{GroupSummary, Reply, Request};
+use crate::notes::{Message, Note, Replicated};
+use crate::requests::{Reply, Request};
 use crate::table::{Command, Refusal, Report, Table};
 use crate::transfer::export::Provider;
 use crate::witness::Need;
@@ -210,70 +212,6 @@ impl Manager {
         if has_changed { self.look().await } else { Ok(()) }
     }
 
-    /// Replies are dropped if the user has given up.
-    fn on_request(&self, request: PendingRequest<Request>) {
-        let PendingRequest { ask: request, trusted, answer } = request;
-        let (mut context, summaries) = (self.context(), self.summaries.subscribe());
-        tokio::spawn(async move {
-            let reply = match request {
-                Request::Follow => Ok(Reply::Follow(summaries)),
-                _ if !trusted => Err("only root may do this".to_owned()),
-                Request::Status => Ok(status::compare(&context, None).await),
-                Request::Search { file } => {
-                    let work = async |it: &mut Context| status::compare(it, file.as_deref()).await;
-                    return context.follow(answer, work).await;
-                }
-                Request::Inventory => Ok(save::inventory(&mut context).await),
-                Request::Adopt { keep, files } => save::adopt(&mut context, keep, &files).await,
-                Request::Show { file, node } => {
-                    Ok(status::show(&context, &file, node.as_deref()).await)
-                }
-                Request::Log { scope, count } => history::log(&context, &scope, count).await,
-                Request::Compare { scope, from, to } => {
-                    history::compare(&context, &scope, from, to).await
-                }
-                Request::Content { group, file } => history::stored(&context, group, &file).await,
-                Request::Refill { file } => context
-                    .worker
-                    .call(|to| Job::Refill(parse(&file), to))
-                    .await
-                    .map(|()| Reply::Done),
-                Request::Push(push) if push.follow => {
-                    let work = async |it: &mut Context| {
-                        let result = push::push(it, &push).await;
-                        result.map_or_else(|it| it, |it| Reply::Pushed(Box::new(it)))
-                    };
-                    return context.follow(answer, work).await;
-                }
-                Request::Push(push) => Ok(push::push(&mut context, &push)
-                    .await
-                    .map_or_else(|it| it, |it| it.into_plain())),
-            };
-            drop(answer.send(reply.unwrap_or_else(Reply::Refused)));
-        });
-    }
-
-    fn context(&self) -> Context {
-        let groups = self.settings.iter().flat_map(|files| &files.groups);
-        let groups: Vec<_> = groups.filter(|group| group.has_node(&self.name)).cloned().collect();
-        let has_host = self.settings.as_ref().is_some_and(|files| files.host.is_some());
-        let names = groups.iter().map(|group| group.name.clone());
-        Context {
-            configured: names.chain(has_host.then(|| hosts::group_of(&self.name))).collect(),
-            me: self.me,
-            names: Arc::clone(&self.names),
-            groups,
-            worker: self.worker.clone(),
-            states: self.states.subscribe(),
-            proposals: self.proposals.0.clone(),
-            push_lock: Arc::clone(&self.push_lock),
-            progress: None,
-            has_witness: self.witness.has_witness(),
-            lib_dir: self.paths.lib_dir.clone(),
-            events: self.events.0.clone(),
-        }
-    }
-
     fn on_done(&mut self, done: Done) {
         match done {
             Done::Groups(names, damaged) => {
@@ -342,51 +280,6 @@ impl Manager {
                 Some(_) => {}
             }
             self.record_failure = failure;
-        }
-    }
-
-    fn notes(&self, table: &Table) -> Notes {
-        let has_witness = self.witness.has_witness();
-        let failed = |why: &String| Note {
-            ballot: has_witness.then(Ballot::default),
-            failure: Some(format!("cannot read its state: {why}")),
-            ..Note::default()
-        };
-        let damaged = self.damaged.iter().map(|(name, why)| (name.clone(), failed(why)));
-        let notes = self.groups.iter().filter_map(|(name, group)| {
-            let mut note = group.note.clone()?;
-            note.failure = note.failure.or_else(|| self.record_failure.clone());
-            note.awaited = agent::awaited(table, name, self.me, &group.local);
-            note.ballot = has_witness.then(|| group.ballot.clone());
-            let stopped = group.automatic.failure.as_ref();
-            note.unmounted = note
-                .unmounted
-                .or_else(|| stopped.map(|why| format!("cannot push automatically: {why}")));
-            Some((name.clone(), note))
-        });
-        notes.chain(damaged).collect()
-    }
-
-    fn summarize(&self, table: &Table) {
-        let names = self.groups.keys().chain(self.damaged.keys());
-        let summary = names.filter(|name| hosts::host_of(name).is_none()).map(|name| {
-            let (agreed, group) = (table.group(name).map(|it| &it.agreed), self.groups.get(name));
-            let is_current = group
-                .is_some_and(|own| agreed.is_none_or(|it| it.has_same_files(&own.local.installed)));
-            let edited = group.and_then(|it| it.note.as_ref()).map_or(0, |it| it.edited);
-            let mut summary = GroupSummary::default();
-            (summary.edited, summary.is_current) = (edited, is_current);
-            for (node, note) in
-                self.names.iter().filter_map(|(id, node)| Some((node, table.note(*id, name)?)))
-            {
-                summary.problems.extend(note.problems().into_iter().map(|why| (node.clone(), why)));
-                summary.edits.extend((note.edited > 0).then(|| (node.clone(), note.edited)));
-            }
-            (name.clone(), summary)
-        });
-        let summary: BTreeMap<String, GroupSummary> = summary.collect();
-        if !matches!(&*self.summaries.borrow(), Reply::Summary(known) if *known == summary) {
-            self.summaries.send_replace(Reply::Summary(summary));
         }
     }
 

@@ -8,6 +8,7 @@ mod accounts;
 mod hardware;
 mod packages;
 mod plan;
+mod units;
 
 use std::collections::BTreeSet;
 use std::io;
@@ -24,7 +25,7 @@ use self::plan::Plan;
 use super::{EXIT_DIFFERENT, EXIT_REFUSED, Session, unexpected};
 use crate::control::Adopted;
 use crate::disk;
-use crate::hosts::{ADOPTION, OWN};
+use crate::hosts::{ADOPTION, OWN, uses_dpkg};
 use crate::requests::{Reply, Request};
 use crate::shell::DIRECTORY;
 
@@ -71,26 +72,30 @@ impl Session<'_> {
         };
         let Some(plan) = plan else { return Ok(EXIT_REFUSED) };
         let packages = Packages::missing(&plan);
-        writeln!(self.out, "Packages: {}", or_none(&packages.manual))?;
+        let enabled = if keep { BTreeSet::new() } else { units::enabled()? };
+        // No working host has an empty list, so the predecessor has failed to make it.
+        let lacks_packages = !keep && plan.packages.is_empty() && uses_dpkg();
+        let lacks_units = plan.units.is_empty() && !enabled.is_empty();
+        writeln!(self.out, "Packages: {}", summary(&packages.manual, lacks_packages))?;
         if !packages.automatic.is_empty() {
             let count = packages.automatic.len();
             writeln!(self.out, "Dependencies and recommended packages: {count}")?;
         }
-        writeln!(self.out, "Units: {}", or_none(&missing(&plan.units, &enabled())))?;
+        writeln!(self.out, "Units: {}", summary(&missing(&plan.units, &enabled), lacks_units))?;
         if dry_run {
             return Ok(0);
         }
         if !keep {
             plan.write(&pending)?;
         }
-        let mut is_complete = true;
+        let mut is_complete = !lacks_packages && !lacks_units;
         // An interrupted run may have left packages unconfigured.
         if !packages.is_empty() || is_resumed {
             // Would start services as soon as their packages are there, without their files.
-            stop(MANAGER);
+            units::stop(MANAGER);
             let Some(_) = self.adopt_files(keep, &FIRST)? else { return Ok(EXIT_REFUSED) };
             match packages.install(unattended, self.out)? {
-                Some(unavailable) => is_complete = unavailable.is_empty(),
+                Some(unavailable) => is_complete &= unavailable.is_empty(),
                 None => return Ok(EXIT_DIFFERENT),
             }
         }
@@ -104,12 +109,12 @@ impl Session<'_> {
         is_complete &= unavailable.is_empty();
         let installed = Hardware::read();
         let has_hardware = hardware.keep(&self.backups()?, self.out)?;
-        if !keep {
+        if !keep && !lacks_units {
             // A machine that keeps its own settings of disks or networks needs their units.
             let mut spared = plan.enabled_before.clone();
             let has_own = installed != Hardware::read();
             spared.retain(|unit| has_own || !plan.disabled.contains(unit));
-            is_complete &= self.set_units(&plan.units, &spared)?;
+            is_complete &= units::set(&plan.units, &spared, self.out)?;
         }
         let succeeds = force || is_complete && (has_hardware || !unattended);
         if succeeds || !unattended {
@@ -133,7 +138,7 @@ impl Session<'_> {
         let Reply::File { content: Some(text), .. } = answer else { return Err(unexpected()) };
         let text = BASE64_STANDARD.decode(text).map_err(io::Error::other)?;
         let inventory = Plan::parse(&String::from_utf8_lossy(&text));
-        Ok(Some(Plan { enabled_before: enabled(), ..inventory }))
+        Ok(Some(Plan { enabled_before: units::enabled()?, ..inventory }))
     }
 
     /// Replaces files of this host, all without `files`. Returns `None` if this was refused, which
@@ -153,55 +158,19 @@ impl Session<'_> {
         }
         Ok(Some(adopted))
     }
-
-    /// Enables units, and disables all others that are not `spared`. Returns whether all units
-    /// exist.
-    fn set_units(
-        &mut self,
-        wanted: &BTreeSet<String>,
-        spared: &BTreeSet<String>,
-    ) -> io::Result<bool> {
-        let now = enabled();
-        let unwanted = now.iter().filter(|unit| !wanted.contains(*unit) && !spared.contains(*unit));
-        for unit in unwanted {
-            set_unit("disable", unit)?;
-        }
-        let mut failed = Vec::new();
-        for unit in missing(wanted, &now) {
-            if !set_unit("enable", &unit)? {
-                failed.push(unit);
-            }
-        }
-        if !failed.is_empty() {
-            writeln!(self.out, "Not enabled, see above: {}", failed.join(" "))?;
-        }
-        Ok(failed.is_empty())
-    }
-}
-
-/// Stops a unit if the host has it.
-fn stop(unit: &str) {
-    let mut systemctl = Command::new("systemctl");
-    let _ =
-        systemctl.args(["stop", "--", unit]).stdin(Stdio::null()).stderr(Stdio::null()).status();
-}
-
-fn set_unit(command: &str, unit: &str) -> io::Result<bool> {
-    let mut systemctl = Command::new("systemctl");
-    Ok(systemctl.args(["--quiet", command, "--", unit]).stdin(Stdio::null()).status()?.success())
-}
-
-/// Enabled units of this host.
-fn enabled() -> BTreeSet<String> {
-    lines("systemctl", &["--root=/", "list-unit-files", "--state=enabled", "--no-legend"])
 }
 
 fn missing(wanted: &BTreeSet<String>, present: &BTreeSet<String>) -> Vec<String> {
     wanted.difference(present).cloned().collect()
 }
 
-fn or_none(names: &[String]) -> String {
-    if names.is_empty() { "none missing".to_owned() } else { names.join(" ") }
+/// The missing packages or units, for the operator.
+fn summary(names: &[String], is_unknown: bool) -> String {
+    match names {
+        _ if is_unknown => "unknown, because the replaced host has left no list".to_owned(),
+        [] => "none missing".to_owned(),
+        _ => names.join(" "),
+    }
 }
 
 /// The first word of each line that a program prints. Nothing, if the host does not have it.

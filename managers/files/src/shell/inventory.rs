@@ -1,19 +1,19 @@
 //! The inventory of this host: its packages and enabled units, for a replacement.
 
 use std::fs::{self, DirEntry};
-use std::io;
 use std::path::Path;
 use std::time::{Duration, SystemTime};
+use std::{env, io};
 
-use agents::{Call, Ended};
+use agents::Call;
 use tokio::time::Instant;
 use tracing::warn;
 
 use crate::disk;
-use crate::hosts::{ADOPTION, INVENTORY};
+use crate::hosts::{ADOPTION, DPKG_STATUS, INVENTORY, LIST_UNITS, units_in, uses_dpkg};
 
 /// Files that change with the packages.
-const PACKAGES: [&str; 2] = ["/var/lib/dpkg/status", "/var/lib/apt/extended_states"];
+const PACKAGES: [&str; 2] = [DPKG_STATUS, "/var/lib/apt/extended_states"];
 
 /// Directory with the links of enabled units, one directory for each target.
 const UNITS: &str = "/etc/systemd/system";
@@ -21,13 +21,32 @@ const UNITS: &str = "/etc/systemd/system";
 /// The inventory is made again after this time even if nothing seems to have changed.
 const INTERVAL: Duration = Duration::from_secs(600);
 
+/// Longest list that a program may print, bytes.
+const MAX_OUTPUT: usize = 1 << 20;
+
 /// State of the inventory.
 #[derive(Debug, Default)]
 pub(super) struct Inventory {
     /// Modification times when the inventory was made. `None` if it is outdated.
     times: Option<Vec<SystemTime>>,
     made: Option<Instant>,
+    /// Programs that have failed in the last attempt. A failure is logged once.
+    failed: Vec<&'static str>,
 }
+
+/// The part of the inventory that one program lists.
+struct Part {
+    program: &'static str,
+    /// First words of its lines.
+    kinds: [&'static str; 2],
+    /// Whether this host has anything to list.
+    is_expected: fn() -> bool,
+}
+
+const APT: Part =
+    Part { program: "apt-mark", kinds: ["package", "automatic"], is_expected: uses_dpkg };
+const SYSTEMD: Part =
+    Part { program: "systemctl", kinds: ["unit", "off"], is_expected: has_systemctl };
 
 impl Inventory {
     /// Lists packages and enabled units if they may have changed. Returns whether this is the first
@@ -42,7 +61,7 @@ impl Inventory {
         // The state of a half-finished machine must not replace the inventory of its predecessor.
         let is_adopting = || directory.join(ADOPTION).exists() && path.exists();
         let previous = fs::read_to_string(&path).unwrap_or_default();
-        let text = if is_adopting() { None } else { Some(list(&previous).await) };
+        let text = if is_adopting() { None } else { Some(self.list(&previous).await) };
         let Some(text) = text.filter(|_| !is_adopting()) else {
             (self.times, self.made) = (None, Some(Instant::now()));
             return Ok(is_first);
@@ -52,8 +71,39 @@ impl Inventory {
             fs::create_dir_all(directory)?;
             disk::replace(&path, text.as_bytes())?;
         }
-        (self.times, self.made) = (times, Some(Instant::now()));
+        (self.times, self.made) = (times.filter(|_| self.failed.is_empty()), Some(Instant::now()));
         Ok(is_first || is_new)
+    }
+
+    /// Lists packages, and enabled and disabled units. If a program fails, its lines in `previous`
+    /// stay, because the inventory replaces the copies on the other nodes.
+    async fn list(&mut self, previous: &str) -> String {
+        let (mut text, mut failed) = (String::new(), Vec::new());
+        for (part, listed) in [(APT, packages().await), (SYSTEMD, units().await)] {
+            let (program, kept) = (part.program, part.kept(previous));
+            match listed {
+                Ok(lines) => text += &lines,
+                Err(_) if kept.is_empty() && !(part.is_expected)() => {}
+                Err(why) => {
+                    if !self.failed.contains(&program) {
+                        let text = "has failed, so the inventory of this host is not up to date";
+                        warn!(program, error = why, "{program} {text}: {why}");
+                    }
+                    failed.push(program);
+                    text += &kept;
+                }
+            }
+        }
+        self.failed = failed;
+        text
+    }
+}
+
+impl Part {
+    /// Its lines in an inventory.
+    fn kept(&self, inventory: &str) -> String {
+        let is_own = |line: &&str| self.kinds.contains(&line.split(' ').next().unwrap_or_default());
+        inventory.split_inclusive('\n').filter(is_own).collect()
     }
 }
 
@@ -66,38 +116,43 @@ fn times() -> Vec<SystemTime> {
     paths.filter_map(|path| fs::metadata(path).ok()?.modified().ok()).collect()
 }
 
-/// Lists packages, and enabled and disabled units. `previous` is the last inventory.
-async fn list(previous: &str) -> String {
-    let mut text = String::new();
-    for (kind, program, arguments) in [
-        ("package", "apt-mark", &["showmanual"][..]),
-        ("automatic", "apt-mark", &["showauto"]),
-        ("unit", "systemctl", &["--root=/", "list-unit-files", "--state=enabled", "--no-legend"]),
-        ("off", "systemctl", &["--root=/", "list-unit-files", "--state=disabled", "--no-legend"]),
-    ] {
-        text += &lines(kind, program, arguments, previous).await;
-    }
-    text
+async fn packages() -> Result<String, String> {
+    let manual = listing(APT.program, &["showmanual"]).await?;
+    let automatic = output(APT.program, &["showauto"]).await?;
+    Ok(lines("package", manual.lines()) + &lines("automatic", automatic.lines()))
 }
 
-/// The lines of one kind, with the first word of each line that a program prints. If the program
-/// fails, the previous lines stay, because the inventory replaces the copies on the other nodes.
-async fn lines(kind: &str, program: &str, arguments: &[&str], previous: &str) -> String {
+async fn units() -> Result<String, String> {
+    let all = listing(SYSTEMD.program, &LIST_UNITS).await?;
+    Ok(lines("unit", units_in(&all, "enabled")) + &lines("off", units_in(&all, "disabled")))
+}
+
+fn lines<'a>(kind: &str, names: impl Iterator<Item = &'a str>) -> String {
+    names.map(|name| format!("{kind} {name}\n")).collect()
+}
+
+/// A list that no working host has empty. `apt-mark` succeeds also without the database of `dpkg`.
+async fn listing(program: &str, arguments: &[&str]) -> Result<String, String> {
+    let text = output(program, arguments).await?;
+    if text.is_empty() { Err("it lists nothing".to_owned()) } else { Ok(text) }
+}
+
+/// The complete output of a program, or the cause of its failure.
+async fn output(program: &str, arguments: &[&str]) -> Result<String, String> {
     let arguments = arguments.iter().map(Into::into).collect();
-    let outcome = agents::run(&Call { arguments, keep: 1 << 20, ..Call::new(program) }).await;
-    let (stdout, stderr) = (outcome.stdout.text(), outcome.stderr.text());
-    // This is how `systemctl` reports an empty list.
-    let is_empty = outcome.ended == Ended::Exited(1) && stdout.is_empty() && stderr.is_empty();
-    if outcome.is_success() || is_empty {
-        let names = stdout.lines().filter_map(|it| it.split_whitespace().next());
-        return names.map(|name| format!("{kind} {name}\n")).collect();
+    let outcome = agents::run(&Call { arguments, keep: MAX_OUTPUT, ..Call::new(program) }).await;
+    if !outcome.is_success() {
+        let stderr = outcome.stderr.text();
+        return Err(stderr.lines().next().unwrap_or("no error text").to_owned());
+    } else if outcome.stdout.dropped() > 0 {
+        return Err(format!("it prints more than {MAX_OUTPUT} bytes"));
     }
-    let has_kind = |line: &&str| line.split_whitespace().next() == Some(kind);
-    let kept: String = previous.split_inclusive('\n').filter(has_kind).collect();
-    if !kept.is_empty() {
-        warn!(program, "{program} has failed, so the inventory of this host keeps an older list");
-    }
-    kept
+    Ok(outcome.stdout.text())
+}
+
+fn has_systemctl() -> bool {
+    let path = env::var_os("PATH").unwrap_or_default();
+    env::split_paths(&path).any(|directory| directory.join(SYSTEMD.program).exists())
 }
 
 #[cfg(test)]
@@ -106,21 +161,22 @@ mod tests {
 
     #[tokio::test]
     async fn a_failed_program_is_no_proof_of_an_empty_list() {
-        for (script, expected) in [
-            ("echo new enabled", "unit new\n"),
-            ("exit 1", ""),
-            ("echo broken >&2; exit 1", "unit old\n"),
-            ("exit 100", "unit old\n"),
-            ("echo new; kill -9 $$", "unit old\n"),
-        ] {
-            let found = lines("unit", "sh", &["-c", script], "package a\nunit old\n").await;
-            assert_eq!(found, expected, "{script}");
+        assert_eq!(listing("sh", &["-c", "echo new"]).await.unwrap().trim(), "new");
+        for script in ["true", "exit 1", "echo new; kill -9 $$", "yes | head -c 2000000"] {
+            assert!(listing("sh", &["-c", script]).await.is_err(), "{script}");
         }
+    }
+
+    #[test]
+    fn a_failure_keeps_only_the_lines_of_its_program() {
+        let previous = "package a\nautomatic b\nunit c\n";
+        assert_eq!(APT.kept(previous), "package a\nautomatic b\n");
+        assert_eq!(SYSTEMD.kept(previous), "unit c\n");
     }
 
     #[tokio::test]
     async fn the_inventory_of_the_predecessor_stays_until_the_adoption_has_ended() {
-        let directory = std::env::temp_dir().join(format!("inventory-{}", std::process::id()));
+        let directory = env::temp_dir().join(format!("inventory-{}", std::process::id()));
         fs::create_dir_all(&directory).unwrap();
         fs::write(directory.join(INVENTORY), "package old\n").unwrap();
         fs::write(directory.join(ADOPTION), "").unwrap();

@@ -5,6 +5,7 @@ mod accounts;
 mod commands;
 mod etc;
 mod faults;
+mod inventory;
 mod machines;
 mod releases;
 mod results;
@@ -13,7 +14,6 @@ mod ring;
 mod speed;
 
 use std::fs;
-use std::os::unix::fs::symlink;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::time::Instant;
@@ -22,8 +22,8 @@ use lab::{Lab, Ran, Setup, TIMEOUT, programs};
 use testbed::process::Process;
 use testbed::scratch::Scratch;
 
-/// Directory with programs that fail, which comes first in the `PATH`.
-const ABSENT: &str = "absent";
+/// Directory with programs that list one package and one unit, which comes first in the `PATH`.
+const LISTERS: &str = "listers";
 
 /// Three hosts, each with a directory for its files. The network namespaces of the lab share `/`.
 struct Hosts {
@@ -48,6 +48,16 @@ fn conf(files: &Scratch) -> String {
     )
 }
 
+/// Replaces a program in [`LISTERS`] by a line of the shell.
+fn set_lister(files: &Scratch, name: &str, line: &str) {
+    // A file that this process has open for writing cannot be run while another test forks.
+    let script =
+        r#"printf '#!/bin/sh\n%s\n' "$1" >"$0.new" && chmod +x "$0.new" && mv "$0.new" "$0""#;
+    let path = files.path().join(LISTERS).join(name);
+    let status = Command::new("sh").args(["-c", script]).arg(path).arg(line).status();
+    assert!(status.expect("there is a shell").success());
+}
+
 impl Hosts {
     fn start() -> Option<Self> {
         Self::start_with(|conf| conf)
@@ -56,11 +66,10 @@ impl Hosts {
     fn start_with(change: impl FnOnce(String) -> String) -> Option<Self> {
         let programs = programs()?;
         let files = Scratch::new("files").expect("the temporary directory is writable");
-        // These hosts have no packages and units. Those of this machine take seconds to list.
-        fs::create_dir(files.path().join(ABSENT)).expect("the directory is ours");
-        for name in ["apt-mark", "systemctl"] {
-            symlink("/bin/false", files.path().join(ABSENT).join(name)).expect("it is ours");
-        }
+        // The packages and units of this machine take seconds to list.
+        fs::create_dir(files.path().join(LISTERS)).expect("the directory is ours");
+        set_lister(&files, "apt-mark", "echo base-files");
+        set_lister(&files, "systemctl", "echo basic.target static -");
         let mut lab = Lab::new(&Setup::new(&change(conf(&files)), 3))?;
         lab.start_all();
         lab.agree(&[0, 1, 2]);
@@ -79,7 +88,7 @@ impl Hosts {
         command.arg("--mount").arg(programs.join("cluster-files"));
         self.lab.home(host).settle(&mut command);
         let path = std::env::var("PATH").unwrap_or_default();
-        command.env("PATH", format!("{}:{path}", self.files.path().join(ABSENT).display()));
+        command.env("PATH", format!("{}:{path}", self.files.path().join(LISTERS).display()));
         let command = command.arg("serve").stderr(Stdio::null());
         self.daemons[host] = Some(self.lab.spawn(host, command));
     }
@@ -126,8 +135,8 @@ impl Hosts {
     }
 
     fn run(&self, host: usize, line: &str) -> Ran {
-        let absent = self.files.path().join(ABSENT);
-        self.lab.run(host, &format!("PATH={}:$PATH; {line}", absent.display()))
+        let listers = self.files.path().join(LISTERS);
+        self.lab.run(host, &format!("PATH={}:$PATH; {line}", listers.display()))
     }
 
     fn ok(&self, host: usize, line: &str) -> String {
