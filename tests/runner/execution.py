@@ -23,6 +23,9 @@ SWITCHES = re.compile(
     r"|PROGRAM|WITNESS_PROGRAM|CARGO_BUILD_TARGET_DIR|RUSTUP_TOOLCHAIN|(CARGO_.*_)?RUSTFLAGS"
 )
 
+#: A result of nextest for the program in `tests/tests/it`, with the modules of the test.
+RESULT = re.compile(rb"\s*PASS .* tests::it (\S+)::\w+$")
+
 #: Seconds for a build, and for a command in addition to three times the minutes of its suite.
 BUILD_TIMEOUT = 3600
 
@@ -112,10 +115,15 @@ class Job:
     environment: dict[str, str]
     output: BinaryIO
     skips: int = 0
+    #: Paths that may be the files of the tests that have passed in `tests/tests/it`.
+    sources: set[str] = field(default_factory=set)
 
     def on_line(self, line: bytes) -> None:
         # The test harness may have begun the line with the name of a test.
         self.skips += bool(re.search(rb"(^|\.\.\. )\s*SKIPPED\b", line))
+        if passed := RESULT.match(line):
+            modules = Path(passed[1].decode(errors="replace").replace("::", "/"))
+            self.sources.update(f"tests/tests/it/{it}.rs" for it in [modules, *modules.parents])
         if not self.output.closed:
             self.output.write(line)
             self.output.flush()
@@ -151,6 +159,9 @@ class Runner:
             has_passed = self._command(suite, job)
         if job.skips and self.is_strict:
             job.on_line(f"{suite.name} has failed: {job.skips} checks did not run\n".encode())
+            has_passed = False
+        if unlisted := sorted(job.sources & Inputs(self.checkout).other_tests(suite)):
+            job.on_line(f"{suite.name} has failed: its tests_in lacks {unlisted[0]}\n".encode())
             has_passed = False
         if reason := self._why_not_recorded(suite, job, inputs, has_passed):
             job.on_line(f"{suite.name} is not recorded: {reason}\n".encode())

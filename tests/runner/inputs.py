@@ -5,8 +5,10 @@ campaigns of the ring. The hash covers the files as they are on the disk, commit
 """
 
 import dataclasses
+import functools
 import hashlib
 import os
+import re
 import subprocess
 import tomllib
 from pathlib import Path
@@ -53,6 +55,9 @@ NAMED_ONLY = (
     "tests/surface",
     "tests/tests/it/live/arm64.rs",
 )
+
+#: Words through which a Rust file can affect code in another one.
+SHARES = re.compile(r"\b(pub|macro_rules|no_mangle|fn main|mod \w+;|impl\b[^{;]*\bfor)(?!\w)")
 
 
 def git(root: Path, *words: str) -> str:
@@ -124,10 +129,29 @@ class Inputs:
             waiting.extend(new)
         return found
 
+    @functools.cached_property
+    def _test_files(self) -> set[str]:
+        """The files that contain tests, and nothing that another file could use."""
+        paths = (it for it in self._owners if re.search(r"./tests(/.*)?\.rs$", it))
+        texts = {path: (self._root / path).read_text(errors="replace") for path in paths}
+        return {it for it, text in texts.items() if "test]" in text and not SHARES.search(text)}
+
+    def other_tests(self, suite: Suite) -> set[str]:
+        """The files with only tests that are no inputs of a suite, because it does not run them."""
+        if not suite.tests_in:
+            return set()
+        others = set(self._test_files)
+        for module in suite.tests_in:
+            if not (named := self._below(module) + self._below(f"{module}.rs")):
+                raise Refused(f"{TABLE}: {suite.name}: there is no module {module}")
+            others.difference_update(named)
+        return others
+
     def files(self, suite: Suite) -> list[str]:
         """The inputs of a suite. Pages are among them only if the suite names them."""
         crates = self._closure(suite)
         found = {path for path, crate in self._owners.items() if crate in crates}
+        found -= self.other_tests(suite)
         for prefix in suite.files:
             if not (named := self._below(prefix)):
                 raise Refused(f"{TABLE}: {suite.name}: there is no file {prefix}")

@@ -26,6 +26,8 @@ class Suite:
     batch: int = 0
     crates: list[str] = field(default_factory=list)
     files: list[str] = field(default_factory=list)
+    #: The hash of the inputs covers the files that this selects, and not the field.
+    tests_in: list[str] = field(default_factory=list, repr=False)
     packages: list[str] = field(default_factory=list)
 
     @property

@@ -77,6 +77,31 @@ class Runs(unittest.TestCase):
         self.commit(row("a"), row("b", "true true", 'crates = ["nested"]'))
         self.assertEqual(self.expect(0, "--all"), ["b"])
 
+    def test_tests_of_other_suites_are_inputs_only_if_they_share_code(self) -> None:
+        test = "#[test]\nfn one() {}\n"
+        self.write("top/tests/own.rs", test)
+        self.commit(row("a", more='crates = ["top"]\ntests_in = ["top/tests/own"]'))
+        self.expect(0, "a")
+        self.write("low/tests/other.rs", test)
+        self.expect(0, "--status")
+        shared = ["pub(super) fn f() {}", "impl<T> Drop\nfor X<T> {}", "mod x;", "fn main() {}"]
+        changes = [("low/tests/other.rs", it) for it in shared]
+        for path, more in [*changes, ("top/tests/own.rs", "//"), ("low/lib.rs", "")]:
+            self.write(path, test + more)
+            self.expect(1, "--status")
+            self.expect(0, "a")
+
+    def test_a_suite_fails_if_it_runs_a_test_that_is_no_input(self) -> None:
+        self.write("Cargo.toml", '[workspace]\nmembers = ["tests"]\n')
+        self.write("tests/Cargo.toml", '[package]\nname = "tests"\n')
+        for name in ["own", "other"]:
+            self.write(f"tests/tests/it/{name}.rs", "#[test]\nfn one() {}\n")
+        more = 'crates = ["*"]\ntests_in = ["tests/tests/it/own"]'
+        result = 'echo "  PASS [1s] (1/1) tests::it $MODULE::long::one"'
+        self.commit(row("a", result, more))
+        self.expect(0, "a", MODULE="own")
+        self.expect(1, "a", MODULE="other")
+
     def test_status_ends_quietly_if_its_reader_has_gone(self) -> None:
         self.commit(row("a"))
         reader, writer = os.pipe()
