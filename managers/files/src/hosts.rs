@@ -26,10 +26,6 @@ pub(crate) const INVENTORY: &str = "inventory";
 /// The database of `dpkg`.
 pub(crate) const DPKG_STATUS: &str = "/var/lib/dpkg/status";
 
-/// Arguments with which `systemctl` prints the name and the state of each unit. With `--state`, an
-/// empty list would have the exit status of a failure.
-pub(crate) const LIST_UNITS: [&str; 3] = ["--root=/", "list-unit-files", "--no-legend"];
-
 /// File beside the inventory of this host that exists while it adopts the files of its predecessor.
 pub(crate) const ADOPTION: &str = "adoption";
 
@@ -54,14 +50,6 @@ pub fn host_of(group: &str) -> Option<&str> {
 /// Whether `dpkg` manages the packages of this host. An RPM host may have it installed, but unused.
 pub(crate) fn uses_dpkg() -> bool {
     Path::new(DPKG_STATUS).metadata().is_ok_and(|it| it.len() > 0)
-}
-
-/// The units with this state in the output of [`LIST_UNITS`].
-pub(crate) fn units_in<'a>(listing: &'a str, state: &'a str) -> impl Iterator<Item = &'a str> {
-    listing.lines().filter_map(move |line| {
-        let mut words = line.split_whitespace();
-        words.next().filter(|_| words.next() == Some(state))
-    })
 }
 
 /// The patterns for the files of `host` on the node `me`. `directory` is the state directory.

@@ -53,4 +53,5 @@ mod simulation;
 pub mod store;
 pub mod table;
 pub mod transfer;
+mod unit_files;
 mod witness;

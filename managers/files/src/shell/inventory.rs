@@ -1,5 +1,6 @@
 //! The inventory of this host: its packages and enabled units, for a replacement.
 
+use std::fmt::Display;
 use std::fs::{self, DirEntry};
 use std::path::Path;
 use std::time::{Duration, SystemTime};
@@ -10,13 +11,11 @@ use tokio::time::Instant;
 use tracing::warn;
 
 use crate::disk;
-use crate::hosts::{ADOPTION, DPKG_STATUS, INVENTORY, LIST_UNITS, units_in, uses_dpkg};
+use crate::hosts::{ADOPTION, DPKG_STATUS, INVENTORY, uses_dpkg};
+use crate::unit_files::{self, LINKS, LIST, NO_COLORS};
 
 /// Files that change with the packages.
 const PACKAGES: [&str; 2] = [DPKG_STATUS, "/var/lib/apt/extended_states"];
-
-/// Directory with the links of enabled units, one directory for each target.
-const UNITS: &str = "/etc/systemd/system";
 
 /// The inventory is made again after this time even if nothing seems to have changed.
 const INTERVAL: Duration = Duration::from_secs(600);
@@ -109,10 +108,10 @@ impl Part {
 
 /// Modification times of everything that determines the inventory.
 fn times() -> Vec<SystemTime> {
-    let units = fs::read_dir(UNITS).into_iter().flatten().flatten();
+    let units = fs::read_dir(LINKS).into_iter().flatten().flatten();
     let units = units.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
     let units = units.map(|entry: DirEntry| entry.path());
-    let paths = PACKAGES.iter().chain([&UNITS]).map(Into::into).chain(units);
+    let paths = PACKAGES.iter().chain([&LINKS]).map(Into::into).chain(units);
     paths.filter_map(|path| fs::metadata(path).ok()?.modified().ok()).collect()
 }
 
@@ -123,12 +122,12 @@ async fn packages() -> Result<String, String> {
 }
 
 async fn units() -> Result<String, String> {
-    let all = listing(SYSTEMD.program, &LIST_UNITS).await?;
-    Ok(lines("unit", units_in(&all, "enabled")) + &lines("off", units_in(&all, "disabled")))
+    let all = listing(SYSTEMD.program, &LIST).await?;
+    Ok(lines("unit", unit_files::enabled(&all)) + &lines("off", unit_files::disabled(&all)))
 }
 
-fn lines<'a>(kind: &str, names: impl Iterator<Item = &'a str>) -> String {
-    names.map(|name| format!("{kind} {name}\n")).collect()
+fn lines(kind: &str, names: impl IntoIterator<Item: Display>) -> String {
+    names.into_iter().map(|name| format!("{kind} {name}\n")).collect()
 }
 
 /// A list that no working host has empty. `apt-mark` succeeds also without the database of `dpkg`.
@@ -140,7 +139,9 @@ async fn listing(program: &str, arguments: &[&str]) -> Result<String, String> {
 /// The complete output of a program, or the cause of its failure.
 async fn output(program: &str, arguments: &[&str]) -> Result<String, String> {
     let arguments = arguments.iter().map(Into::into).collect();
-    let outcome = agents::run(&Call { arguments, keep: MAX_OUTPUT, ..Call::new(program) }).await;
+    let variables = [(NO_COLORS.0.into(), NO_COLORS.1.into())].into();
+    let call = Call { arguments, variables, keep: MAX_OUTPUT, ..Call::new(program) };
+    let outcome = agents::run(&call).await;
     if !outcome.is_success() {
         let stderr = outcome.stderr.text();
         return Err(stderr.lines().next().unwrap_or("no error text").to_owned());

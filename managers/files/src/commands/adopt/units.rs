@@ -5,7 +5,7 @@ use std::io::{self, ErrorKind, Write};
 use std::process::{Command, Stdio};
 
 use super::missing;
-use crate::hosts::{LIST_UNITS, units_in};
+use crate::unit_files::{self, LIST, NO_COLORS, template_of};
 
 /// `systemctl` also changes the units that a unit names in `Also=`. Further rounds correct those.
 const MAX_ROUNDS: usize = 3;
@@ -18,16 +18,20 @@ pub(super) fn set(
     out: &mut dyn Write,
 ) -> io::Result<bool> {
     let allowed = wanted | spared;
+    // The lists of older releases have no instances of templates, so these are never disabled.
+    let unwanted = |now: &BTreeSet<String>| -> Vec<String> {
+        missing(now, &allowed).into_iter().filter(|unit| template_of(unit).is_none()).collect()
+    };
     let (mut now, mut failed) = (enabled()?, BTreeSet::new());
     for _ in 0..MAX_ROUNDS {
-        if change("disable", &now - &allowed, &mut failed)? {
+        if change("disable", unwanted(&now), &mut failed)? {
             now = enabled()?;
         }
-        if change("enable", wanted - &now, &mut failed)? {
+        if change("enable", missing(wanted, &now), &mut failed)? {
             now = enabled()?;
         }
     }
-    let wrong = [("enabled", missing(wanted, &now)), ("disabled", missing(&now, &allowed))];
+    let wrong = [("enabled", missing(wanted, &now)), ("disabled", unwanted(&now))];
     for (state, units) in wrong.iter().filter(|(_, units)| !units.is_empty()) {
         writeln!(out, "Not {state}: {}", units.join(" "))?;
     }
@@ -36,11 +40,7 @@ pub(super) fn set(
 
 /// Runs a command of `systemctl` for the units that have not `failed` before. Returns whether there
 /// was such a unit.
-fn change(
-    command: &str,
-    units: BTreeSet<String>,
-    failed: &mut BTreeSet<String>,
-) -> io::Result<bool> {
+fn change(command: &str, units: Vec<String>, failed: &mut BTreeSet<String>) -> io::Result<bool> {
     let mut has_run = false;
     for unit in units {
         if failed.contains(&unit) {
@@ -62,7 +62,7 @@ fn change(
 
 /// Enabled units of this host. It has none without `systemctl`.
 pub(super) fn enabled() -> io::Result<BTreeSet<String>> {
-    let output = match Command::new("systemctl").args(LIST_UNITS).output() {
+    let output = match Command::new("systemctl").args(LIST).envs([NO_COLORS]).output() {
         Err(why) if why.kind() == ErrorKind::NotFound => return Ok(BTreeSet::new()),
         output => output?,
     };
@@ -70,7 +70,7 @@ pub(super) fn enabled() -> io::Result<BTreeSet<String>> {
         let why = String::from_utf8_lossy(&output.stderr);
         return Err(io::Error::other(format!("systemctl cannot list the units: {}", why.trim())));
     }
-    Ok(units_in(&String::from_utf8_lossy(&output.stdout), "enabled").map(str::to_owned).collect())
+    Ok(unit_files::enabled(&String::from_utf8_lossy(&output.stdout)))
 }
 
 /// Stops a unit if the host has it.

@@ -1,5 +1,5 @@
-//! The lists of packages and units: a failure is never taken for an empty list, and `adopt` verifies
-//! the units.
+//! The lists of packages and units: a failure is never taken for an empty list, and `adopt`
+//! verifies the units.
 
 use std::fs;
 use std::os::unix::fs::symlink;

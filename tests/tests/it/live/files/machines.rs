@@ -28,6 +28,8 @@ const INSTALL: &str = "\
 useradd --system --uid 700 worker
 apt-get -q update && apt-get -qy install nginx memcached
 systemctl disable --now nginx
+systemctl enable getty@tty9
+systemctl mask fstrim.timer
 echo 'server { listen 8080; return 200 configured; }' >/etc/nginx/conf.d/site.conf
 clusvcadm -e site";
 
@@ -89,6 +91,7 @@ fn a_blank_machine_runs_the_service_of_its_predecessor() {
         hosts.until(host, &format!("grep 'package nginx' {KEPT} && grep 'unit memcached' {KEPT}"));
         // An inventory from the time of the installation has both, and the timer as enabled.
         hosts.until(host, &format!("grep 'off apt-daily.timer' {KEPT}"));
+        hosts.until(host, &format!("grep getty@tty9 {KEPT} && grep 'off fstrim.timer' {KEPT}"));
     }
     let network = "echo 'iface lo inet loopback # iscsi3' >/etc/network/interfaces";
     let _ = hosts.run_ok(2, &format!("mkdir -p /etc/network && {network}"));
@@ -116,11 +119,12 @@ fn a_blank_machine_runs_the_service_of_its_predecessor() {
     let planned = hosts.run_ok(2, "cluster-files adopt --dry-run");
     let both = planned.contains("Packages: memcached nginx\n");
     assert!(both && planned.contains("memcached.service"), "{planned}");
-    let adopted = run(&hosts, 2, "cluster-files adopt");
+    let adopted = run(&hosts, 2, "SYSTEMD_COLORS=1 cluster-files adopt");
     assert!(adopted.contains("Reboot"), "{adopted}");
     // The cluster decides where the service runs. Nothing starts before its files are complete.
-    let states = hosts.run(2, "systemctl is-enabled nginx memcached apt-daily.timer").stdout;
-    assert_eq!(states, "disabled\nenabled\ndisabled\n");
+    let units = "nginx memcached apt-daily.timer getty@tty9";
+    let states = hosts.run(2, &format!("systemctl is-enabled {units}")).stdout;
+    assert_eq!(states, "disabled\nenabled\ndisabled\nenabled\n");
     let _ = hosts.run_ok(2, &format!("! {STARTED}"));
     // Users have the same number on all nodes.
     let user = hosts.run_ok(0, "id -u memcache");
