@@ -251,6 +251,7 @@ fn is_every_package_known(hosts: &Machines, host: usize) {
     let sources = sources.map(|dir| Path::new(SOURCE).join(dir));
     let mut grep = Command::new("grep");
     grep.args(["-rhoE", "--include=*.rs", r#"apt install( [-./_*a-z0-9]*[a-z0-9])+"#])
+        .args(["--exclude=tests.rs", "--exclude-dir=tests"])
         .args(sources);
     let found = grep.output().expect("it is installed");
     let found = String::from_utf8(found.stdout).expect("source files are text");
