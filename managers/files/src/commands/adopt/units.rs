@@ -18,7 +18,7 @@ pub(super) fn set(
     out: &mut dyn Write,
 ) -> io::Result<bool> {
     let allowed = wanted | spared;
-    // The lists of older releases have no instances of templates, so these are never disabled.
+    // Instances are never disabled: no list has the disabled ones, and a template can enable one.
     let unwanted = |now: &BTreeSet<String>| -> Vec<String> {
         missing(now, &allowed).into_iter().filter(|unit| template_of(unit).is_none()).collect()
     };
