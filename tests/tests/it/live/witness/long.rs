@@ -362,8 +362,11 @@ fn one_half_of_four_nodes_wins() {
 #[test]
 fn a_healthy_node_sends_two_requests_a_minute() {
     let Some(site) = running(2) else { return };
-    stays(&site, 0, 2);
-    (0..2).for_each(|host| drop(probe(&site, host)));
+    // A probe restarts the timer of its node. If both wrote at once, one would have to repeat it.
+    for host in 0..2 {
+        stays(&site, 0, 10);
+        drop(probe(&site, host));
+    }
     let before = site.requests();
     stays(&site, 0, 90);
     let requests = site.requests() - before;
