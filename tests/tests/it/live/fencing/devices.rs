@@ -86,10 +86,14 @@ fn fencing_falls_back_to_the_next_method_or_manual_confirmation() {
     all_in(&lab, 3);
     rack.lose_bmc(2);
     let _ = (rack.off(2), rack.crash(1));
-    let (domain, _) = until(&lab, 0, "iscsi2 is proven to have stopped", is_safe(1));
+    let (domain, _) = until(&lab, 0, "the fencing of iscsi2 has ended with a proof", |domain| {
+        is_safe(1)(domain) && domain.nodes()[&id(1)].work.is_none()
+    });
     assert_eq!(rack.stopped_by(1), ["switch"]);
-    let last = domain.history().back().expect("it is written down");
-    assert_eq!((last.victim, last.method.as_str()), (id(1), "switch"));
+    // The attempt on iscsi3 fails at about the same time, so its record may be the last one.
+    let records = domain.history().iter().filter(|record| record.victim == id(1));
+    let results: Vec<_> = records.map(|record| (record.method.as_str(), record.stopped)).collect();
+    assert_eq!(results, [("switch", true)]);
     let (domain, _) = until(&lab, 0, "the state names what is to be done", |domain| {
         domain.warnings().iter().any(|warning| warning.ends_with("fence_tool confirm iscsi3"))
     });
@@ -123,6 +127,8 @@ fn a_power_strip_fences_the_nodes_of_listing_3() {
     let _ = until(&lab, 0, "iscsi2 is proven to have stopped", is_safe(1));
     assert_eq!(rack.stopped_by(1), ["strip"]);
     all_in(&lab, 2);
+    // The host may rejoin before the agent has ended, and `fence_node` would join that fencing.
+    let _ = until(&lab, 0, "the fencing has ended", |domain| domain.nodes()[&id(1)].work.is_none());
     // Manual fencing with the options and the output of the original program.
     let by_hand = lab.run(0, "fence_node -vv iscsi2");
     assert_eq!(
