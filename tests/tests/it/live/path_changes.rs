@@ -53,8 +53,9 @@ fn loss_of_multicast_at_runtime_excludes_no_node() {
     lab.start_all();
     drop_there(&lab, 1, MULTICAST);
     lab.logged(0, "unicast to node 2 (iscsi2) arrives there, multicast of this node does not");
+    let mut watch = lab.watch(0);
     let killed = lab.kill(2);
-    let lost = lab.watch(0).members(&[0, 1]).duration_since(killed);
+    let lost = watch.members(&[0, 1]).duration_since(killed);
     super::figure("kill -9 while one node gets no multicast", &[lost]);
     lab.agree(&[0, 1]);
 }

@@ -23,9 +23,12 @@ fn pause_grace_keeps_a_paused_node_in_the_ring() {
     let mut watches = ALL.map(|host| lab.watch(host));
     let paused = lab.pause(2);
     assert!(watches[0].is_quiet(PAUSE), "{}", lab.log(0));
-    drop(paused);
+    // A slow member logs this only if the node is still paused.
     for host in [0, 1] {
         lab.logged(host, "no response from node 3 (iscsi3): waiting up to ");
+    }
+    drop(paused);
+    for host in [0, 1] {
         lab.logged(host, ": node 3 (iscsi3) responded in time");
     }
     for (host, watch) in watches.iter_mut().enumerate() {

@@ -163,6 +163,8 @@ fn managers_agree_again_after_two_quorate_partitions() {
     let _ = hosts.lab.heal(0);
     (0..2).for_each(|host| until(host, "cman_tool status | grep -q \"^Nodes: 2\""));
     // The service stops on one host, and starts on the other.
-    (0..2).for_each(|host| until(host, "clusvcadm -r www"));
-    hosts.until_owned(3, 1);
+    for host in 0..2 {
+        until(host, "clusvcadm -r www");
+        hosts.until_owned(2 + host, host);
+    }
 }

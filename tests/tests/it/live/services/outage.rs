@@ -4,11 +4,11 @@
 use std::time::Instant;
 
 use fence::domain::CRASH_GRACE;
-use lab::Lab;
 use lab::power::Rack;
+use lab::{Lab, TIMEOUT};
 
 use super::super::locks::server;
-use super::super::takeovers::{HOSTS, Services, all_run};
+use super::super::takeovers::{HOSTS, SERVICES, Services, all_run};
 
 const LOG: &str = "rgmanager.log";
 
@@ -37,6 +37,12 @@ fn services_keep_running_while_the_cluster_daemon_restarts() {
     let rack = Rack::new(&lab);
     rack.on(&[0, 1, 2]);
     all_run(&lab, &rack, 0);
+    // A program records its owner in the background, after its start has returned.
+    let end = Instant::now() + TIMEOUT;
+    while services.owners() < SERVICES {
+        assert!(Instant::now() < end, "a started service has recorded no owner");
+        all_run(&lab, &rack, 0);
+    }
     let owners = services.owners();
     for host in 0..HOSTS {
         // The second one may crash before the managers have joined again.
