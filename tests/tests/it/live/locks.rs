@@ -124,3 +124,18 @@ fn locks_survive_fenced_and_are_released_by_fencing() {
     let all = numbers(&lab, &file, 3);
     assert!(first[0] == all[0] && all.is_sorted_by(|one, other| one < other), "{all:?}");
 }
+
+/// `dlm_controld` does not end its agents when it stops.
+#[test]
+fn dlm_fenced_ends_with_its_caller() {
+    let Some(lab) = Lab::new(&Setup::new(CONF, 1)) else { return };
+    let log = lab.scratch().join("agent.log");
+    let log = log.display();
+    // `cat` ends when the agent has closed its output.
+    let line = format!(
+        "(printf 'node=2\\nfail_time=1\\n' | dlm_fenced 2>{log} & \
+         until grep -s 'fenced does not answer' {log}; do :; done) | cat"
+    );
+    let ran = lab.run(0, &line);
+    assert_eq!(ran.code, Some(0), "{ran:?}");
+}

@@ -4,7 +4,7 @@ use std::io;
 
 use lab::machines::Machines;
 
-use crate::{DISKS, SWITCHED, configure, ensure, on_both, start};
+use crate::{DISKS, SWITCHED, configure, ensure, on_both, start, until};
 
 /// Both nodes take the lock of one file several times.
 const APPEND: &str = "for n in 1 2 3 4 5; do echo $n >>/srv/data/file && sync || exit; done";
@@ -14,7 +14,9 @@ pub(super) fn test(machines: &Machines) -> io::Result<()> {
     configure(machines, &node, SWITCHED.1)?;
     start(machines)?;
     let check = "cluster check --here | grep protocol=sctp";
-    machines.run("node1", &format!("systemctl start dlm && {check} && systemctl stop dlm"))?;
+    machines.run("node1", &format!("systemctl start dlm && {check}"))?;
+    // `dlm_fenced` waits for the lock manager of `node2`. It must not prevent the next start.
+    machines.run("node1", &format!("{}; systemctl stop dlm", until("pgrep -x dlm_fenced")))?;
     on_both(machines, "echo protocol=sctp >>/etc/dlm/dlm.conf && systemctl start dlm")?;
     let make = format!("mkfs.gfs2 -O -p lock_dlm -t storage:data -j 2 -J 16 {DISKS}shared");
     machines.run("node1", &format!("! {check} && {make}"))?;
