@@ -16,3 +16,8 @@ pub const fn with_expected_in_file(mut config: Config, votes: Option<Votes>) -> 
 pub mod handover {
     pub use crate::quorum::handover::{begin, on_selection, selection};
 }
+
+/// Expected votes for a `corosync.conf` that a member was restarted with.
+pub mod restart {
+    pub use crate::quorum::restart::{expected, majorities_overlap, reconfigure, replay};
+}

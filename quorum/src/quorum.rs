@@ -12,6 +12,7 @@ pub(crate) mod handover;
 mod last_man;
 mod merge;
 mod requests;
+pub(crate) mod restart;
 mod verdict;
 mod wait_for_all;
 pub(crate) mod what_if;
@@ -150,6 +151,11 @@ impl Quorum {
     /// # Panics
     /// The configuration belongs to another node.
     pub fn reconfigure(&mut self, config: &Config) {
+        self.apply_config(config, None);
+    }
+
+    /// `expected` replaces the expected votes of the configuration, including those of a device.
+    fn apply_config(&mut self, config: &Config, expected: Option<Votes>) {
         assert!(
             config.me == self.config.me,
             "a configuration of node {} for another node",
@@ -162,9 +168,11 @@ impl Quorum {
             self.replace_device(config.device);
         }
         self.config = config.clone();
-        self.discard_runtime_settings();
+        self.count_by_config(expected.unwrap_or(config.expected_without_device));
         self.announce();
-        self.request_device_votes();
+        if expected.is_none() {
+            self.request_device_votes();
+        }
         self.note_loss(was_quorate);
         self.end_wait_for_all();
     }
@@ -181,13 +189,18 @@ impl Quorum {
     /// Discards vote settings that operators changed at runtime. Call it directly only on a node
     /// that replays missed messages and already uses the configuration that took effect there.
     pub fn discard_runtime_settings(&mut self) {
+        self.count_by_config(self.config.expected_without_device);
+    }
+
+    /// Counts by the configuration, but with these expected votes.
+    fn count_by_config(&mut self, expected: Votes) {
         self.mode.two_node = self.configured_two_node();
         let config = &self.config;
         self.mode.wait_for_all = config.rules.wait_for_all;
         self.mode.waiting &= config.rules.wait_for_all;
         self.mode.same_rules = true;
         self.electorate.reconfigure(config);
-        self.electorate.force_expected(config.expected_without_device);
+        self.electorate.force_expected(expected);
         self.last_man_deadline = None;
         self.recount(Lowering::Allowed);
     }

@@ -25,10 +25,11 @@ use super::start::evaluate::Evaluation;
 use super::{OWN, Shell};
 use crate::options::Options;
 use crate::settings::Settings;
-use crate::stack::command::{Command, MapCommand, RequestId, VoteCommand, Wanted};
+use crate::stack::command::{Command, MapCommand, RequestId, VoteCommand};
 use crate::stack::effect::{Found, KeyRefused, NotReloaded, Reply};
 use crate::stack::internal::{
-    cluster_version, force_gather, set_outdated_file, take_unchanged_reload, vote_differences,
+    cluster_version, force_gather, reload_after_restart, set_outdated_file, take_unchanged_reload,
+    vote_differences,
 };
 use crate::stack::map::Which;
 use crate::stack::reconfigure::{Reconfiguration, Shown};
@@ -290,7 +291,7 @@ impl Shell {
                 self.corosync.step = Some(Step::Settled);
                 self.corosync.former_expected = self.stack.expected_votes();
                 info!(target: "confdb", "corosync.conf is newer here: proposing it to all nodes");
-                self.stack.command(now, PROPOSAL, Command::Reload(Wanted::default()));
+                reload_after_restart(&mut self.stack, now, PROPOSAL);
             }
             Some(Step::Started | Step::Settled) | None => {}
         }
@@ -300,6 +301,8 @@ impl Shell {
     pub(super) fn on_file_proposed(&mut self, now: Instant, reply: &Reply) {
         let Reply::Reload(result) = reply else { return };
         match result {
+            // Normally the switch has kept the expected votes, but not beside a release before 0.5,
+            // with a new quorum device, or if another node has proposed its file instead.
             Ok(_) => self.stack.restore_expected_votes(now, self.corosync.former_expected),
             Err(NotReloaded::Unchanged) => {}
             Err(NotReloaded::Interrupted | NotReloaded::NotCurrent) => {

@@ -423,7 +423,7 @@ impl Reporter {
             | quorum::Message::DeviceStatus(_)
             | quorum::Message::WitnessStatus { .. } => "other vote settings apply".to_owned(),
         };
-        info("CMAN", format!("{text} from now on, an operator asked for it on {at}"))
+        info("CMAN", format!("{text} from now on, requested on {at}"))
     }
 
     fn member_line(&self) -> Line {

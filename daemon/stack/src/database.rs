@@ -477,6 +477,8 @@ impl Database {
     fn notify(&mut self, event: Event, outbox: &mut Outbox) {
         if let Event::Switched { by, .. } = event {
             self.on_switched(by);
+        } else if let Event::Proposed { by, .. } = event {
+            self.on_proposed(by);
         }
         outbox.report(Report::Version { me: self.me, event });
     }

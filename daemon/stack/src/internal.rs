@@ -3,7 +3,7 @@
 use totem::Instant;
 
 use crate::Stack;
-use crate::command::NodeEntry;
+use crate::command::{Command, NodeEntry, RequestId, Wanted};
 pub use crate::database::arbiter::{Arbiter, Candidate, Verdict};
 pub use crate::linked::{Adapter, Inbound, LinkedStack, SealedPacket};
 
@@ -22,6 +22,13 @@ pub const fn set_outdated_file(stack: &mut Stack, is_outdated: bool) {
 /// `config_version`. The next text that it proposes ranks above that one.
 pub const fn set_version_before_restore(stack: &mut Stack, version: Option<u64>) {
     stack.members.database.set_version_before_restore(version);
+}
+
+/// Requests a reload for the newer `corosync.conf` that this node was restarted with. Votes that
+/// the file adds are expected only when they are present.
+pub fn reload_after_restart(stack: &mut Stack, now: Instant, request: RequestId) {
+    stack.members.database.set_restart_request(request);
+    stack.command(now, request, Command::Reload(Wanted::default()));
 }
 
 /// Whether the running configuration has a witness.

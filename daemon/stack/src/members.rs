@@ -12,6 +12,7 @@ mod device_delay;
 mod event;
 
 use confdb::replica::Ticket;
+use quorum::internal::restart;
 use totem::{Instant, NodeId, NodeSet, Plant, RingId};
 
 pub(super) use self::device_delay::Waiting;
@@ -162,7 +163,12 @@ impl Members {
     ) -> Reconfigured {
         if let Some(voting) = &new.voting {
             let able = self.database.able_now();
-            self.voting.reconfigure(voting, new.keeps_votes, &able, outbox);
+            // A node that is not a member replays the expected votes when it is admitted.
+            let is_member = self.nodes.is_admitted(self.nodes.me());
+            match is_member.then(|| self.database.take_expected()).flatten() {
+                Some((by, votes)) => self.voting.reconfigure_expecting(voting, by, votes, outbox),
+                None => self.voting.reconfigure(voting, new.keeps_votes, &able, outbox),
+            }
         }
         self.shutdown.set_timeout(new.shutdown_timeout);
         self.nodes.keep_out(new.disallowed);
@@ -245,9 +251,23 @@ impl Members {
     }
 
     /// Handles the result of checking a text and writing it to disk.
-    pub(super) fn staged(&mut self, ticket: Ticket, result: Result<Box<Reconfiguration>, String>) {
+    pub(super) fn staged(
+        &mut self,
+        ticket: Ticket,
+        result: Result<Box<Reconfiguration>, String>,
+        outbox: &mut Outbox,
+    ) {
         let terms = self.database.terms_of(ticket);
+        let able = terms.able.clone();
         let result = result.and_then(|new| self.check_quorum(new, terms));
+        if self.database.may_keep_expected(ticket)
+            && let Ok(Reconfiguration { voting: Some(voting), keeps_votes: false, .. }) =
+                result.as_deref()
+            && let Some(votes) = restart::expected(self.voting.quorum(), voting, &able)
+            && (!self.database.is_resumed() || restart::majorities_overlap(voting, votes))
+        {
+            self.database.send_expected(votes, outbox);
+        }
         self.database.staged(ticket, result);
     }
 

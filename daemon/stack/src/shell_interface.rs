@@ -204,7 +204,8 @@ impl Stack {
     ) {
         if !self.members.has_left() {
             let result = self.acceptable(result);
-            self.members.staged(ticket, result);
+            self.members.database.set_common(self.ring.common_features());
+            self.members.staged(ticket, result, &mut self.outbox);
             self.settle(now);
         }
     }

@@ -8,6 +8,7 @@
 mod device;
 mod handover;
 mod releases;
+mod restart;
 
 use std::collections::BTreeMap;
 

@@ -14,6 +14,7 @@
 
 mod message;
 mod postponed;
+mod restart;
 mod selection;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -27,6 +28,7 @@ use totem::{Guarantee, NodeId, NodeSet};
 
 use self::message::FileMessage;
 use self::postponed::RESUMED;
+use self::restart::Restart;
 use self::selection::{Objection, Summary, select};
 use super::waiting_clients::{PendingChange, ReplyKind, Requester};
 use super::{Database, refused};
@@ -100,6 +102,7 @@ pub(super) struct Files {
     is_broken: bool,
     /// Whether a reload has succeeded without another text, and the shell has not handled that.
     is_unchanged: bool,
+    restart: Restart,
 }
 
 /// A request that waits for the answers of other nodes.
@@ -202,6 +205,7 @@ impl Database {
         if !self.is_idle() {
             return self.files.waiting.push((author.request, wanted));
         }
+        self.files.restart.on_request(request);
         let (me, asks) = (self.me, self.reads_files);
         let others = self.replica.current().filter_map(NodeId::new);
         let missing: NodeSet = others.filter(|node| asks && *node != me).collect();
@@ -314,6 +318,7 @@ impl Database {
                 FileMessage::Answer { survey, asker, file } if asker == self.me => {
                     self.on_answer(from, survey, file, outbox);
                 }
+                FileMessage::Expect(votes) => self.files.restart.on_expect(from, votes),
                 FileMessage::Remember(digest) => self.remember(digest),
                 FileMessage::Withdraw(digest) => self.withdraw(digest, outbox),
                 FileMessage::Unchanged => {
@@ -451,10 +456,15 @@ impl Database {
 
     // -- outcomes -------------------------------------------------------------------------------
 
+    pub(super) fn on_proposed(&mut self, by: u32) {
+        self.files.restart.set_proposer(NodeId::new(by));
+    }
+
     /// Handles a switch of all nodes to the file of node `by`. The client that waits for it gets
     /// its reply when the file of this node is written.
     pub(super) fn on_switched(&mut self, by: u32) {
         (self.files.postponed, self.files.announced, self.files.withdrawn) = (None, None, None);
+        self.files.restart.is_pending = false;
         let delegate = self.files.delegate.take_if(|(node, ..)| node.get() == by);
         if let (Some((_, _, pending)), Some((_, waiting))) = (delegate, &mut self.switched) {
             *waiting = Some(pending);
@@ -510,6 +520,7 @@ impl Database {
         if !std::mem::take(&mut self.files.is_broken) {
             return;
         }
+        self.files.restart.set_proposer(None);
         let survey = self.files.survey.take().map(|survey| (survey.author.request, survey.wanted));
         let delegate = self.files.delegate.take();
         let delegate = delegate.map(|(_, _, pending)| (pending.author.request, Wanted::default()));

@@ -43,6 +43,8 @@ enum MissedEvent {
     /// The members switched to another configuration version, which reset the runtime vote
     /// settings. These nodes of the ring could use it.
     Switch(NodeSet),
+    /// They switched to the file of a restarted member, and expect these votes.
+    SwitchExpecting(Votes),
 }
 
 impl Missed {
@@ -55,7 +57,9 @@ impl Missed {
     fn members(&self) -> NodeSet {
         let states = self.log.iter().filter_map(|event| match event {
             MissedEvent::States(states) => Some(states.keys().copied()),
-            MissedEvent::Vote(..) | MissedEvent::Switch(_) => None,
+            MissedEvent::Vote(..) | MissedEvent::Switch(_) | MissedEvent::SwitchExpecting(_) => {
+                None
+            }
         });
         states.flatten().collect()
     }
@@ -237,7 +241,10 @@ impl Members {
         let received = self.database.on_message(from, body)?;
         let switched = self.database.target() != before && !self.database.kept_votes();
         if switched && !self.nodes.is_admitted(self.nodes.me()) {
-            self.missed.note(MissedEvent::Switch(self.database.able_now()));
+            self.missed.note(match self.database.take_expected() {
+                Some((_, votes)) => MissedEvent::SwitchExpecting(votes),
+                None => MissedEvent::Switch(self.database.able_now()),
+            });
         }
         let Received::Introduction(holding, hello) = received else { return Ok(false) };
         let hello = Hello::decode(hello)?;
@@ -293,6 +300,7 @@ impl Members {
         match miss {
             MissedEvent::States(states) => self.voting.on_admitted(now, &states, outbox),
             MissedEvent::Switch(able) => self.voting.undo_settings(&able, outbox),
+            MissedEvent::SwitchExpecting(votes) => self.voting.replay_expecting(votes, outbox),
             MissedEvent::Vote(from, body) => {
                 let me = self.nodes.me();
                 if let Err(error) = self.voting.on_message(me, from, &body, outbox) {

@@ -279,3 +279,36 @@ fn members_that_started_with_different_expected_votes_agree_on_a_silent_device()
         assert_eq!(cluster.counters[0].verdict, cluster.counters[3].verdict);
     }
 }
+
+/// Node 1 of three connected nodes, and its file with a fourth node.
+fn with_added_node(rules: &Rules) -> (Quorum, Config) {
+    let added = started(4, false, None, rules).configs[0].clone();
+    (first_after_split(&[0, 0, 0], rules), added)
+}
+
+#[test]
+fn the_file_of_a_restart_keeps_the_quorum_if_a_member_fails_before_the_switch() {
+    let (mut quorum, added) = with_added_node(&Rules { wait_for_all: true, ..Rules::default() });
+    let votes = restart::expected(&quorum, &added, &NodeSet::new()).expect("node 4 is absent");
+    quorum.on_departure(NOW, &gone(&[2]));
+    restart::reconfigure(&mut quorum, &added, votes);
+    assert_eq!(shown(&quorum), (3, 2, 2, true));
+}
+
+#[test]
+fn the_file_of_a_restart_requests_no_votes_for_a_device() {
+    let (mut quorum, added) = with_added_node(&Rules::default());
+    restart::reconfigure(&mut quorum, &added.with_device(Votes::ONE), Votes::new(4));
+    super::deliver(&mut quorum, 1);
+    assert_eq!(quorum.verdict().expected, Votes::new(4));
+}
+
+#[test]
+fn the_file_of_a_restart_is_an_ordinary_reload_with_all_votes_a_new_device_or_no_quorum() {
+    let (mut quorum, added) = with_added_node(&Rules::default());
+    assert_eq!(restart::expected(&quorum, &added, &nodes(&[4])), None);
+    let with_device = added.clone().with_device(Votes::ONE);
+    assert_eq!(restart::expected(&quorum, &with_device, &NodeSet::new()), None);
+    quorum.on_departure(NOW, &gone(&[2, 3]));
+    assert_eq!(restart::expected(&quorum, &added, &NodeSet::new()), None);
+}

@@ -3,18 +3,19 @@
 //! | bytes | content |
 //! |---|---|
 //! | 1 | kind: 1 query, 2 or 6 answer, 3 delegate, 4 it failed, 5 it is postponed, 7 remember, |
-//! |   | 8 the files are unchanged, 9 withdraw |
-//! | 4 | number of the survey; kinds 7 to 9: 0 |
-//! | 4 | kinds 1 and 7 to 9: 0; 3: id of the proposing node; others: id of the requesting node |
+//! |   | 8 the files are unchanged, 9 withdraw, 10 expected votes |
+//! | 4 | number of the survey; kinds 7 to 9: 0; kind 10: the votes |
+//! | 4 | kinds 1 and 7 to 10: 0; 3: id of the proposing node; others: id of the requesting node |
 //! | 4 | kind 6: `config_version`; kind 2: the same if it is higher than the one in use, else 0 |
 //! | 1 | kind 6: flags: 1 the file is changed, 2 its key is new |
 //! | 32 | kinds 6, 7 and 9: digest of the file |
 //! | … | kinds 4 and 5: reason in UTF-8; empty if the survey must be repeated |
 //!
-//! Kinds 6 to 9 need [`totem::Features::FILE_DIGESTS`].
+//! Kinds 6 to 10 need [`totem::Features::FILE_DIGESTS`].
 
 use bytes::Bytes;
 use confdb::replica::Digest;
+use quorum::Votes;
 use totem::NodeId;
 
 use super::selection::Summary;
@@ -37,6 +38,7 @@ pub(super) enum FileMessage {
     Remember(Digest),
     Unchanged,
     Withdraw(Digest),
+    Expect(Votes),
 }
 
 impl FileMessage {
@@ -52,12 +54,13 @@ impl FileMessage {
             Self::Remember(_) => (7, 0, 0),
             Self::Unchanged => (8, 0, 0),
             Self::Withdraw(_) => (9, 0, 0),
+            Self::Expect(votes) => (10, votes.get(), 0),
         };
         let mut bytes = vec![kind];
         bytes.extend(survey.to_be_bytes());
         bytes.extend(node.to_be_bytes());
         match self {
-            Self::Query { .. } | Self::Delegate { .. } | Self::Unchanged => {}
+            Self::Query { .. } | Self::Delegate { .. } | Self::Unchanged | Self::Expect(_) => {}
             Self::Answer { file, .. } => {
                 bytes.extend(file.number.to_be_bytes());
                 if let Some(digest) = file.digest {
@@ -104,7 +107,9 @@ impl FileMessage {
             (7, None) => Self::Remember(digest(&mut reader)?),
             (8, None) => Self::Unchanged,
             (9, None) => Self::Withdraw(digest(&mut reader)?),
-            (1..=9, _) => return Err(reader.bad("node", node)),
+            (10, None) if survey == 0 => return Err(reader.bad("votes", survey)),
+            (10, None) => Self::Expect(Votes::new(survey)),
+            (1..=10, _) => return Err(reader.bad("node", node)),
             _ => return Err(reader.bad("kind", kind)),
         };
         reader.end().map(|()| message)

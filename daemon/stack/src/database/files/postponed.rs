@@ -2,7 +2,8 @@
 //! the members may lose their quorum. `pvecm delnode` reloads before it stops the removed one.
 //!
 //! All members with that file remember it, and propose it again after each change of the nodes.
-//! Each attempt is a survey like that of a client, but it proposes no other text.
+//! Each attempt is a survey like that of a client, but it proposes no other text. After a
+//! restart with a file that adds nodes, only the restarted node remembers it.
 //!
 //! Another file on such a member withdraws the text, and so does a reload that finds all files
 //! unchanged. Members send the withdrawal with each answer, since a node may have been cut off.
@@ -96,7 +97,8 @@ impl Database {
         }
         let why = format!("the new corosync.conf will be used when {event}");
         outbox.report(Report::NotReloaded { why: why.clone(), later: true });
-        if self.compares_files {
+        // Another member would resume the addition of a restart as a reload, with all its votes.
+        if self.compares_files && (added.is_empty() || !self.proposes_for_restart()) {
             self.send_about_files(&FileMessage::Remember(common_digest(&text)), outbox);
         }
         self.files.postponed = Some(text);
@@ -169,6 +171,7 @@ impl Database {
         let own = self.files.own.clone().filter(|own| common_digest(own) == digest);
         self.files.postponed = own.or(self.files.postponed.take());
         self.files.announced = Some(digest);
+        self.files.restart.is_pending = false;
         self.files.withdrawn.take_if(|it| *it == digest);
     }
 

@@ -62,6 +62,7 @@ fn decoding_returns_the_encoded_message() {
         FileMessage::Answer { survey: 2, asker: node, file: of_old_release(9) },
         FileMessage::Remember(Digest::from_bytes([3; 32])),
         FileMessage::Unchanged,
+        FileMessage::Expect(quorum::Votes::new(3)),
         FileMessage::Withdraw(Digest::from_bytes([4; 32])),
         FileMessage::Delegate { survey: 3, node },
         FileMessage::Fail { survey: 4, asker: node, why: "it is invalid".to_owned() },

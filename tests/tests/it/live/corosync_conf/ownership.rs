@@ -2,6 +2,7 @@
 //! the tools report a file that is not in use.
 
 mod history;
+mod restart;
 
 use super::{Cluster, PCS_THREE, RELOADED};
 
