@@ -156,7 +156,9 @@ impl Host {
     ) -> Result<Ran, String> {
         let failed = |error: std::io::Error| self.failed(error);
         // Uses files instead of pipes, because a daemon started by the command may keep them open.
-        let files = ["stdout", "stderr"].map(|name| self.output_dir.join(name));
+        // Several threads may run commands at once.
+        let thread = rustix::thread::gettid().as_raw_nonzero();
+        let files = ["stdout", "stderr"].map(|it| self.output_dir.join(format!("{it}.{thread}")));
         let [out, err] = files.each_ref().map(File::create);
         command.stdout(out.map_err(failed)?).stderr(err.map_err(failed)?);
         let mut process = self.spawn(command)?;

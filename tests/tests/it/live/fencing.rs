@@ -135,7 +135,9 @@ fn a_crashed_host_is_fenced_once_and_rejoins() {
     let (domain, _) =
         until(&lab, 1, "all know what would not work", |domain| !domain.warnings().is_empty());
     assert_eq!(domain.warnings(), [warned]);
-    let status = lab.run(1, "cman_tool status | grep ^Fencing; cman_tool services | head -n 2");
+    // The cluster daemon gets the warning later than the clients of `fenced`.
+    let line = "until cman_tool status | grep ^Fencing; do :; done; cman_tool services | head -n 2";
+    let status = lab.run(1, line);
     assert_eq!(status.stdout, format!("Fencing: {warned}\nfence domain\nmember count  3\n"));
 
     rack.crash(2);
