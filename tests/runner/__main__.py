@@ -81,9 +81,12 @@ def run_all(root: Path, revision: str) -> bool:
 def run_here(root: Path, names: list[str]) -> bool:
     suites = table.read(root)
     chosen = table.select(suites, names) or [suite for suite in suites if suite.tier == "commit"]
+    seeds = os.environ.get("SEEDS")
+    if seeds and not any(suite.batch for suite in chosen):
+        raise table.Refused("SEEDS applies only to campaigns: name one, or unset SEEDS")
     is_strict = os.environ.get("CI", "").lower() not in ("", "0", "false")
     installation = Installation(root, chosen)
-    runner = Runner(root, root, suites, is_strict, installation.wait, os.environ.get("SEEDS"))
+    runner = Runner(root, root, suites, is_strict, installation.wait, seeds)
     stop_on_signals(runner)
     failed = [suite.name for suite in chosen if not runner.run(suite, sys.stdout.buffer)]
     if not names:

@@ -5,6 +5,7 @@ import os
 import re
 import signal
 import subprocess
+import sys
 import threading
 import time
 from collections.abc import Callable
@@ -81,7 +82,13 @@ class Commands:
             assert process.stdout is not None
             with process.stdout:
                 for line in process.stdout:
-                    job.on_line(line)
+                    try:
+                        job.on_line(line)
+                    except OSError as why:
+                        # The pipe of the output is closed, or its disk is full.
+                        if not self.is_stopped:
+                            self.stop()
+                            print(f"tests/run: the output is lost: {why}", file=sys.stderr)
 
         reader = threading.Thread(target=copy, daemon=True)
         reader.start()
@@ -154,7 +161,7 @@ class Runner:
         self.wait_for_packages()
         seeds = "-"
         if suite.batch:
-            has_passed, seeds = self._campaign(suite, job, has_passed)
+            has_passed, seeds = self._campaign(suite, job, inputs, has_passed)
         elif has_passed:
             has_passed = self._command(suite, job)
         if job.skips and self.is_strict:
@@ -192,7 +199,7 @@ class Runner:
         ancestors = git(self.root, "rev-list", "--ignore-missing", "--skip=1", commit, "--")
         return git(self.checkout, "rev-parse", "HEAD") in ancestors.split()
 
-    def _campaign(self, suite: Suite, job: Job, is_built: bool) -> tuple[bool, str]:
+    def _campaign(self, suite: Suite, job: Job, inputs: str, is_built: bool) -> tuple[bool, str]:
         """Runs batches of seeds for the minutes of the suite. Returns the seeds for the record."""
         if self.seeds:
             is_single = self.seeds.isdecimal()
@@ -200,7 +207,7 @@ class Runner:
             job.environment["SEEDS"] = chosen
             return is_built and self._command(suite, job), self.seeds
         last = record.read(self.root).get(suite.name)
-        first = end = last.next_seed if last else 0
+        first = end = last.next_seed(inputs) if last else 0
         deadline = time.monotonic() + 60 * suite.minutes
         while end == first or time.monotonic() < deadline:
             batch = job.environment["SEEDS"] = f"{end}..{end + suite.batch}"
@@ -208,7 +215,9 @@ class Runner:
                 job.on_line(f"to repeat it: SEEDS={batch} tests/run {suite.name}\n".encode())
                 return False, batch
             end += suite.batch
-        return True, f"{first}..{end}"
+        failure = last.last_failure if last else ""
+        is_open = failure and not failure.endswith(inputs)
+        return True, f"{first}..{end}" + (record.AFTER + failure if is_open else "")
 
     def _command(self, suite: Suite, job: Job) -> bool:
         return self._shell(suite, suite.command, job, BUILD_TIMEOUT + 180 * suite.minutes)

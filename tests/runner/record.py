@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 RECORD = "tests/passed.tsv"
+AFTER = " after a failure of "
 HEAD = (
     "# Written by tests/run. A line that is changed by hand counts as missing.\n"
     "# suite\tresult\tinputs\tcommit\tended\tseconds\tseeds\tchecksum\n"
@@ -36,6 +37,7 @@ class Result:
     ended: str
     seconds: str
     #: `FIRST..END` for a campaign: all seeds if it passed, and the last batch if it failed.
+    #: A pass may continue with `AFTER` and the last failure on other inputs.
     seeds: str
 
     @property
@@ -43,10 +45,22 @@ class Result:
         return self.result == "passed"
 
     @property
-    def next_seed(self) -> int:
-        """A campaign continues with new seeds, but repeats a batch that has failed."""
-        first, separator, end = self.seeds.partition("..")
-        return int(end if self.has_passed else first) if separator else 0
+    def last_failure(self) -> str:
+        """The first seed of the last batch that has failed, as `SEED@INPUTS`. Empty without one."""
+        if self.has_passed:
+            return self.seeds.partition(AFTER)[2]
+        first, separator, _ = self.seeds.partition("..")
+        return f"{first}@{self.inputs}" if separator else ""
+
+    def next_seed(self, inputs: str) -> int:
+        """A campaign continues with new seeds, but repeats a batch that has failed.
+
+        After a pass it does so only for the inputs of the failure, as when a fix was discarded.
+        """
+        seed, _, failed_inputs = self.last_failure.partition("@")
+        if seed and (not self.has_passed or failed_inputs == inputs):
+            return int(seed)
+        return int(self.seeds.partition(AFTER)[0].partition("..")[2] or 0)
 
     def line(self) -> str:
         text = "\t".join(dataclasses.astuple(self))
@@ -63,11 +77,15 @@ def state(result: Result | None, inputs: str) -> State:
 def read(root: Path) -> dict[str, Result]:
     """The results by the name of their suite. If a merge has left several, a failure counts."""
     path = root / RECORD
-    results = []
+    results, damaged = [], set()
     for line in path.read_text(errors="replace").splitlines() if path.exists() else []:
         *fields, _ = line.split("\t")
         if len(fields) == len(dataclasses.fields(Result)) and Result(*fields).line() == line + "\n":
             results.append(Result(*fields))
+        else:
+            damaged.update(line.split()[:1])
+    # The damaged line may have been a failure.
+    results = [it for it in results if not (it.has_passed and it.suite in damaged)]
     return {it.suite: it for it in sorted(results, key=lambda it: (not it.has_passed, it.ended))}
 
 

@@ -145,7 +145,7 @@ class Runs(unittest.TestCase):
         passed = (self.root / record.RECORD).read_text()
         self.expect(1, "a", FAIL="1")
         failed = (self.root / record.RECORD).read_text()
-        for merged in [passed + failed, failed + passed]:
+        for merged in [passed + failed, failed + passed, passed + failed.rstrip() + " \n"]:
             self.write(record.RECORD, merged)
             self.expect(1, "--status")
         self.expect(0, "a")
@@ -177,6 +177,26 @@ class Runs(unittest.TestCase):
         for revision in ["HEAD", "HEAD~", "HEAD"]:
             self.assertEqual(self.expect(1, "--all", revision), ["a 0..5"])
 
+    def test_code_that_has_failed_gets_the_same_seeds_again(self) -> None:
+        more = 'batch = 5\ncrates = ["low"]'
+        self.commit(row("a", "test ! -s low/lib.rs -o $SEEDS != 0..5", more))
+        self.write("low/lib.rs", "broken")
+        self.expect(1, "a")
+        self.write("low/lib.rs", "")
+        self.assertEqual(self.expect(0, "a") + self.expect(0, "a"), ["a 0..5", "a 5..10"])
+        self.write("low/lib.rs", "broken")
+        self.assertEqual(self.expect(1, "a"), ["a 0..5"])
+
+    def test_a_run_without_a_reader_has_no_result(self) -> None:
+        self.commit(row("a", 'printf "x\\nSKIPPED\\n"'))
+        reader, writer = os.pipe()
+        os.close(reader)
+        self.addCleanup(os.close, writer)
+        command, environment = [str(self.root / "tests/run"), "a"], self.environment | {"CI": "1"}
+        ran = subprocess.run(command, env=environment, stdout=writer, stderr=writer, timeout=120)
+        self.assertNotEqual(ran.returncode, 0)
+        self.assertEqual(record.read(self.root), {})
+
     def test_a_failure_on_a_removed_commit_can_be_repaired(self) -> None:
         self.commit(row("a"))
         record.add(self.root, record.Result("a", "failed", "-", "0badc0de", "-", "1", "-"))
@@ -184,7 +204,12 @@ class Runs(unittest.TestCase):
 
     def test_switches_of_the_caller_do_not_reach_a_suite(self) -> None:
         self.commit(row("a", 'test -z "${CLUSTER_BIN:-}"'))
-        self.assertEqual(self.expect(0, "a", SEEDS="1", CLUSTER_BIN="/old"), ["a"])
+        self.assertEqual(self.expect(0, "a", CLUSTER_BIN="/old"), ["a"])
+
+    def test_seeds_are_refused_without_a_campaign(self) -> None:
+        self.commit(row("a"), row("b", more="batch = 5"))
+        self.expect(2, "a", SEEDS="1")
+        self.assertEqual(self.expect(0, "a", "b", SEEDS="1"), ["a", "b 1..2"])
 
     def test_a_stopped_run_resumes(self) -> None:
         pipe = self.scratch / "pipe"
