@@ -59,7 +59,7 @@ fn speeds(rows: &Rows) -> Vec<Row> {
     let mut list = Vec::new();
     for n in ["3", "8"] {
         let measured = times_of(worst(speed(n, &large, "megabytes_per_second"), true));
-        list.push((format!("throughput, 1 KiB–64 KiB, {n} nodes"), measured));
+        list.push((format!("throughput, 1 KiB–64 KiB, {n} nodes, all sending"), measured));
     }
     for n in ["3", "8"] {
         let of = |size: &&str| {
@@ -73,9 +73,9 @@ fn speeds(rows: &Rows) -> Vec<Row> {
     }
     for n in ["3", "8"] {
         let measured = times_of(worst(speed(n, &["64"], "messages_per_second"), true));
-        list.push((format!("messages/s at 64 B, {n} nodes"), measured));
+        list.push((format!("messages/s at 64 B, {n} nodes, all sending"), measured));
         let measured = times_of(worst(speed(n, &every, "cpu_ns_per_message"), false));
-        list.push((format!("CPU per delivered message, {n} nodes"), measured));
+        list.push((format!("CPU per delivered message, {n} nodes, all sending"), measured));
     }
     let lossy = |rate: &str| key(&[("nodes", "3"), ("loss_per_cent", rate)]);
     let kept = |rate: &str| {

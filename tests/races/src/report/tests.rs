@@ -34,7 +34,7 @@ fn a_report_contains_tables_and_plots() {
     fs::write(&records, RECORDS).expect("written");
     write(&[records], &into).expect("a report");
     let text = fs::read_to_string(into.join("README.md")).expect("it exists");
-    assert!(text.contains("| throughput, 1 KiB–64 KiB, 3 nodes | 8.00 × |"), "{text}");
+    assert!(text.contains("| throughput, 1 KiB–64 KiB, 3 nodes, all sending | 8.00 × |"), "{text}");
     assert!(text.contains("| kill -9 → all agree, 3 nodes, default timers | 41.0 ms |"));
     assert!(text.contains("1 failed") || text.contains("of which 1"), "{text}");
     let plot = fs::read_to_string(into.join("throughput-3.svg")).expect("a plot");
