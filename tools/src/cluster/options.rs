@@ -156,7 +156,7 @@ pub(super) enum Command {
     /// Show and edit cluster.conf, list its versions, and restore one or a backup.
     #[command(subcommand)]
     Config(ConfigCommand),
-    /// Keep files identical on all nodes: status, diff, push, accept, restore and import.
+    /// Keep files identical on all nodes: "cluster files --help" lists the commands.
     #[command(disable_help_flag = true)]
     Files {
         /// Arguments of cluster-files.
