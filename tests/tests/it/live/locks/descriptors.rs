@@ -21,6 +21,8 @@ fn clients_cannot_use_up_the_descriptors_of_fenced() {
     };
     run_ok(0, "fence_tool join -t 30 && cluster-lock job true");
     let fenced = Some(server(&lab, 0, "fenced.sock"));
+    // This waits until that connection is admitted. A refusal would suppress the next warning.
+    run_ok(0, "fence_tool ls");
     let limit = |files: u64| {
         let limit = Rlimit { current: Some(files), maximum: Some(256) };
         prlimit(fenced, Resource::Nofile, limit).expect("the process is ours");
