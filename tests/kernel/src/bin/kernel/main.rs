@@ -5,12 +5,14 @@
 //! |---|---|
 //! | `contract` | the rules of `softdog` and `i6300esb`, also with `nowayout` |
 //! | `sctp` | GFS2 continues when the first of two networks fails |
+//! | `race` | a busy node does not lose the fence race that it should win |
 //! | `drbd` | old data is not promoted after replication was cut |
 //! | `watchdog` | a node is reset before the proof, although `fenced` ends and `wdctl` runs |
 //! | `qdisk` | restart of `qdiskd`, a copy of the disk, and a reboot while all disks hang |
 
 mod drbd;
 mod quorum_disk;
+mod race;
 mod sctp;
 mod watchdog;
 
@@ -28,9 +30,10 @@ const DISKS: &str = "/dev/disk/by-id/scsi-0QEMU_QEMU_HARDDISK_";
 
 type Test = fn(&Machines) -> io::Result<()>;
 
-const TESTS: [(&str, Test); 5] = [
+const TESTS: [(&str, Test); 6] = [
     ("contract", watchdog::contracts),
     ("sctp", sctp::test),
+    ("race", race::test),
     ("drbd", drbd::test),
     ("watchdog", watchdog::fencing),
     ("qdisk", quorum_disk::test),
