@@ -45,7 +45,7 @@ pub struct Delays {
     pub post_join: Duration,
     /// Initial backoff between two rounds; doubled with each round.
     pub retry: Duration,
-    /// Minimum delay in a fence race that the other node wins if it is alive.
+    /// Delay after `post_fail` in a fence race that the other node wins if it is alive.
     pub contest: Duration,
     /// Minimum time after which the agents of a lost node have ended; longer if the agents declare
     /// it.
@@ -416,7 +416,7 @@ impl NodeAgent {
     }
 
     fn short_contest(&self) -> Duration {
-        self.delays.post_fail.max(self.delays.contest / 3)
+        self.delays.post_fail.saturating_add(self.delays.contest / 3)
     }
 
     fn round(&self, now: Duration, shooting: FenceAttempt, call: u32) -> Task {
@@ -444,7 +444,7 @@ impl NodeAgent {
         match wait {
             Wait::Failure => post_fail,
             Wait::Startup => post_join,
-            Wait::Contest => post_fail.max(contest),
+            Wait::Contest => post_fail.saturating_add(contest),
             Wait::Restart(_) if planted!(RestartForEver) => Duration::MAX / 2,
             Wait::Restart(grace) => post_fail.max(Duration::from_secs(grace.into())),
             Wait::Predecessor => {

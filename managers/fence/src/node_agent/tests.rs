@@ -269,26 +269,44 @@ fn a_returning_node_that_was_fenced_leaves_the_cluster() {
     }
 }
 
+/// The second at which node 1 begins to fence in a race from second 10. Node 2 runs `services`, and
+/// its device may have `reported` it as off at some second.
+fn start_of_fencing(delays: Delays, services: u32, reported: Option<u64>) -> Option<u64> {
+    let (mut node_agent, mut domain) = two();
+    node_agent.set_plan(delays, Plan::default());
+    domain.on_command(2, Command::Weigh { weight: services, known: true });
+    let mut lost = Report { contest: true, ..report(&[1]) };
+    lost.nodes[1].silent = true;
+    let first = (5..60).find(|&second| {
+        if reported == Some(second) {
+            node_agent.reported_off(2, now(second).elapsed);
+        }
+        if second == 10 {
+            domain.on_view([(1, 1)]);
+            at(second, &mut node_agent, &mut domain, Input::Seen(lost.clone()));
+        }
+        let done = at(second, &mut node_agent, &mut domain, Input::Nothing);
+        done.iter().any(|it| matches!(it, Action::Send(Command::Begin(_))))
+    });
+    assert!(!domain.is_safe(2, 1), "a report is no proof");
+    first
+}
+
 #[test]
 fn a_node_that_is_reported_off_gets_a_short_head_start_in_a_fence_race() {
     for (reported, begins) in [(None, 13), (Some(10), 11), (Some(11), 12), (Some(5), 13)] {
-        let (mut node_agent, mut domain) = two();
-        domain.on_command(2, Command::Weigh { weight: 1, known: true });
-        let mut lost = Report { contest: true, ..report(&[1]) };
-        lost.nodes[1].silent = true;
-        let first = (5..20).find(|&second| {
-            if reported == Some(second) {
-                node_agent.reported_off(2, now(second).elapsed);
-            }
-            if second == 10 {
-                domain.on_view([(1, 1)]);
-                at(second, &mut node_agent, &mut domain, Input::Seen(lost.clone()));
-            }
-            let done = at(second, &mut node_agent, &mut domain, Input::Nothing);
-            done.iter().any(|it| matches!(it, Action::Send(Command::Begin(_))))
-        });
-        assert_eq!(first, Some(begins), "reported at {reported:?}");
-        assert!(!domain.is_safe(2, 1), "a report is no proof");
+        assert_eq!(start_of_fencing(DELAYS, 1, reported), Some(begins), "reported at {reported:?}");
+    }
+}
+
+#[test]
+fn the_head_start_in_a_fence_race_follows_the_post_fail_delay() {
+    for delay in [0, 1, 3, 30] {
+        let delays = Delays { post_fail: Duration::from_secs(delay), ..DELAYS };
+        let winner = 10 + delay;
+        assert_eq!(start_of_fencing(delays, 0, None), Some(winner));
+        assert_eq!(start_of_fencing(delays, 1, None), Some(winner + 3), "after {delay} s");
+        assert_eq!(start_of_fencing(delays, 1, Some(10)), Some(winner + 1), "after {delay} s");
     }
 }
 

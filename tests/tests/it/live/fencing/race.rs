@@ -5,17 +5,24 @@ use lab::power::Rack;
 
 use super::{QUICK, SWITCH, all_in, conf, lab, method, until};
 
-const ROUNDS: usize = 10;
-
 #[test]
 fn the_same_node_always_wins_a_two_node_fence_race() {
+    race(QUICK, 10);
+}
+
+#[test]
+fn a_post_fail_delay_does_not_change_the_winner() {
+    race(&format!("{QUICK}<fence_daemon post_fail_delay=\"3\"/>"), 3);
+}
+
+fn race(settings: &str, rounds: usize) {
     let methods = [1, 2].map(|id| method("switch", &format!("port=\"iscsi{id}\"")));
-    let Some(lab) = lab(&conf(&methods, SWITCH, QUICK)) else { return };
+    let Some(lab) = lab(&conf(&methods, SWITCH, settings)) else { return };
     let rack = Rack::new(&lab);
     rack.on(&[0, 1]);
     all_in(&lab, 2);
     let log = lab.home(0).dir().join("log/fenced.log");
-    for round in 1..=ROUNDS {
+    for round in 1..=rounds {
         // Both nodes can still reach the fence device.
         let unplugged = round % 2;
         lab.cut(unplugged);
@@ -29,5 +36,5 @@ fn the_same_node_always_wins_a_two_node_fence_race() {
     }
     let log_text = std::fs::read_to_string(log).expect("it has a log");
     let wins = "fenced iscsi1 and iscsi2 may both act: iscsi1 wins if both are alive\n";
-    assert_eq!(log_text.matches(wins).count(), ROUNDS, "{log_text}");
+    assert_eq!(log_text.matches(wins).count(), rounds, "{log_text}");
 }
