@@ -389,7 +389,7 @@ impl NodeAgent {
                 }
                 // The node may have come back since, and be about to join.
                 (Some(_), None) if wait == Wait::Startup => {
-                    let until = now + self.pause(wait, shooting);
+                    let until = now + self.pause(domain, wait, shooting);
                     Task::Waiting { why: wait, until }
                 }
                 (Some(call), Some(Task::Waiting { why: Wait::Startup, .. })) => {
@@ -399,11 +399,17 @@ impl NodeAgent {
                 // The attempt was begun by the previous daemon on this node.
                 (Some(call), None) => self.round(now, shooting, call + 1),
                 (None, Some(Task::Waiting { why, .. })) if *why == wait => continue,
+                // The other node does not learn of services that start or stop during a fence race.
+                (None, Some(Task::Waiting { why: Wait::Failure | Wait::Contest, .. }))
+                    if matches!(wait, Wait::Failure | Wait::Contest) =>
+                {
+                    continue;
+                }
                 (None, _) if wait == Wait::Contest && self.is_off(shooting.victim, now) => {
                     Task::Waiting { why: wait, until: now + self.short_contest() }
                 }
                 (None, _) => {
-                    let until = now + self.pause(wait, shooting);
+                    let until = now + self.pause(domain, wait, shooting);
                     Task::Waiting { why: wait, until }
                 }
             };
@@ -439,14 +445,20 @@ impl NodeAgent {
         }
     }
 
-    fn pause(&self, wait: Wait, FenceAttempt { victim, attempt, .. }: FenceAttempt) -> Duration {
+    fn pause(&self, domain: &Domain, wait: Wait, shooting: FenceAttempt) -> Duration {
+        let FenceAttempt { victim, attempt, .. } = shooting;
         let Delays { post_fail, post_join, retry, contest, agents } = self.delays;
+        // A daemon that seems dead may be fencing as well: a firewall can refuse its packets.
+        let may_race = self.seen.as_ref().is_some_and(|seen| seen.contest);
+        let yields = wait == Wait::Contest || may_race && domain.wins(victim, self.me);
+        let head_start = if yields { contest } else { Duration::ZERO };
         match wait {
-            Wait::Failure => post_fail,
+            Wait::Failure | Wait::Contest => post_fail.saturating_add(head_start),
             Wait::Startup => post_join,
-            Wait::Contest => post_fail.saturating_add(contest),
             Wait::Restart(_) if planted!(RestartForEver) => Duration::MAX / 2,
-            Wait::Restart(grace) => post_fail.max(Duration::from_secs(grace.into())),
+            Wait::Restart(grace) => {
+                post_fail.max(Duration::from_secs(grace.into())).saturating_add(head_start)
+            }
             Wait::Predecessor => {
                 let node = self.plan.by_id(victim);
                 node.map_or(agents, |node| agents.max(self.agents.longest(node)))

@@ -27,7 +27,7 @@ pub struct Order {
 /// Reason why a node is not fenced immediately.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Wait {
-    /// Only the configured `post_fail_delay`.
+    /// The configured `post_fail_delay`.
     Failure,
     /// The node may only be late, or has come back and is about to join: `post_join_delay`.
     Startup,

@@ -311,6 +311,24 @@ fn the_head_start_in_a_fence_race_follows_the_post_fail_delay() {
 }
 
 #[test]
+fn services_that_start_or_stop_during_a_fence_race_do_not_change_the_winner() {
+    for (before, after, begins) in [(1, 0, 15), (0, 1, 18)] {
+        let (mut node_agent, mut domain) = two();
+        node_agent.set_plan(Delays { post_fail: Duration::from_secs(5), ..DELAYS }, plan());
+        domain.on_command(2, Command::Weigh { weight: 1, known: true });
+        domain.on_view([(1, 1)]);
+        let mut lost = Report { contest: true, ..report(&[1]) };
+        lost.nodes[1].silent = true;
+        at(10, &mut node_agent, &mut domain, Input::Seen(lost));
+        for (second, weight) in [(10, before), (11, after)] {
+            domain.on_command(1, Command::Weigh { weight, known: true });
+            at(second, &mut node_agent, &mut domain, Input::Nothing);
+            assert_eq!(node_agent.deadline(), Some(Duration::from_secs(begins)), "at {second} s");
+        }
+    }
+}
+
+#[test]
 fn a_report_that_counts_as_a_proof_is_found() {
     common::planted::plant(Some("OffIsProof"));
     let test = a_node_that_is_reported_off_gets_a_short_head_start_in_a_fence_race;

@@ -78,9 +78,9 @@ impl Settings {
         Self {
             plan: Plan::read(&tree),
             delays: Delays {
-                post_fail: Duration::from_secs(post_fail),
-                post_join,
-                retry: Duration::from_secs(retry.max(1)),
+                post_fail: Duration::from_secs(post_fail).min(INFINITE),
+                post_join: post_join.min(INFINITE),
+                retry: Duration::from_secs(retry.max(1)).min(INFINITE),
                 contest: Duration::from_secs(3),
                 agents: MIN_TIMEOUT,
             },
@@ -103,4 +103,21 @@ fn text_of(tree: &Tree, object: Option<Handle>, key: &str) -> Option<String> {
 /// Reads a number. Negative and invalid values are ignored, as in CMAN.
 fn number(tree: &Tree, object: Option<Handle>, key: &str) -> Option<u64> {
     text_of(tree, object, key)?.parse().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{HostPaths, INFINITE, Options, Settings};
+
+    #[test]
+    fn the_longest_delays_cannot_overflow_a_deadline() {
+        let text = format!(
+            "<cluster><fence_daemon post_fail_delay='{0}' post_join_delay='{0}' \
+             override_time='{0}'/></cluster>",
+            u64::MAX
+        );
+        let paths = HostPaths::of_process();
+        let delays = Settings::read(text.as_bytes(), &Options::default(), &paths).delays;
+        assert_eq!([delays.post_fail, delays.post_join, delays.retry], [INFINITE; 3]);
+    }
 }

@@ -40,7 +40,7 @@ Options:
 
 Exit status:
   0                    fenced has proof that the node has stopped
-  1                    The request is incomplete or not supported
+  1                    The request is incomplete or not supported, or the caller has ended
 
 ";
 

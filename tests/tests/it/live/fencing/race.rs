@@ -1,6 +1,8 @@
 //! Fence race in two-node mode: when both quorate nodes lose each other, exactly one of them must
 //! survive, and always the same one.
 
+use fence::domain::FenceReason;
+use lab::Lab;
 use lab::power::Rack;
 
 use super::{QUICK, SWITCH, all_in, conf, lab, method, until};
@@ -15,9 +17,32 @@ fn a_post_fail_delay_does_not_change_the_winner() {
     race(&format!("{QUICK}<fence_daemon post_fail_delay=\"3\"/>"), 3);
 }
 
-fn race(settings: &str, rounds: usize) {
+/// Each node takes the refusals for a crash of the other daemon, and waits for its restart.
+#[test]
+fn firewalls_that_reject_packets_do_not_change_the_winner() {
+    let Some(lab) = two_nodes("") else { return };
+    let rack = Rack::new(&lab);
+    rack.on(&[0, 1]);
+    all_in(&lab, 2);
+    // The preferred node notices the loss last.
+    for host in [0, 1] {
+        let reject = "nft 'add table inet t; add chain inet t c { type filter hook input \
+                      priority 0; }; add rule inet t c iif != lo udp dport { 5404, 5405 } reject'";
+        assert_eq!(lab.run(host, reject).code, Some(0));
+    }
+    let (domain, _) = until(&lab, 0, "iscsi2 is lost", |domain| domain.victims().count() == 1);
+    assert!(domain.victims().all(|(_, it)| it.why == FenceReason::Died), "{domain:?}");
+    let _ = until(&lab, 0, "iscsi2 is fenced", |domain| domain.history().len() == 1);
+    assert_eq!([0, 1].map(|host| rack.stopped_by(host).len()), [0, 1]);
+}
+
+fn two_nodes(settings: &str) -> Option<Lab> {
     let methods = [1, 2].map(|id| method("switch", &format!("port=\"iscsi{id}\"")));
-    let Some(lab) = lab(&conf(&methods, SWITCH, settings)) else { return };
+    lab(&conf(&methods, SWITCH, settings))
+}
+
+fn race(settings: &str, rounds: usize) {
+    let Some(lab) = two_nodes(settings) else { return };
     let rack = Rack::new(&lab);
     rack.on(&[0, 1]);
     all_in(&lab, 2);
