@@ -78,7 +78,7 @@ const COMMAND_QUEUE: usize = 1024;
 /// commands until it sees their effect, so it could otherwise refill the queue forever (livelock).
 const SEND_BATCH: usize = 32;
 
-/// Maximum number of events that are applied before the main loop can get a snapshot.
+/// Maximum number of events that are applied before queued commands are sent.
 const EVENT_BATCH: usize = 1024;
 
 /// A member that delays a view is logged after this time.
@@ -286,7 +286,10 @@ impl<S: Shared> ReplicaThread<S> {
                 self.on_event(&event)?;
             }
             self.replica.check_flush(Instant::now(), self.strict.is_open());
-            if self.replica.is_changed() && Instant::now() >= self.next_snapshot {
+            // A full batch may end between the late messages of a partition and its view. That
+            // state would show the lost nodes as members.
+            let is_due = events < EVENT_BATCH && Instant::now() >= self.next_snapshot;
+            if self.replica.is_changed() && is_due {
                 self.next_snapshot = Instant::now() + self.replica.shared().snapshot_interval();
                 if self.publisher.send(self.replica.snapshot(self.strict.is_open())).is_err() {
                     return Ok(());

@@ -54,6 +54,14 @@ struct Local {
     lost: Option<String>,
 }
 
+impl Local {
+    /// Whether a grant in this table may be used. A new one may not while a node is missing: each
+    /// of two quorate partitions applies its own last requests before the view that separates them.
+    fn accepts_grant(&self, table: &Table) -> bool {
+        self.number > 0 || table.is_complete()
+    }
+}
+
 /// State of a request.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Status {
@@ -175,7 +183,7 @@ impl Agent {
         let reported = table.has_report(self.me, self.instance);
         Some(match entry.filter(|_| reported) {
             None => Status::Pending,
-            Some(entry) if entry.number == 0 => Status::Queued,
+            Some(entry) if entry.number == 0 || !local.accepts_grant(table) => Status::Queued,
             Some(entry) => Status::Held(entry.number),
         })
     }
@@ -266,6 +274,7 @@ impl Agent {
         for entry in mine {
             listed.insert(&*entry.request.id);
             match self.local.get_mut(&entry.request.id) {
+                Some(local) if !local.accepts_grant(table) => {}
                 Some(local) if [0, entry.number].contains(&local.number) => {
                     local.number = entry.number;
                 }

@@ -210,6 +210,11 @@ impl Table {
         self.nodes.iter().filter(move |(_, node)| !proven(node)).map(|(id, node)| (*id, node))
     }
 
+    /// Whether the table has the commands of all nodes.
+    pub(super) fn is_complete(&self) -> bool {
+        self.listed && self.unproven().next().is_none() || planted!(GrantsWithoutProof)
+    }
+
     fn has_entries(&self, id: u32) -> bool {
         self.entries.iter().any(|entry| entry.node == id)
     }
@@ -274,8 +279,7 @@ impl Table {
     /// Grants all requests that are first in their queue and compatible with the holders.
     /// `only` is the lock whose queue has changed, if nothing else has.
     fn grant(&mut self, only: Option<&str>) {
-        let complete = self.listed && self.unproven().next().is_none();
-        if !complete && !planted!(GrantsWithoutProof) {
+        if !self.is_complete() {
             return;
         }
         // Locks that are held, and whether their holders are shared ones.

@@ -104,7 +104,7 @@ fn until_view(
 }
 
 /// Waits until all of the first `nodes` hosts are in the fence domain.
-fn all_in(lab: &Lab, nodes: usize) {
+pub(super) fn all_in(lab: &Lab, nodes: usize) {
     let all: Vec<u32> = (0..nodes).map(id).collect();
     for host in 0..nodes {
         let _ = until(lab, host, "all are in the domain", |domain| {

@@ -3,6 +3,7 @@
 
 mod commands;
 mod descriptors;
+mod partition;
 
 use std::fs;
 use std::os::unix::net::UnixStream;
