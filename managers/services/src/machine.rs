@@ -113,7 +113,7 @@ const RULES_2: u32 = 2;
 pub(crate) const RULES_3: u32 = 3;
 
 /// Since this version of the rules, a primary is placed only where it may be promoted, there are
-/// health checks, and restarts are counted.
+/// health checks, restarts are counted, and one of two nodes becomes a holder only by a start.
 const RULES_4: u32 = 4;
 
 /// Newest version of the rules that this release supports.

@@ -251,7 +251,10 @@ impl Services {
                 let text = format!("{node} to be fenced, since it could not be stopped there");
                 Wait::new(format!("{text}{failed}{words}"), Some(Remedy::Fence(node)))
             }
-            (Phase::Starting, _) => plain("its agents, which start it"),
+            (Phase::Starting, _) => self.awaited_peer(name).map_or_else(
+                || plain("its agents, which start it"),
+                |id| self.waits_for(id, &self.policies.name(id), members),
+            ),
             (Phase::Stopping, _) => plain("its agents, which stop it"),
             (Phase::Started, _) if self.forbidden(name).is_some() => {
                 let node = owner.unwrap_or_default().1;

@@ -95,7 +95,7 @@ pub struct Service {
     /// Previous owner.
     pub last_owner: Option<u32>,
     /// Last owner, unless the service was stopped or disabled since. In two-node mode, this node
-    /// can start the service without its peer.
+    /// can start the service without its peer, and a new owner counts only after its start.
     pub holder: Option<u32>,
     /// Generation of the service, incremented with every step. Results for an older one are
     /// ignored.

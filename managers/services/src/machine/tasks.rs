@@ -117,9 +117,16 @@ impl Services {
             let idle = service.phase == Phase::Idle && service.goal == Goal::Run;
             let free = || self.judge(name).into_iter().find(|(_, verdict)| verdict.is_ok());
             let doubted = || free().is_some_and(|(id, _)| self.doubts(name, id).contains(&node));
-            !service.frozen && (owned || idle && doubted())
+            !service.frozen && (owned || idle && doubted() || self.awaited_peer(name) == Some(node))
         };
         !self.policies.maintenance && self.services.iter().any(waits)
+    }
+
+    /// In two-node mode, the absent node that delays a start which is already decided.
+    pub(super) fn awaited_peer(&self, name: &str) -> Option<u32> {
+        let starts = |it: &&Service| self.policies.contest && it.phase == Phase::Starting;
+        let owner = self.services.get(name).filter(starts)?.owner?;
+        self.doubts(name, owner).into_iter().find(|id| !self.present.contains_key(id))
     }
 
     /// Whether services that depend on this one are stopping first.

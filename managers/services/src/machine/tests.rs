@@ -217,6 +217,27 @@ fn a_rejoining_node_is_checked_for_running_services_first() {
 }
 
 #[test]
+fn a_start_that_only_one_of_two_partitions_has_decided_waits_for_a_proof() {
+    let mut shared = running();
+    shared.on_rules(super::RULES);
+    let policies = ClusterPolicy { version: 2, contest: true, ..shared.policies().clone() };
+    shared.on_command(1, Command::Configure(Box::new(policies), 3));
+    ask(&mut shared, 1, Operation::Disable);
+    done(&mut shared, 1, Outcome::Stopped);
+    for (me, peer) in [(1, 2), (2, 1)] {
+        let mut side = shared.clone();
+        ask(&mut side, me, Operation::Enable { target: Some(me), only: true });
+        assert_eq!(job(&side, me), Some(Job::Start));
+        side.on_view([(me, me * 10)]);
+        assert_eq!((job(&side, me), side.awaits(peer)), (None, true));
+        assert_eq!(side.explain(WWW, &[me]).next, format!("fence_tool confirm iscsi{peer}"));
+        let (boot, how) = ("boot".to_owned(), "fenced".to_owned());
+        side.on_command(me, Command::Off { node: peer, boot, how, at: 4 });
+        assert_eq!(job(&side, me), Some(Job::Start));
+    }
+}
+
+#[test]
 fn a_failed_stop_causes_fencing_unless_the_service_was_disabled() {
     let mut services = running();
     done(&mut services, 1, Outcome::Broken(words()));

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use common::planted;
 
 use super::explain::NOT_STARTED;
-use super::{Code, Goal, LocalState, Phase, REMEMBERED, RULES_1, Reply, Services, Waiter};
+use super::{Code, Goal, LocalState, Phase, REMEMBERED, RULES_1, RULES_4, Reply, Services, Waiter};
 use crate::placement::{self, Host, Rank, Refusal};
 
 /// Reason for stopping a service that was removed from the configuration.
@@ -160,12 +160,16 @@ impl Services {
             return false;
         }
         let moves = self.rules >= RULES_1;
+        // Each of two quorate partitions applies its last commands before the view that separates
+        // them. The peer may not know of this decision, so only a completed start makes a holder.
+        let is_shared = !self.policies.contest || self.rules < RULES_4;
         let service = self.services.entry(name.to_owned()).or_default();
         if moves && service.last_owner != Some(node) {
             // Restarts are counted per node.
             service.restarts.clear();
         }
-        (service.owner, service.holder, service.target) = (Some(node), Some(node), None);
+        service.holder = (is_shared || service.holder == Some(node)).then_some(node);
+        (service.owner, service.target) = (Some(node), None);
         service.local_states.insert(node, LocalState::Remains);
         let why = self.start_reasons.remove(name).unwrap_or_else(|| service.why.clone());
         self.enter(name, Phase::Starting, &why);
@@ -185,6 +189,9 @@ impl Services {
     fn started(&mut self, name: &str) {
         let service = self.services.entry(name.to_owned()).or_default();
         service.recovers = false;
+        if self.rules >= RULES_4 {
+            service.holder = service.owner;
+        }
         // Release the place that was reserved on another node.
         (service.target, service.avoid) = (None, None);
         service.tried.clear();
