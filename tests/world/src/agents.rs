@@ -24,7 +24,7 @@ pub(crate) struct Agent {
     pub(crate) ends: u64,
     /// State of the service when the agent ends, and the reported outcome; `None` for a periodic
     /// check.
-    result: Option<(Option<Running>, Outcome)>,
+    pub(crate) result: Option<(Option<Running>, Outcome)>,
 }
 
 impl Agent {

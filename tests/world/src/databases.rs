@@ -10,11 +10,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use services::clones::ClonePolicy;
 use services::internal::{CONSENT, Promotions, Record, Records};
-use services::machine::{Job, Operation};
+use services::machine::{Job, Operation, Outcome};
 use services::node_agent::Input;
 use services::policy::{ClusterPolicy, Domain, Policy};
 
-use crate::agents::Running;
+use crate::agents::{Agent, Running};
 use crate::witness::{self, Witness};
 use crate::world::World;
 
@@ -355,7 +355,12 @@ impl World {
                     let is_new = !database.release_0_4.contains(id);
                     is_new && self.known(*id).is_some() && self.is_steady(*id)
                 };
-                database.is_unrecorded &= !acts(id);
+                // A manager that starts after a crash stops the primary, and never sees it run.
+                let stops = |it: &Agent| {
+                    it.service == PRIMARY && matches!(it.result, Some((_, Outcome::Stopped)))
+                };
+                let is_seen = !self.hosts[primary].agents.iter().any(stops);
+                database.is_unrecorded &= !(acts(id) && is_seen);
                 let has_manager = acts(id) && acts(primary);
                 if let Some(witness) = &mut database.witness {
                     let is_noted = disk.data < self.now && acts(primary);
