@@ -250,7 +250,8 @@ fn a_cluster_moves_to_clusterd_and_back_while_its_service_keeps_running() {
     }
     for host in 0..HOSTS {
         // An earlier release of Proxmox VE has to stop these.
-        let _ = hosts.run_ok(host, "systemctl is-active pve-ha-lrm pve-ha-crm");
+        let _ =
+            hosts.run_ok(host, "systemctl is-active pve-ha-lrm && systemctl is-active pve-ha-crm");
         let _ = hosts.run_ok(host, "journalctl -u pve-ha-lrm | grep Stopped");
     }
 }

@@ -167,7 +167,7 @@ fn a_lost_node_is_fenced_while_the_disk_hangs() {
     for name in ["clusterd", "fenced"] {
         assert!(survivors.lines().any(|survivor| survivor == name), "{name}: {survivors}");
     }
-    hosts.until(0, "systemctl is-active clusterd fenced");
+    hosts.until(0, "systemctl is-active clusterd && systemctl is-active fenced");
     assert_eq!(in_memory(&hosts), "tmpfs tmpfs");
     prepared(&hosts, 2);
 

@@ -131,7 +131,8 @@ fn a_blank_machine_runs_the_service_of_its_predecessor() {
     assert_eq!(hosts.run_ok(2, "stat -c %u /var/lib/work; id -u memcache"), format!("700\n{user}"));
 
     hosts.reboot(2);
-    hosts.until(2, "clustat | grep 'iscsi3 .* started' && systemctl is-active nginx memcached");
+    hosts.until(2, "clustat | grep 'iscsi3 .* started'");
+    hosts.until(2, "systemctl is-active nginx && systemctl is-active memcached");
     let _ = hosts.run_ok(2, &format!("{PAGE} && {STARTED}"));
     let _ = hosts.run_ok(2, "grep iscsi3 /etc/network/interfaces");
     hosts.until(0, "cluster-files status");
