@@ -41,8 +41,7 @@ fn fenced_starts_before_services_and_stops_after_them() {
     let Some(mut hosts) = Machines::new(&image, 2) else { return };
     (0..2).for_each(|host| hosts.boot(host, &[]));
     for host in 0..2 {
-        hosts.until(host, "systemctl is-active app");
-        hosts.until(1, "fence_tool ls | grep '^members       1 2 $'");
+        hosts.until(host, "systemctl is-active app && fence_tool ls | grep '^members       1 2 $'");
         let order =
             hosts.run_ok(host, "journalctl -o cat _PID=1 | grep -o '^Started.*\\|^Reached.*'");
         let place = |text: &str| order.find(text).unwrap_or_else(|| panic!("{text}: {order}"));
@@ -60,7 +59,8 @@ fn fenced_starts_before_services_and_stops_after_them() {
     assert_eq!(hosts.run_ok(1, "fence_tool history"), "");
     // After a crash, `fenced` restarts without stopping other services.
     let _ = hosts.run_ok(1, "kill -KILL $(systemctl show fenced -P MainPID)");
-    hosts.until(1, "systemctl is-active fenced && systemctl is-active app && fence_tool ls | grep '^members       1 2 $'");
+    hosts.until(1, "systemctl is-active fenced && systemctl is-active app");
+    hosts.until(1, "fence_tool ls | grep '^members       1 2 $'");
     assert_eq!(hosts.run_ok(0, "fence_tool history"), "");
 }
 
