@@ -50,6 +50,9 @@
 //! chosen state are lost before that arrives, a new history begins with what the first member has
 //! applied. It can lack messages that others have delivered. A loss of quorum restarts the wait.
 //!
+//! In two-node mode, both partitions are quorate. Each delivers its own last messages directly
+//! before the view that separates them, so a delivery does not prove that the peer has the message.
+//!
 //! While a member is older than release 0.5.0, replicas can keep different states if partitions
 //! merge, and lose a node before they have installed a view. The same holds if quorum ends and
 //! returns while that member waits for a snapshot.
@@ -144,7 +147,7 @@ pub struct Strict {
     connection: Connection,
     assembly: Assembly,
     core: Core,
-    events: VecDeque<Event>,
+    pub(crate) events: VecDeque<Event>,
     /// A snapshot that could not be sent yet.
     pending_snapshot: Option<Bytes>,
     /// Name of the group and process id, for joining again.

@@ -59,6 +59,7 @@ use std::sync::{Arc, mpsc};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use client::internal::has_queued_events;
 use client::strict::{Event, Strict};
 use client::{Connection, Error, Member};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
@@ -78,7 +79,7 @@ const COMMAND_QUEUE: usize = 1024;
 /// commands until it sees their effect, so it could otherwise refill the queue forever (livelock).
 const SEND_BATCH: usize = 32;
 
-/// Maximum number of events that are applied before queued commands are sent.
+/// Number of events that are applied before queued commands are sent.
 const EVENT_BATCH: usize = 1024;
 
 /// A member that delays a view is logged after this time.
@@ -279,17 +280,16 @@ impl<S: Shared> ReplicaThread<S> {
     fn keep(mut self) -> Result<(), Error> {
         loop {
             let mut events = 0;
-            while events < EVENT_BATCH
+            // A batch must not end between the late messages of a partition and its view. That
+            // state would show the lost nodes as members.
+            while (events < EVENT_BATCH || has_queued_events(&self.strict))
                 && let Some(event) = self.strict.event(Some(Instant::now()))?
             {
                 events += 1;
                 self.on_event(&event)?;
             }
             self.replica.check_flush(Instant::now(), self.strict.is_open());
-            // A full batch may end between the late messages of a partition and its view. That
-            // state would show the lost nodes as members.
-            let is_due = events < EVENT_BATCH && Instant::now() >= self.next_snapshot;
-            if self.replica.is_changed() && is_due {
+            if self.replica.is_changed() && Instant::now() >= self.next_snapshot {
                 self.next_snapshot = Instant::now() + self.replica.shared().snapshot_interval();
                 if self.publisher.send(self.replica.snapshot(self.strict.is_open())).is_err() {
                     return Ok(());
@@ -300,7 +300,7 @@ impl<S: Shared> ReplicaThread<S> {
                 Queue::Closed => return Ok(()),
                 // Events that arrived before the reply do not make the descriptor readable.
                 Queue::Sent => {}
-                Queue::Empty if events == EVENT_BATCH => {}
+                Queue::Empty if events >= EVENT_BATCH => {}
                 Queue::Empty => self.wait()?,
             }
         }

@@ -3,7 +3,7 @@
 use std::io::{self, BufRead, BufReader};
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{SyncSender, sync_channel};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
 use client::Connection;
@@ -65,11 +65,11 @@ async fn start(test: u32, dir: &Path) -> (Node, PathBuf) {
 }
 
 /// Joins the group as a manager, and waits for the first view.
-async fn join<const EXCLUDES: bool>(socket: &Path) -> ReplicaHandle<Log<EXCLUDES>> {
+async fn join<S: Shared>(socket: &Path) -> ReplicaHandle<S> {
     let socket = socket.to_owned();
     let replica = spawn_blocking(move || ReplicaHandle::join(&socket, b"group", "manager")).await;
     let mut replica = replica.expect("no panic").expect("the node runs");
-    until(&mut replica, |log: &Log<EXCLUDES>| log.pids.len() == 1).await;
+    until(&mut replica, |_| true).await;
     replica
 }
 
@@ -107,7 +107,7 @@ fn join_and_hang(socket: &Path, pid: u32) -> tokio::task::JoinHandle<Strict> {
 async fn commands_take_effect_although_the_queue_is_never_empty() {
     let dir = tempfile::tempdir().unwrap();
     let (_node, socket) = start(1, dir.path()).await;
-    let mut replica = join::<false>(&socket).await;
+    let mut replica = join::<Log<false>>(&socket).await;
     let (sender, mut sending) = sync_channel(0);
     SENDING.set(sender).unwrap();
     replica.send(Command);
@@ -135,7 +135,7 @@ async fn a_manager_that_hangs_is_named_and_stays_a_member() {
     });
     let dir = tempfile::tempdir().unwrap();
     let (_node, socket) = start(2, dir.path()).await;
-    let mut replica = join::<false>(&socket).await;
+    let mut replica = join::<Log<false>>(&socket).await;
     let mut hung = join_and_hang(&socket, 7).await.unwrap();
     let third = join_and_hang(&socket, 8);
     assert!(timeout(TIMEOUT, line).await.unwrap().unwrap().is_some());
@@ -154,8 +154,80 @@ async fn a_manager_that_hangs_is_named_and_stays_a_member() {
 async fn a_flush_timeout_leaves_out_a_manager_that_hangs() {
     let dir = tempfile::tempdir().unwrap();
     let (_node, socket) = start(3, dir.path()).await;
-    let mut replica = join::<true>(&socket).await;
+    let mut replica = join::<Log<true>>(&socket).await;
     let _hung = join_and_hang(&socket, 17).await.unwrap();
     let _third = join_and_hang(&socket, 18).await.unwrap();
     assert!(!until(&mut replica, |log| log.pids.contains(&18)).await.pids.contains(&17));
+}
+
+/// More commands than the replica thread applies in one batch.
+const BURST: u32 = 1500;
+
+/// Stops [`Traced`] before its next command.
+static GATE: Mutex<()> = Mutex::new(());
+
+/// A state that records all of its snapshots, also those that the main loop skips.
+#[derive(Clone, Default, Serialize, Deserialize)]
+struct Traced {
+    log: Log<false>,
+    #[serde(skip)]
+    snapshots: Arc<Mutex<Vec<Log<false>>>>,
+}
+
+impl Shared for Traced {
+    type Command = Command;
+    const RULES: u32 = 1;
+    const FLUSH_TIMEOUT: Option<Duration> = None;
+
+    fn on_rules(&mut self, _: u32) {}
+
+    fn on_view(&mut self, members: impl Iterator<Item = (u32, u32)>) {
+        self.log.on_view(members);
+    }
+
+    fn on_command(&mut self, from: u32, command: Command) {
+        drop(GATE.lock());
+        self.log.on_command(from, command);
+    }
+
+    fn snapshot_interval(&self) -> Duration {
+        self.snapshots.lock().expect("no panic").push(self.log.clone());
+        Duration::ZERO
+    }
+}
+
+/// Lets `sender` send a burst and leave, before the replica applies any of it. Returns the
+/// snapshots that contain some of its commands.
+async fn snapshots_of_burst(
+    mut sender: Strict,
+    mut replica: ReplicaHandle<Traced>,
+) -> Vec<Log<false>> {
+    let send = move || {
+        let _closed = GATE.lock();
+        (0..BURST).try_for_each(|_| sender.send(b"null"))
+    };
+    spawn_blocking(send).await.expect("no panic").expect("the node runs");
+    let state = until(&mut replica, |it| it.log.commands == BURST).await;
+    let snapshots = state.snapshots.lock().expect("no panic");
+    snapshots.iter().filter(|it| it.commands > 0).cloned().collect()
+}
+
+#[tokio::test]
+async fn a_backlog_of_commands_does_not_prevent_snapshots() {
+    let dir = tempfile::tempdir().unwrap();
+    let (_node, socket) = start(4, dir.path()).await;
+    let replica = join(&socket).await;
+    let sender = join_and_hang(&socket, 27).await.unwrap();
+    assert!(snapshots_of_burst(sender, replica).await[0].commands < BURST);
+}
+
+#[tokio::test]
+async fn no_snapshot_has_late_commands_without_their_view() {
+    let dir = tempfile::tempdir().unwrap();
+    let (_node, socket) = start(5, dir.path()).await;
+    let mut replica = join(&socket).await;
+    let sender = join_and_hang(&socket, 37).await.unwrap();
+    let _third = join_and_hang(&socket, 38);
+    while replica.next().await.unwrap().standing != Standing::Outside {}
+    assert!(snapshots_of_burst(sender, replica).await.iter().all(|it| !it.pids.contains(&37)));
 }
