@@ -461,7 +461,8 @@ impl Services {
 
     fn outcome(&self, name: &str, waiter: &Waiter) -> Option<Code> {
         let service = self.services.get(name)?;
-        let lost = service.owner.is_some_and(|owner| !self.present.contains_key(&owner));
+        let lost = service.owner.is_some_and(|owner| !self.present.contains_key(&owner))
+            || self.rules >= RULES_4 && self.awaited_peer(name).is_some();
         match (service.phase, service.goal) {
             (Phase::Failed, _) => Some(Code::Abort),
             (Phase::Started, _) if !waiter.runs => Some(Code::Fail),

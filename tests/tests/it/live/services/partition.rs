@@ -16,12 +16,13 @@ fn a_service_that_both_nodes_enable_before_the_token_timeout_waits_for_a_proof()
     let Some(lab) = Lab::new(&Setup::new(&conf, 3)) else { return };
     let (rack, _) = start_managers(&lab);
     assert_eq!(lab.run(0, "clusvcadm -d www").code, Some(0));
-    let enable = |host: usize| lab.run(host, "timeout 8 clusvcadm -e www");
+    let enable = |host: usize| lab.run(host, "timeout 30 clusvcadm -e www");
     lab.cut(1);
     let results = thread::scope(|scope| {
         [0, 1].map(|host| scope.spawn(move || enable(host))).map(|it| it.join().expect("it ends"))
     });
     assert!(results.iter().all(|it| it.code != Some(0)), "{results:?}");
+    assert!(results.iter().all(|it| it.stdout.contains("Fencing")), "{results:?}");
     for host in [0, 1] {
         assert_eq!(lab.run(host, "curl -s -m 1 http://127.0.0.1/").stdout, "");
     }
