@@ -17,6 +17,8 @@
 //! the others have received the last acceptance. Then only the quorate partition switches, since no
 //! other one can. The other nodes remember on disk that they have accepted the version, and receive
 //! the result when they meet a node that has it.
+//!
+//! In two-node mode both partitions are quorate, so one can switch while the other aborts.
 
 mod complete;
 pub mod edition;

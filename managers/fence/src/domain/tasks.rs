@@ -27,7 +27,7 @@ pub struct Order {
 /// Reason why a node is not fenced immediately.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Wait {
-    /// The configured `post_fail_delay`.
+    /// The configured `post_fail_delay`, plus the head start of a victim that should win a race.
     Failure,
     /// The node may only be late, or has come back and is about to join: `post_join_delay`.
     Startup,
