@@ -107,7 +107,7 @@ impl Journal {
             }
             let contest =
                 |node: &crate::domain::Node| node.victim.as_ref().is_some_and(|it| it.contest);
-            if contest(node) && !old.is_some_and(contest) {
+            if *id != me && contest(node) && !old.is_some_and(contest) {
                 let this = after.nodes().get(&me).map_or("", |node| node.name.as_str());
                 let winner = if after.wins(*id, me) { name } else { this };
                 let text =
