@@ -6,8 +6,9 @@ pub use fence::internal::{FENCING_LOG, LogEntry, SERVICE_LOG, read_events};
 pub use fence::tools::HostPaths;
 use health::internal::CodedProblem;
 pub use services::internal::{
-    CONSENT, Verdict, accepts_consent, addresses, after_all_jobs, awaits_evidence, check_verdict,
-    is_primary, log_entry, may_change, primary_of, recent_restarts, stray, unsettled,
+    CONSENT, Caveat, Verdict, accepts_consent, addresses, after_all_jobs, awaits_evidence, caveat,
+    check_verdict, is_primary, log_entry, may_change, primary_of, recent_restarts, stray,
+    unsettled,
 };
 pub use services::machine::{Job, LocalState};
 

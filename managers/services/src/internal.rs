@@ -2,11 +2,12 @@
 
 use health::internal::Wait;
 
+pub use crate::machine::caveats::Caveat;
 pub use crate::machine::changes::ChangeReport;
 pub use crate::machine::promotion::{CONSENT, Message};
 pub use crate::machine::recovery::{CheckStatus, HealthReport, Restarts, Verdict};
 pub use crate::machine::strays::Stray;
-use crate::machine::{Phase, Services};
+use crate::machine::{Operation, Phase, Services};
 pub use crate::node_agent::fencing::set_fenced_in_vain;
 pub use crate::node_agent::promotion::{Promotions, Records};
 pub use crate::promotion::Record;
@@ -114,6 +115,12 @@ pub fn may_change(services: &Services, name: &str) -> bool {
 #[must_use]
 pub fn service_facts(view: &View) -> Vec<health::Service> {
     view.services.facts_in(&view.members, view.acting, ToString::to_string)
+}
+
+/// What a successful `operation` on these services leaves open.
+#[must_use]
+pub fn caveat(view: &View, names: &[String], operation: Operation) -> Option<Caveat> {
+    view.services.caveat(names, operation, &view.members)
 }
 
 /// The event that a service waits for.

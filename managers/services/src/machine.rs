@@ -8,6 +8,7 @@
 //! The jobs of a node follow from the state alone ([`Services::duty`]). Results for an older
 //! generation of a service are ignored.
 
+pub(crate) mod caveats;
 pub(crate) mod changes;
 mod clones;
 mod command;

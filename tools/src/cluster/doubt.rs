@@ -4,8 +4,10 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use api::forecast::jobs;
-use api::internal::{Job, LocalState, Verdict, check_verdict, missing_part_problem, stray_problem};
-use api::{Facts, Phase, ServiceRecord, ServiceView};
+use api::internal::{
+    Caveat, Job, LocalState, Verdict, caveat, check_verdict, missing_part_problem, stray_problem,
+};
+use api::{Facts, Operation, Phase, ServiceRecord, ServiceView};
 use health::Remedy;
 
 use super::command::Step;
@@ -120,6 +122,21 @@ pub(super) fn warn_of_parts_and_copies(names: Vec<String>) -> Step {
             }
         }
         Ok(steps)
+    })
+}
+
+/// Fails or warns if a node that is not fenced leaves the result of `operation` open.
+pub(super) fn check_absent_nodes(name: String, operation: Operation) -> Step {
+    Step::later(move |cluster| {
+        let facts = cluster.facts()?;
+        let Ok(view) = &facts.services else { return Ok(Vec::new()) };
+        let names = Vec::from_iter(parts(view, &name).map(|(part, _)| part.clone()));
+        let Some(caveat) = caveat(view, &names, operation) else { return Ok(Vec::new()) };
+        let (here, what, remedy) = ([facts.here()], caveat.to_string(), caveat.remedy());
+        match caveat {
+            Caveat::MayRun(_) => Err(vec![Finding::problem(here, what, remedy)]),
+            Caveat::MayBeUndone(_) => Ok(vec![Step::Warn(Finding::warning(here, what, remedy))]),
+        }
     })
 }
 

@@ -10,6 +10,7 @@ use lexopt::prelude::*;
 
 use super::{clones, full_name};
 use crate::forecast::{Change, forecast};
+use crate::machine::caveats::Caveat;
 use crate::machine::{Code, Operation};
 use crate::shell::control::{Answer, Asker, ControlRequest, View};
 
@@ -189,15 +190,9 @@ fn execute(
     err: &mut dyn Write,
 ) -> io::Result<u8> {
     let Some((word, service)) = &options.word else { return Ok(1) };
-    let member = match &options.member {
-        None => None,
-        Some(name) => match member(name, paths) {
-            Ok(found) => Some(found),
-            Err(text) => {
-                write!(out, "{text}")?;
-                return Ok(1);
-            }
-        },
+    let member = match options.member.as_ref().map(|name| member(name, paths)).transpose() {
+        Ok(found) => found,
+        Err(text) => return write!(out, "{text}").map(|()| 1),
     };
     if *word == Action::Migrate && member.is_none() {
         writeln!(out, "Migration requires a target cluster member")?;
@@ -226,7 +221,10 @@ fn execute(
     if !instances.is_empty() {
         return request_clone(&instances, wish, paths, out, err);
     }
-    let (code, node) = request(&mut manager, service, wish, paths, err)?;
+    let (mut code, node) = request(&mut manager, service, wish, paths, err)?;
+    if code == Code::Success {
+        code = check_absent_nodes(&look(&mut manager)?, names, wish, err)?;
+    }
     let (number, text) = code.describe();
     if code == Code::Success && matches!(word, Action::Lock | Action::Unlock) {
         let done = if *word == Action::Lock { "locked" } else { "unlocked" };
@@ -259,6 +257,19 @@ fn warn(
     let predicted = forecast(view, &changes.collect::<Vec<_>>());
     let mut stranded = predicted.stranded().filter(|_| view.acting);
     stranded.try_for_each(|effect| writeln!(err, "\nclusvcadm: warning: {effect}"))
+}
+
+/// Prints what a successful request leaves open, and returns its final result.
+fn check_absent_nodes(
+    view: &View,
+    names: &[String],
+    operation: Operation,
+    err: &mut dyn Write,
+) -> io::Result<Code> {
+    let caveat = view.services.caveat(names, operation, &view.members);
+    let Some(caveat) = caveat else { return Ok(Code::Success) };
+    writeln!(err, "\nclusvcadm: {caveat}: {}", caveat.remedy())?;
+    Ok(if matches!(caveat, Caveat::MayRun(_)) { Code::Fence } else { Code::Success })
 }
 
 /// Sends a request to the instances of a clone, one after the other, and returns the exit status. A
@@ -296,7 +307,11 @@ fn request_clone(
             }
         }
     }
-    let (number, text) = failures.first().map_or(Code::Success, |(_, code)| *code).describe();
+    let code = match failures.first() {
+        Some((_, code)) => *code,
+        None => check_absent_nodes(&look(&mut manager)?, instances, wish, err)?,
+    };
+    let (number, text) = code.describe();
     writeln!(out, "{text}")?;
     for (name, code) in failures {
         explain(&look(&mut manager)?, name, code, err)?;

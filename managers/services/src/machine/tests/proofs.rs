@@ -2,7 +2,7 @@
 
 use super::colocation::report;
 use super::modes::{configure, new};
-use super::{WWW, arrive, ask, done, job, words};
+use super::{WWW, arrive, ask, done, job, running, words};
 use crate::machine::{Code, Command, Job, Operation, Outcome, Services};
 use crate::policy::{NodePolicy, Policy};
 
@@ -105,4 +105,15 @@ fn disabled_and_failed_services_have_no_backoff() {
 fn clients_receive_the_nodes_whose_managers_hang() {
     let sent = serde_json::to_string(&Services { unresponsive: vec![2], ..new() }).unwrap();
     assert_eq!(serde_json::from_str::<Services>(&sent).unwrap().unresponsive(), [2]);
+}
+
+#[test]
+fn a_stop_is_not_proven_on_a_member_without_a_manager() {
+    let mut services = running();
+    let caveat = |it: &Services| {
+        it.caveat(&[WWW.to_owned()], Operation::Disable, &[1, 2]).map(|it| it.to_string())
+    };
+    assert_eq!(caveat(&services), None);
+    services.lose(1);
+    assert_eq!(caveat(&services).unwrap(), "nothing proves that the service has stopped on iscsi1");
 }

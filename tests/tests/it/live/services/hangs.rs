@@ -46,7 +46,7 @@ fn conf(dir: &str) -> String {
 }
 
 /// Repeats a command on the second node until it succeeds.
-fn until(lab: &Lab, line: &str) {
+pub(super) fn until(lab: &Lab, line: &str) {
     let ran = lab.run(1, &format!("timeout 50 sh -c 'until {line}; do sleep 0.3; done'"));
     let log = |name| fs::read_to_string(lab.home(1).dir().join(name)).unwrap_or_default();
     assert_eq!(ran.code, Some(0), "{line}\n{}{}", log("log/fenced.log"), log("log/rgmanager.log"));

@@ -1,11 +1,15 @@
 //! Two nodes that have lost contact are both quorate, and each applies the requests that it has
 //! sent in the meantime.
 
-use std::thread;
+use std::{fs, thread};
 
+use lab::power::Rack;
 use lab::{Lab, Setup};
+use rustix::process::{Signal, kill_process};
 use testbed::scratch::Scratch;
 
+use super::super::locks::server;
+use super::hangs::until;
 use super::{answers, conf, httpd, start_managers};
 
 #[test]
@@ -30,4 +34,43 @@ fn a_service_that_both_nodes_enable_before_the_token_timeout_waits_for_a_proof()
     let confirmed = lab.run(0, "fence_tool confirm iscsi2");
     assert_eq!(confirmed.code, Some(0), "{confirmed:?}");
     assert_eq!(answers(&lab, "").0, "iscsi1");
+}
+
+#[test]
+fn a_request_tells_what_a_peer_that_is_not_fenced_leaves_open() {
+    let script = Scratch::new("services").expect("the temporary directory is writable");
+    let slow = "<fence_daemon post_fail_delay=\"600\"/><clusternodes>";
+    let conf = conf(&httpd(&script)).replace("<clusternodes>", slow);
+    let Some(lab) = Lab::new(&Setup::new(&conf, 3)) else { return };
+    let rack = Rack::new(&lab);
+    for host in 0..2 {
+        fs::write(lab.home(host).dir().join("also"), "(rgmanager; rgmanager) &\n").unwrap();
+    }
+    rack.on(&[0, 1]);
+    until(&lab, "clusvcadm -r www -m iscsi1 && clustat | grep -E \"www +iscsi1 +started\"");
+    let run = |line: &str| {
+        let ran = lab.run(1, line);
+        (ran.code, ran.stdout + &ran.stderr)
+    };
+    lab.cut(0);
+    until(&lab, "clustat | grep -E \"iscsi1 .*Offline\"");
+    // The next manager does not know where the service runs.
+    kill_process(server(&lab, 1, "rgmanager.sock"), Signal::KILL).unwrap();
+    until(&lab, "clustat | grep -E \"www +.none. +stopped\"");
+    let disables = [("clusvcadm -d www", 243), ("cluster service disable www", 1)];
+    for (line, failure) in disables {
+        let (code, text) = run(line);
+        assert!(code == Some(failure) && text.contains("nothing proves"), "{code:?} {text}");
+    }
+    for line in ["cluster service freeze www", "clusvcadm -U www"] {
+        let (code, text) = run(line);
+        assert!(code == Some(0) && text.contains("its return can undo"), "{code:?} {text}");
+    }
+    let _ = rack.off(0);
+    assert_eq!(run("fence_tool confirm iscsi1").0, Some(0));
+    until(&lab, "clusvcadm -d www");
+    for (line, _) in disables {
+        let (code, text) = run(line);
+        assert!(code == Some(0) && !text.contains("not fenced"), "{code:?} {text}");
+    }
 }

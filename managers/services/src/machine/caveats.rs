@@ -1,0 +1,62 @@
+//! What a successful request leaves open while a node has no manager, and is not fenced.
+
+use std::fmt;
+
+use super::{LocalState, Operation, Services};
+
+/// Why an operator has to repeat a request. Each variant has the name of that node.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum Caveat {
+    /// Nothing proves that the service has stopped there, so the request has failed.
+    MayRun(String),
+    /// In two-node mode a lost node is quorate too, and its state may replace this one.
+    MayBeUndone(String),
+}
+
+impl Caveat {
+    /// What the operator should do.
+    #[must_use]
+    pub fn remedy(&self) -> String {
+        let (Self::MayRun(node) | Self::MayBeUndone(node)) = self;
+        format!("run this again when {node} is fenced, or its rgmanager is back")
+    }
+}
+
+impl fmt::Display for Caveat {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::MayRun(node) => {
+                write!(f, "nothing proves that the service has stopped on {node}")
+            }
+            Self::MayBeUndone(node) => {
+                write!(f, "{node} is not fenced, so its return can undo this change")
+            }
+        }
+    }
+}
+
+impl Services {
+    /// The most serious caveat of `operation` on the services `names`. `members` are the ids of the
+    /// cluster members.
+    pub(crate) fn caveat(
+        &self,
+        names: &[String],
+        operation: Operation,
+        members: &[u32],
+    ) -> Option<Caveat> {
+        let is_absent = |id: &&u32| {
+            let is_off = self.nodes.get(id).is_some_and(|node| node.off.is_some());
+            !is_off && !self.present.contains_key(id)
+        };
+        let stops = matches!(operation, Operation::Disable | Operation::Stop);
+        let caveat = |id: &u32| {
+            let mut services = names.iter().filter_map(|name| self.services.get(name));
+            if stops && services.any(|it| it.local_states.get(id) != Some(&LocalState::Clean)) {
+                return Some(Caveat::MayRun(self.policies.name(*id)));
+            }
+            let is_rival = self.policies.contest && !members.contains(id);
+            is_rival.then(|| Caveat::MayBeUndone(self.policies.name(*id)))
+        };
+        self.policies.nodes.keys().filter(is_absent).filter_map(caveat).min()
+    }
+}
