@@ -41,6 +41,8 @@ struct Disk {
     witnessed: u64,
     /// The disk is an older copy, and has received no write since.
     is_restored: bool,
+    /// Time when this copy was made, if the disk had all writes then.
+    complete_at: u64,
     /// The instance has missed writes, and the witness or its own manager had time to note that.
     is_known_behind: bool,
     records: Records,
@@ -269,10 +271,7 @@ impl World {
                 self.step_manager(id, Input::Nothing);
             }
             22 => self.upgrade_manager(id),
-            23 => {
-                let database = self.database();
-                database.backups.clone_from(&database.disks);
-            }
+            23 => self.copy_disks(),
             24..=26 if loses_disks => self.replace_disk(id),
             27 if loses_disks => self.consent(id),
             _ => {}
@@ -291,6 +290,17 @@ impl World {
     fn upgrade_manager(&mut self, id: u32) {
         if self.database().release_0_4.remove(&id) && self.hosts[&id].manager.node_agent.is_some() {
             self.end_manager(id, self.now + 500);
+        }
+    }
+
+    fn copy_disks(&mut self) {
+        self.log(format_args!("the disks are copied"));
+        let now = self.now;
+        let database = self.database();
+        let newest = database.newest();
+        database.backups.clone_from(&database.disks);
+        for copy in database.backups.values_mut().filter(|it| it.data == newest) {
+            copy.complete_at = now;
         }
     }
 
@@ -431,7 +441,8 @@ impl World {
         }
         let (disk, newest) = (&database.disks[&id], database.newest());
         // Nobody can notice the loss of writes of which no disk has a record.
-        let is_known = |other: &Disk| other.witnessed > disk.data + MAX_COPY_AGE;
+        let complete_at = disk.data.max(disk.complete_at);
+        let is_known = |other: &Disk| other.witnessed > complete_at + MAX_COPY_AGE;
         let is_noticeable = !disk.is_restored || database.disks.values().any(is_known);
         // The witness learns of a lost secondary after a delay, and only from a running manager.
         let is_excused = database.witness.is_some()

@@ -69,6 +69,12 @@ fn no_instance_with_old_data_is_promoted() {
     expect_none(&failures(FIRST_SEED + seeds.start..FIRST_SEED + seeds.end));
 }
 
+/// The disk is copied after a long outage, just before the first write, and restored at once.
+#[test]
+fn the_age_of_a_copy_does_not_include_the_time_without_a_primary() {
+    expect_none(&failures(FIRST_SEED + 9934..FIRST_SEED + 9935));
+}
+
 #[test]
 fn no_instance_with_old_data_is_promoted_with_a_witness() {
     let seeds = kit::seeds(0..3);
