@@ -29,7 +29,7 @@ cp "$@" "$root/tmp"
 chroot "$root" sh -c 'apt-get -q update && apt-get -qy install --no-install-recommends \
     linux-image-amd64 dlm-controld drbd-utils gfs2-utils lvm2-lockd resource-agents psmisc sbd fence-agents && \
     apt-get -qy install --no-install-recommends --reinstall --allow-downgrades /tmp/*.deb && \
-    apt-get clean'
+    apt-get -qy autopurge && apt-get clean'
 : >"$dir/installed"
 umount "$root/tmp" "$root/proc"
 trap - EXIT
@@ -52,8 +52,8 @@ done
 sed -i 's/usage-count no;$/& cmd-timeout-short 0;/' "$root/etc/drbd.d/global_common.conf"
 chroot "$root" systemctl -q mask apt-daily.timer apt-daily-upgrade.timer dpkg-db-backup.timer e2scrub_all.timer \
     e2scrub_reap.service fstrim.timer logd.service systemd-update-utmp-runlevel.service
-cp "$root"/boot/vmlinuz-* "$dir/vmlinuz"
-cp "$root"/boot/initrd.img-* "$dir/initrd.img"
+# These links name the newest kernel. An update keeps the previous one.
+cp "$root/vmlinuz" "$root/initrd.img" "$dir"
 rm -f "$dir/disk"
-truncate -s 2G "$dir/disk"
+truncate -s 3G "$dir/disk"
 mke2fs -q -F -t ext4 -d "$root" "$dir/disk"
