@@ -117,7 +117,7 @@ pub fn service_facts(view: &View) -> Vec<health::Service> {
     view.services.facts_in(&view.members, view.acting, ToString::to_string)
 }
 
-/// What a successful `operation` on these services leaves open.
+/// The most serious caveat of a successful `operation` on these services.
 #[must_use]
 pub fn caveat(view: &View, names: &[String], operation: Operation) -> Option<Caveat> {
     view.services.caveat(names, operation, &view.members)

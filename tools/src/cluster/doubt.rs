@@ -129,7 +129,15 @@ pub(super) fn warn_of_parts_and_copies(names: Vec<String>) -> Step {
 pub(super) fn check_absent_nodes(name: String, operation: Operation) -> Step {
     Step::later(move |cluster| {
         let facts = cluster.facts()?;
-        let Ok(view) = &facts.services else { return Ok(Vec::new()) };
+        let view = match &facts.services {
+            Ok(view) if view.acting => view,
+            _ if operation == Operation::Disable => {
+                let what = "nothing proves the stop, because rgmanager does not act here";
+                let remedy = "run this again on a node with quorum and rgmanager";
+                return Err(vec![Finding::problem([facts.here()], what, remedy)]);
+            }
+            _ => return Ok(vec![warn_of_unknown(&facts)]),
+        };
         let names = Vec::from_iter(parts(view, &name).map(|(part, _)| part.clone()));
         let Some(caveat) = caveat(view, &names, operation) else { return Ok(Vec::new()) };
         let (here, what, remedy) = ([facts.here()], caveat.to_string(), caveat.remedy());

@@ -1,4 +1,4 @@
-//! What a successful request leaves open while a node has no manager, and is not fenced.
+//! The limits of a successful request while a node has no manager, and is not fenced.
 
 use std::fmt;
 
@@ -14,7 +14,7 @@ pub enum Caveat {
 }
 
 impl Caveat {
-    /// What the operator should do.
+    /// The advice for the operator.
     #[must_use]
     pub fn remedy(&self) -> String {
         let (Self::MayRun(node) | Self::MayBeUndone(node)) = self;

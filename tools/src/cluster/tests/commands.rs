@@ -106,9 +106,13 @@ impl Model {
             Err(problems) => return (Outcome::refused(problems), Vec::new()),
         };
         let named = plan.effects.iter().map(|it| it.service.clone()).collect();
+        (self.carry_out(plan, seconds), named)
+    }
+
+    fn carry_out(&self, plan: Plan, seconds: u32) -> Outcome {
         let (remote, mut out) = (Remote::new("false", false, []), Vec::new());
         let options = StepOptions { dry_run: false, seconds };
-        (Steps::new(self, &remote, options, &mut out).carry_out(plan), named)
+        Steps::new(self, &remote, options, &mut out).carry_out(plan)
     }
 
     fn is_ok(&self) -> bool {
@@ -229,6 +233,23 @@ fn commands_tell_the_truth_whatever_happens() {
     let mut statuses = BTreeMap::new();
     kit::seeds(0..12).for_each(|seed| run(seed, &mut statuses));
     assert_eq!(statuses.keys().collect::<Vec<_>>(), [&0, &1, &3], "{statuses:?}");
+}
+
+#[test]
+fn disable_fails_if_the_manager_cannot_confirm_the_stop() {
+    let faults: [fn(&mut World); 2] =
+        [|world| world.hangs = true, |world| world.daemons = BTreeSet::from([HERE])];
+    for fault in faults {
+        let (model, disable) = (cluster(), Typed::Service("service:only3", Verb::Disable));
+        assert_eq!(model.command(disable, 9).0.status, 0);
+        let (healthy, plan) = (model.world(), model.plan(disable).unwrap());
+        fault(&mut model.0.borrow_mut());
+        let outcome = model.carry_out(plan, 15);
+        let says_why = format!("{outcome:?}").contains("nothing proves");
+        assert!(outcome.status != 0 && says_why, "{outcome:?}");
+        model.0.replace(healthy);
+        assert_eq!(model.command(disable, 9).0.status, 0);
+    }
 }
 
 #[test]
