@@ -41,7 +41,7 @@ struct Disk {
     witnessed: u64,
     /// The disk is an older copy, and has received no write since.
     is_restored: bool,
-    /// Time when this copy was made, if the disk had all writes then.
+    /// Time when this copy was made, if it had all writes, and no promotion has begun since.
     complete_at: u64,
     /// The instance has missed writes, and the witness or its own manager had time to note that.
     is_known_behind: bool,
@@ -453,6 +453,10 @@ impl World {
             database.is_spoiled |= is_old;
         }
         let holds = !is_old || database.is_spoiled || database.is_unrecorded;
+        // Each promotion stores a later record at once.
+        for disk in database.disks.values_mut().chain(database.backups.values_mut()) {
+            disk.complete_at = 0;
+        }
         // The loss is accepted from here on.
         database.disks.entry(id).and_modify(|disk| disk.data = newest);
         self.require(holds, format_args!("{id} is promoted with the data of {data}, not {newest}"));
