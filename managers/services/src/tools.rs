@@ -8,6 +8,7 @@ pub mod clustat;
 pub mod clusvcadm;
 mod problems;
 mod show;
+mod waits;
 mod xml;
 
 use jiff::Timestamp;

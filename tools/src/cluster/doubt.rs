@@ -11,6 +11,7 @@ use api::{Facts, Operation, Phase, ServiceRecord, ServiceView};
 use health::Remedy;
 
 use super::command::Step;
+use super::condition::Condition;
 use super::finding::Finding;
 use super::gate::show_command;
 use super::live::parts;
@@ -125,8 +126,17 @@ pub(super) fn warn_of_parts_and_copies(names: Vec<String>) -> Step {
     })
 }
 
-/// Fails or warns if a node that is not fenced leaves the result of `operation` open.
-pub(super) fn check_absent_nodes(name: String, operation: Operation) -> Step {
+/// Waits for the probes that are open after a stop, because each can find a copy of the service.
+pub(super) fn await_probes(names: Vec<String>) -> Step {
+    Step::later(move |cluster| {
+        let (facts, settled) = (cluster.facts()?, Condition::Settled(names));
+        let is_open = facts.services.is_ok() && settled.check(&facts).is_err();
+        Ok(Vec::from_iter(is_open.then_some(Step::Wait(settled))))
+    })
+}
+
+/// Fails or warns if an absent node or a copy leaves the result of `operation` open.
+pub(super) fn check_caveats(name: String, operation: Operation) -> Step {
     Step::later(move |cluster| {
         let facts = cluster.facts()?;
         let view = match &facts.services {
@@ -142,7 +152,7 @@ pub(super) fn check_absent_nodes(name: String, operation: Operation) -> Step {
         let Some(caveat) = caveat(view, &names, operation) else { return Ok(Vec::new()) };
         let (here, what, remedy) = ([facts.here()], caveat.to_string(), caveat.remedy());
         match caveat {
-            Caveat::MayRun(_) => Err(vec![Finding::problem(here, what, remedy)]),
+            Caveat::MayRun(_) | Caveat::Runs(_) => Err(vec![Finding::problem(here, what, remedy)]),
             Caveat::MayBeUndone(_) => Ok(vec![Step::Warn(Finding::warning(here, what, remedy))]),
         }
     })

@@ -1,4 +1,4 @@
-//! The limits of a successful request while a node has no manager, and is not fenced.
+//! The limits of a successful request: absent nodes that are not fenced, and copies of a service.
 
 use std::fmt;
 
@@ -9,6 +9,8 @@ use super::{LocalState, Operation, Services};
 pub enum Caveat {
     /// Nothing proves that the service has stopped there, so the request has failed.
     MayRun(String),
+    /// A probe has found the whole service there, and the cluster leaves that copy alone.
+    Runs(String),
     /// In two-node mode a lost node is quorate too, and its state may replace this one.
     MayBeUndone(String),
 }
@@ -17,8 +19,12 @@ impl Caveat {
     /// The advice for the operator.
     #[must_use]
     pub fn remedy(&self) -> String {
-        let (Self::MayRun(node) | Self::MayBeUndone(node)) = self;
-        format!("run this again when {node} is fenced, or its rgmanager is back")
+        match self {
+            Self::Runs(_) => "to stop that copy, enable the service and run this again".to_owned(),
+            Self::MayRun(node) | Self::MayBeUndone(node) => {
+                format!("run this again when {node} is fenced, or its rgmanager is back")
+            }
+        }
     }
 }
 
@@ -28,6 +34,7 @@ impl fmt::Display for Caveat {
             Self::MayRun(node) => {
                 write!(f, "nothing proves that the service has stopped on {node}")
             }
+            Self::Runs(node) => write!(f, "the last probe has found the service running on {node}"),
             Self::MayBeUndone(node) => {
                 write!(f, "{node} is not fenced, so its return can undo this change")
             }
@@ -57,6 +64,8 @@ impl Services {
             let is_rival = self.policies.contest && !members.contains(id);
             is_rival.then(|| Caveat::MayBeUndone(self.policies.name(*id)))
         };
-        self.policies.nodes.keys().filter(is_absent).filter_map(caveat).min()
+        let copies = names.iter().filter_map(|name| self.stray(name));
+        let running = copies.filter(|it| stops && it.is_whole).map(|it| Caveat::Runs(it.node));
+        self.policies.nodes.keys().filter(is_absent).filter_map(caveat).chain(running).min()
     }
 }

@@ -2,12 +2,13 @@
 
 use std::ffi::OsString;
 use std::io::{self, IsTerminal, Write};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use common::terminal::Printable;
 use fence::tools::HostPaths;
 use lexopt::prelude::*;
 
+use super::waits::{await_probes, await_secondaries};
 use super::{clones, full_name};
 use crate::forecast::{Change, forecast};
 use crate::machine::caveats::Caveat;
@@ -17,9 +18,6 @@ use crate::shell::control::{Answer, Asker, ControlRequest, View};
 /// Interval between checks of a pending request. The reason for the delay is printed whenever it
 /// has changed.
 const REPORT_INTERVAL: Duration = Duration::from_secs(5);
-
-/// Time for which the restart of an instance waits for the other ones.
-const SETTLE_TIMEOUT: Duration = Duration::from_secs(120);
 
 const USAGE: &str = "\
 usage: clusvcadm [command]
@@ -223,7 +221,7 @@ fn execute(
     }
     let (mut code, node) = request(&mut manager, service, wish, paths, err)?;
     if code == Code::Success {
-        code = check_absent_nodes(&look(&mut manager)?, names, wish, err)?;
+        code = confirm(&mut manager, names, wish, paths, err)?;
     }
     let (number, text) = code.describe();
     if code == Code::Success && matches!(word, Action::Lock | Action::Unlock) {
@@ -260,16 +258,30 @@ fn warn(
 }
 
 /// Prints what a successful request leaves open, and returns its final result.
-fn check_absent_nodes(
-    view: &View,
+fn confirm(
+    manager: &mut Asker,
     names: &[String],
     operation: Operation,
+    paths: &HostPaths,
     err: &mut dyn Write,
 ) -> io::Result<Code> {
+    let view = if matches!(operation, Operation::Disable | Operation::Stop) {
+        let Some(view) = await_probes(names, paths, err)? else { return Ok(Code::Again) };
+        for (name, copy) in names.iter().filter_map(|it| Some((it, view.services.stray(it)?))) {
+            writeln!(err, "\nclusvcadm: warning: a copy of {name} may run on {}", copy.node)?;
+        }
+        view
+    } else {
+        look(manager)?
+    };
     let caveat = view.services.caveat(names, operation, &view.members);
     let Some(caveat) = caveat else { return Ok(Code::Success) };
     writeln!(err, "\nclusvcadm: {caveat}: {}", caveat.remedy())?;
-    Ok(if matches!(caveat, Caveat::MayRun(_)) { Code::Fence } else { Code::Success })
+    Ok(match caveat {
+        Caveat::MayRun(_) => Code::Fence,
+        Caveat::Runs(_) => Code::Fail,
+        Caveat::MayBeUndone(_) => Code::Success,
+    })
 }
 
 /// Sends a request to the instances of a clone, one after the other, and returns the exit status. A
@@ -309,7 +321,7 @@ fn request_clone(
     }
     let code = match failures.first() {
         Some((_, code)) => *code,
-        None => check_absent_nodes(&look(&mut manager)?, instances, wish, err)?,
+        None => confirm(&mut manager, instances, wish, paths, err)?,
     };
     let (number, text) = code.describe();
     writeln!(out, "{text}")?;
@@ -317,23 +329,6 @@ fn request_clone(
         explain(&look(&mut manager)?, name, code, err)?;
     }
     Ok(number.cast_unsigned())
-}
-
-/// Waits until each primary could fail over. Returns `false` after a timeout.
-fn await_secondaries(paths: &HostPaths, err: &mut dyn Write) -> io::Result<bool> {
-    let (mut manager, start) = (Asker::open(&paths.run_dir)?, Instant::now());
-    let mut answer = manager.look(&ControlRequest::Follow)?;
-    manager.set_reply_timeout(Some(SETTLE_TIMEOUT))?;
-    while let Answer::Services(view) = answer {
-        let Some(awaited) = view.services.unsettled().pop_first() else { return Ok(true) };
-        let Some(next) = manager.next_answer().ok().filter(|_| start.elapsed() < SETTLE_TIMEOUT)
-        else {
-            writeln!(err, "clusvcadm: no instance restarts while {awaited} is not ready")?;
-            break;
-        };
-        answer = next;
-    }
-    Ok(false)
 }
 
 /// Reads the state of the services from `rgmanager`.

@@ -16,7 +16,7 @@ use crate::cluster::backend::{Inspect, Source};
 use crate::cluster::command::{Checked, Plan, Status, Step};
 use crate::cluster::condition::Condition;
 use crate::cluster::doubt::{
-    Doubts, check_absent_nodes, warn_of_parts_and_copies, warn_of_remaining,
+    Doubts, await_probes, check_caveats, warn_of_parts_and_copies, warn_of_remaining,
 };
 use crate::cluster::finding::Finding;
 use crate::cluster::live::{self, parts, whole};
@@ -108,7 +108,10 @@ pub(in crate::cluster) fn plan(
     // An earlier run may have ended before the services that follow this one have started.
     expected.extend(live::underway(view).into_iter().filter(|it| live::needs(view, it, &name)));
     plan.steps.extend(gate::await_running(expected));
-    plan.steps.push(check_absent_nodes(name.clone(), operation));
+    if verb == Verb::Disable {
+        plan.steps.push(await_probes(parts(view, &name).map(|(part, _)| part.clone()).collect()));
+    }
+    plan.steps.push(check_caveats(name.clone(), operation));
     Ok(with_closing(plan, name, verb))
 }
 

@@ -143,6 +143,40 @@ mod long {
     use super::{Scratch, expect, start_managers, with_part};
 
     #[test]
+    fn disable_fails_while_a_whole_copy_runs() {
+        let dir = Scratch::new("whole-copy").expect("the temporary directory is writable");
+        let Some((lab, part)) = with_part(&dir) else { return };
+        let _rack = start_managers(&lab);
+        let run = |line: &str, code, text| expect(&lab, 0, line, code, text);
+        run("cluster wait --services && cluster service disable www", 0, "");
+        // The web server becomes a second part, because a file is easy to start by hand.
+        let web = dir.path().join("httpd").display().to_string();
+        run(&format!("cluster maintenance on && cp {part} {web}"), 0, "");
+        run(&format!("touch {part}.iscsi2 {web}.iscsi2; cluster maintenance off"), 0, "");
+        run("cluster service disable www", 3, "enable the service and run this again");
+        run("clusvcadm -d www", 255, "has found the service running on iscsi2");
+        run("cluster service enable www && cluster service disable www && clusvcadm -d www", 0, "");
+        run(&format!("test ! -e {part}.iscsi2 -a ! -e {web}.iscsi2"), 0, "");
+    }
+
+    #[test]
+    fn disable_waits_for_the_probes_and_warns_of_a_copy() {
+        let dir = Scratch::new("probed-stop").expect("the temporary directory is writable");
+        let Some((lab, part)) = with_part(&dir) else { return };
+        let _rack = start_managers(&lab);
+        let run = |line: &str, code, text| expect(&lab, 0, line, code, text);
+        run("cluster wait --services && cluster service disable www", 0, "");
+        let (copy, hold) = (format!("{part}.iscsi2"), format!("{part}.iscsi2.hold-status"));
+        run(&format!("cluster maintenance on && touch {copy} {hold}"), 0, "");
+        run("cluster maintenance off -t 2; cluster service disable www -t 2", 1, "iscsi2 probes");
+        let release =
+            format!("while read -r it; do case $it in *'iscsi2 probes'*) rm {hold};; esac");
+        let line = format!("(clusvcadm -d www 2>&1; echo $?) | {release}; echo $it; done");
+        run(&line, 0, "a copy of service:www may run on iscsi2\nSuccess\n0");
+        run("cluster service disable www", 0, "may run on iscsi2");
+    }
+
+    #[test]
     fn a_second_copy_that_is_stopped_by_hand_is_no_longer_a_problem() {
         let dir = Scratch::new("stopped-copy").expect("the temporary directory is writable");
         let Some((lab, part)) = with_part(&dir) else { return };
