@@ -185,7 +185,7 @@ fn is_limit_of_tie(step: Option<&Step>, [theirs, ours]: [&Views; 2], outcomes: &
         let mut pairs = theirs.values().zip(ours.values());
         return pairs.all(|(one, own)| one == own || one.wins_tie_unlike(own) && may_split(own));
     }
-    let Some(Step::Votes(host, _)) = step else { return false };
+    let Some(Step::Votes(host, _) | Step::Expected(host, _)) = step else { return false };
     let has_tie = |it: &View| it.is_quorate() && it.number("Total votes") < it.number("Quorum");
     theirs == ours && outcomes[1].get("exit") == "Some(0)" && ours.get(host).is_some_and(has_tie)
 }
@@ -198,7 +198,11 @@ fn intended(
     outcomes: &[View; 2],
 ) -> Option<&'static str> {
     let differing = || theirs.values().zip(ours.values()).filter(|(one, other)| one != other);
-    if !differing().all(|(theirs, ours)| theirs.differs_only_in_votes(ours)) {
+    // A file that would cost the quorum is not active, and neither is its version.
+    let is_held_back = matches!(step, Some(Step::Reload(_, Change::Votes(..) | Change::AddNode)))
+        && differing().any(|(theirs, ours)| ours.is_quorate() && !theirs.is_quorate());
+    let is_expected = |name: &str| is_held_back && name == "totem.config_version";
+    if !differing().all(|(theirs, ours)| theirs.differing_beyond_votes(ours).all(is_expected)) {
         return None;
     }
     let expects_less = |(one, other): (&View, &View)| {

@@ -133,11 +133,14 @@ impl View {
         names.filter(|name| self.get(name) != other.get(name)).collect()
     }
 
-    /// Whether the views agree on everything except votes and quorum.
-    pub(super) fn differs_only_in_votes(&self, other: &Self) -> bool {
+    /// The names of the values that differ, except those of votes and quorum.
+    pub(super) fn differing_beyond_votes<'v>(
+        &'v self,
+        other: &'v Self,
+    ) -> impl Iterator<Item = &'v str> {
         let is_of_votes =
             |name: &&str| QUORUM.contains(name) || *name == "status" || name.starts_with("votes");
-        self.differing(other).iter().all(is_of_votes)
+        self.differing(other).into_iter().filter(move |name| !is_of_votes(name))
     }
 
     /// One line for each of these values, where `self` is the view of Corosync.
