@@ -89,6 +89,13 @@ fn a_prefix_has_another_path_on_each_host() {
 
 /// These patterns have another meaning in csync2. An upgrade must not distribute more files.
 #[test]
+fn an_exclamation_mark_is_a_part_of_a_name() {
+    let rules = rules(&["+/srv/!a/*", "-!b"]);
+    assert!(rules.includes(b"/srv/!a/f") && !rules.includes(b"/srv/!a/!b"));
+    assert!(!rules.may_contain(b"/srv/other"));
+}
+
+#[test]
 fn patterns_without_the_marker_keep_the_meaning_of_earlier_releases() {
     for (patterns, path) in [
         (["+/srv", "-/srv/{a,b}"], "/srv/a"),
