@@ -31,6 +31,9 @@ COMMON = (
 #: Files that are inputs only for a suite that names them. The row of a suite is hashed separately.
 NAMED_ONLY = (
     TABLE,
+    "managers/files/src/csync2/oracle.rs",
+    "managers/files/src/simulation",
+    "managers/files/src/simulation.rs",
     "tests/arm64",
     "tests/commit",
     "tests/debian-13",

@@ -37,6 +37,9 @@ impl World {
     pub(super) fn check_step(&self, host: usize, is_forced: bool) {
         let users = &mut *self.users.borrow_mut();
         users.sample(host);
+        if users.detached.take().is_some() {
+            users.sample(host);
+        }
         let own = &users.hosts[host];
         let after = own.contents();
         let existed = users.before.values().chain(&users.written);

@@ -210,20 +210,31 @@ impl Host {
 
     /// Type and content of a path, and its rights with names instead of numbers.
     pub(super) fn describe(&self, name: &str) -> [String; 2] {
-        let path = self.path(name);
-        let found = path.symlink_metadata().ok().filter(|_| self.is_reachable(name));
-        let Some(metadata) = found else { return Default::default() };
+        if self.is_reachable(name) {
+            self.describe_path(&self.path(name))
+        } else {
+            Default::default()
+        }
+    }
+
+    /// The same for a file on the disk, also while that is not mounted.
+    pub(super) fn describe_on_disk(&self, name: &str) -> Option<[String; 2]> {
+        Some(self.describe_path(&self.root.join("disk").join(name.strip_prefix("m/")?)))
+    }
+
+    fn describe_path(&self, path: &Path) -> [String; 2] {
+        let Ok(metadata) = path.symlink_metadata() else { return Default::default() };
         let user = |number| USERS[self.id].iter().position(|it| *it == number);
         let granted = ACLS.map(|name| {
             let mut acl = [0; 44];
-            let has_acl = lgetxattr(&path, name, &mut acl[..]).is_ok();
+            let has_acl = lgetxattr(path, name, &mut acl[..]).is_ok();
             has_acl.then(|| user(u32::from_le_bytes(acl[16..20].try_into().unwrap())))
         });
         let owner = [metadata.uid(), metadata.gid()].map(user);
-        let content = match (fs::read_link(&path), metadata.is_dir()) {
+        let content = match (fs::read_link(path), metadata.is_dir()) {
             (Ok(target), _) => format!("link {}", target.display()),
             (_, true) => "directory".to_owned(),
-            (_, false) => crate::manifest::hex(&Sha256::digest(fs::read(&path).unwrap())),
+            (_, false) => crate::manifest::hex(&Sha256::digest(fs::read(path).unwrap())),
         };
         [content, format!("{:o} {owner:?} {granted:?}", metadata.mode())]
     }

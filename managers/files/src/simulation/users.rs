@@ -57,6 +57,8 @@ pub(super) struct Users {
     pub(super) touched: [BTreeSet<&'static str>; 3],
     /// Files that the cluster has changed, and whose action has not run.
     pub(super) owed: [BTreeSet<String>; 3],
+    /// The host whose disk was unmounted during its step. A rename that has begun still reaches it.
+    pub(super) detached: Option<usize>,
     pub(super) running: Option<Running>,
     pub(super) trace: Vec<String>,
 }
@@ -67,7 +69,8 @@ impl Users {
         let Some(Running { files, arrived, inodes, .. }) = &mut self.running else { return };
         let own = &self.hosts[host];
         for (name, Expected { content, rights, first }) in files {
-            let [found, found_rights] = own.describe(name);
+            let hidden = (self.detached == Some(host)).then(|| own.describe_on_disk(name));
+            let [found, found_rights] = hidden.flatten().unwrap_or_else(|| own.describe(name));
             // The root stays for the file that belongs to the host.
             let is_left = content.is_empty() && found == "directory" && name.is_empty();
             let is_right = found == *content
@@ -114,7 +117,7 @@ impl Users {
         if is_in_step {
             assert_eq!(own.outside(), self.outside, "files outside of the group have changed");
         }
-        let before = own.snapshot();
+        let (before, was_mounted) = (own.snapshot(), own.is_mounted);
         let text = if host == self.quiet || random.u8(..4) == 0 {
             let choice = *random.choice(&self.mix.disturbances).unwrap();
             own.disturb(choice, names[0], random);
@@ -131,9 +134,11 @@ impl Users {
         self.touched[host].extend(changed.map(|(name, _)| name));
         self.written.extend(own.contents().into_values().chain([Vec::new()]));
         self.outside = own.outside();
+        let is_detached = is_in_step && was_mounted && !own.is_mounted;
         self.trace.push(format!("host {host}: {text}"));
         self.owed[host].clear();
         self.sample(host);
+        self.detached = is_detached.then_some(host);
         self.running.iter_mut().for_each(|push| push.calm.retain(|it| *it != node));
     }
 }

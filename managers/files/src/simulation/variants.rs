@@ -134,3 +134,9 @@ fn a_push_waits_for_the_actions_of_a_file_that_is_repaired_during_other_actions(
     let Some(directory) = private_mounts() else { return };
     run(Variant::Returning, 576, directory.path()).unwrap_or_else(|trace| panic!("{trace}"));
 }
+
+#[test]
+fn a_file_is_installed_if_its_disk_is_unmounted_during_the_rename() {
+    let Some(directory) = private_mounts() else { return };
+    run(Variant::Xfs, 1341, directory.path()).unwrap_or_else(|trace| panic!("{trace}"));
+}
