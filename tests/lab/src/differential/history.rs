@@ -198,10 +198,12 @@ fn intended(
     outcomes: &[View; 2],
 ) -> Option<&'static str> {
     let differing = || theirs.values().zip(ours.values()).filter(|(one, other)| one != other);
-    // A file that would cost the quorum is not active, and neither is its version.
+    // A file that would cost the quorum is not active, so the map lacks its version and its nodes.
     let is_held_back = matches!(step, Some(Step::Reload(_, Change::Votes(..) | Change::AddNode)))
         && differing().any(|(theirs, ours)| ours.is_quorate() && !theirs.is_quorate());
-    let is_expected = |name: &str| is_held_back && name == "totem.config_version";
+    let is_expected = |name: &str| {
+        is_held_back && (name == "totem.config_version" || name.starts_with("nodelist."))
+    };
     if !differing().all(|(theirs, ours)| theirs.differing_beyond_votes(ours).all(is_expected)) {
         return None;
     }
