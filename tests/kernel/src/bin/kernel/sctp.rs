@@ -6,8 +6,10 @@ use lab::machines::Machines;
 
 use crate::{DISKS, SWITCHED, configure, ensure, on_both, start, until};
 
-/// Both nodes take the lock of one file several times.
-const APPEND: &str = "for n in 1 2 3 4 5; do echo $n >>/srv/data/file && sync || exit; done";
+/// Both nodes take the lock of one file several times. Without `flock`, two appends on GFS2 can get
+/// the same offset: see `gfs2_file_write_iter` in Linux.
+const APPEND: &str =
+    "for n in 1 2 3 4 5; do (flock 1 && echo $n) >>/srv/data/file && sync || exit; done";
 
 pub(super) fn test(machines: &Machines) -> io::Result<()> {
     let node = format!("<altname name=\"192.168.11.1#\"/>{}", SWITCHED.0);
