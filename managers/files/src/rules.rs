@@ -91,7 +91,9 @@ impl Rules {
         }
         let pattern = pattern.replace("%host%", &self.host);
         if !pattern.starts_with(['/', '%']) {
-            return (Matcher::Glob(pattern.into_bytes()), false);
+            // The library negates patterns that begin with an exclamation mark.
+            let escape = if pattern.starts_with('!') { "\\" } else { "" };
+            return (Matcher::Glob([escape, &pattern].concat().into_bytes()), false);
         }
         let mut glob = self.prefixes.to_local(pattern.as_bytes());
         while glob.len() > 1 && glob.ends_with(b"/") {
@@ -185,7 +187,7 @@ impl Rules {
 impl Matcher {
     fn matches(&self, text: &[u8]) -> bool {
         match self {
-            Self::Glob(glob) => matches_glob(glob, text),
+            Self::Glob(glob) => glob_match(glob, text),
             Self::Csync2 { pattern, .. } => pattern.matches(text),
             Self::Never => false,
         }
@@ -222,15 +224,6 @@ impl Matcher {
     }
 }
 
-/// The library would negate a pattern that begins with an exclamation mark.
-fn matches_glob(glob: &[u8], text: &[u8]) -> bool {
-    if glob.starts_with(b"!") {
-        glob_match([b"\\", glob].concat(), text)
-    } else {
-        glob_match(glob, text)
-    }
-}
-
 fn may_match_below(glob: &[u8], directory: &[u8]) -> bool {
     // Braces may contain slashes.
     if directory == b"/" || glob.contains(&b'{') {
@@ -241,7 +234,7 @@ fn may_match_below(glob: &[u8], directory: &[u8]) -> bool {
     loop {
         match (parts.next(), names.next()) {
             (Some(b"**"), _) => return true,
-            (Some(part), Some(name)) if matches_glob(part, name) => {}
+            (Some(part), Some(name)) if glob_match(part, name) => {}
             (Some(_), None) => return true,
             (None, _) | (Some(_), Some(_)) => return false,
         }

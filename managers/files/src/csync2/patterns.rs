@@ -80,7 +80,7 @@ pub(super) fn translate_action(source: &Source, token: &Token) -> io::Result<Str
 
 /// Whether a pattern matches the same texts with and without the marker.
 fn is_portable(pattern: &str) -> bool {
-    !["**", "[", "{", "}", "\\", "%host%"].iter().any(|syntax| pattern.contains(syntax))
+    !["**", "[", "{", "}", "\\", "/!", "%host%"].iter().any(|syntax| pattern.contains(syntax))
 }
 
 fn is_path(token: &Token) -> bool {
@@ -290,7 +290,9 @@ impl<'s> Patterns<'s> {
             let needs_marker = |it: &Location<'_>| {
                 // Without the marker, the path of a prefix is a pattern, too.
                 let is_special = |name: &Name| match name {
-                    Name::Literal(name) => name.iter().any(|byte| b"*?[{}\\".contains(byte)),
+                    Name::Literal(name) => {
+                        name.starts_with(b"!") || name.iter().any(|byte| b"*?[{}\\".contains(byte))
+                    }
                     Name::Wildcard(_) => false,
                 };
                 it.include && self.hides(it) || it.names.iter().any(is_special)

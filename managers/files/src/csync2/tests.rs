@@ -93,6 +93,13 @@ fn an_imported_configuration_is_valid_and_complete() {
 }
 
 #[test]
+fn a_directory_that_begins_with_an_exclamation_mark_needs_the_marker() {
+    let read = import(CONFIGURATION.replace("/srv/**.conf", "/srv/!*/f")).unwrap();
+    let pattern = read.groups.first().unwrap().patterns.last().unwrap();
+    assert_eq!(pattern.path, "%csync2%/srv/!*/f");
+}
+
+#[test]
 fn a_statement_without_an_exact_translation_is_refused_with_its_line() {
     for (statement, reason) in [
         ("hosts a;", "\"hosts\" is unknown"),

@@ -89,21 +89,18 @@ fn a_prefix_has_another_path_on_each_host() {
 
 /// These patterns have another meaning in csync2. An upgrade must not distribute more files.
 #[test]
-fn an_exclamation_mark_is_a_part_of_a_name() {
-    let rules = rules(&["+/srv/!a/*", "-!b"]);
-    assert!(rules.includes(b"/srv/!a/f") && !rules.includes(b"/srv/!a/!b"));
-    assert!(!rules.may_contain(b"/srv/other"));
-}
-
-#[test]
 fn patterns_without_the_marker_keep_the_meaning_of_earlier_releases() {
     for (patterns, path) in [
         (["+/srv", "-/srv/{a,b}"], "/srv/a"),
         (["+/srv", "-/srv/**/tmp"], "/srv/tmp"),
         (["+/srv/**.conf", "-x"], "/srv/a/b.conf"),
+        (["+/srv/!*/f", "-x"], "/srv/!a/f"),
         (["+/root/.ssh/config", "-.*"], "/root/.ssh/config"),
     ] {
         assert!(!rules(&patterns).includes(path.as_bytes()), "{patterns:?}");
+    }
+    for pattern in ["+%csync2%/srv/!*/f", "+/srv/\\!*/f"] {
+        assert!(rules(&[pattern]).includes(b"/srv/!a/f"), "{pattern}");
     }
     assert!(rules(&["+%csync2%/root/.ssh/config", "-.*"]).includes(b"/root/.ssh/config"));
     let prefix = Prefix { name: "csync2".into(), host: "*".into(), path: "/srv".into() };
