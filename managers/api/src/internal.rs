@@ -7,8 +7,8 @@ pub use fence::tools::HostPaths;
 use health::internal::CodedProblem;
 pub use services::internal::{
     CONSENT, Caveat, Verdict, accepts_consent, addresses, after_all_jobs, awaits_evidence, caveat,
-    check_verdict, is_primary, log_entry, may_change, primary_of, recent_restarts, stray,
-    unsettled,
+    caveat_of_copies, check_verdict, is_primary, log_entry, may_change, primary_of,
+    recent_restarts, stray, unsettled,
 };
 pub use services::machine::{Job, LocalState};
 

@@ -117,6 +117,12 @@ pub fn service_facts(view: &View) -> Vec<health::Service> {
     view.services.facts_in(&view.members, view.acting, ToString::to_string)
 }
 
+/// The most serious copy of a service that runs, or has failed to stop, beside that of its owner.
+#[must_use]
+pub fn caveat_of_copies(services: &Services, name: &str) -> Option<Caveat> {
+    services.caveat_of_copies(name)
+}
+
 /// The most serious caveat of a successful `operation` on these services.
 #[must_use]
 pub fn caveat(view: &View, names: &[String], operation: Operation) -> Option<Caveat> {

@@ -89,6 +89,10 @@ pub struct Services {
     /// The new definitions that each manager applies.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     changes: BTreeMap<u32, ChangeReport>,
+    /// Nodes other than the owner on which a stop has failed, by service. Each stays until the
+    /// service is proven to have stopped there.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    failed_stops: BTreeMap<String, BTreeSet<u32>>,
     /// The addresses of each service. Only in the copy of the state that clients get.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) addresses: BTreeMap<String, Vec<String>>,
@@ -114,7 +118,8 @@ const RULES_2: u32 = 2;
 pub(crate) const RULES_3: u32 = 3;
 
 /// Since this version of the rules, a primary is placed only where it may be promoted, there are
-/// health checks, restarts are counted, and one of two nodes becomes a holder only by a start.
+/// health checks, restarts are counted, and one of two nodes becomes a holder only by a start. The
+/// failed stop of a copy is remembered until that copy has stopped.
 const RULES_4: u32 = 4;
 
 /// Newest version of the rules that this release supports.
@@ -177,6 +182,10 @@ impl Services {
             self.evidence.clear();
             self.health.clear();
             self.changes.clear();
+            self.failed_stops.clear();
+            for name in Vec::from_iter(self.services.keys().cloned()) {
+                self.record_failed_stops(&name);
+            }
         }
         if rules < RULES_3 {
             self.outages.clear();
@@ -275,6 +284,7 @@ impl Services {
             }
             Command::Again { service, generation, at } => {
                 self.clock = at;
+                let watched = self.watched_copies(&service);
                 if self.rests(&service) == Some(generation)
                     && let Some(service) = self.services.get_mut(&service)
                 {
@@ -283,6 +293,7 @@ impl Services {
                     }
                     service.tried.clear();
                     service.retry_stops();
+                    service.looked.retain(|id| !watched.contains(id));
                 }
             }
             Command::Unanswered { service, generation, words, stopped, at } => {
@@ -427,6 +438,7 @@ impl Services {
                 let text = "is marked as 'disabled', but some resources may still be allocated";
                 self.log_event(&name, &format!("{text}: {}", shorten(words)));
             }
+            (None, Outcome::NotStopped(_)) => self.record_failed_stops(&name),
             _ => {}
         }
     }

@@ -152,7 +152,9 @@ pub(super) fn check_caveats(name: String, operation: Operation) -> Step {
         let Some(caveat) = caveat(view, &names, operation) else { return Ok(Vec::new()) };
         let (here, what, remedy) = ([facts.here()], caveat.to_string(), caveat.remedy());
         match caveat {
-            Caveat::MayRun(_) | Caveat::Runs(_) => Err(vec![Finding::problem(here, what, remedy)]),
+            Caveat::MayRun(_) | Caveat::NotStopped(_) | Caveat::Runs(_) => {
+                Err(vec![Finding::problem(here, what, remedy)])
+            }
             Caveat::MayBeUndone(_) => Ok(vec![Step::Warn(Finding::warning(here, what, remedy))]),
         }
     })

@@ -9,6 +9,8 @@ use super::{LocalState, Operation, Services};
 pub enum Caveat {
     /// Nothing proves that the service has stopped there, so the request has failed.
     MayRun(String),
+    /// A copy has failed to stop there. The node probes it every minute.
+    NotStopped(String),
     /// A probe has found the whole service there, and the cluster leaves that copy alone.
     Runs(String),
     /// In two-node mode a lost node is quorate too, and its state may replace this one.
@@ -20,7 +22,12 @@ impl Caveat {
     #[must_use]
     pub fn remedy(&self) -> String {
         match self {
-            Self::Runs(_) => "to stop that copy, enable the service and run this again".to_owned(),
+            Self::NotStopped(_) => "stop it by hand, wait a minute, and run this again; \
+                or repair its stop, and enable and disable the service"
+                .to_owned(),
+            Self::Runs(_) => {
+                "to stop that copy, enable the service and disable it again".to_owned()
+            }
             Self::MayRun(node) | Self::MayBeUndone(node) => {
                 format!("run this again when {node} is fenced, or its rgmanager is back")
             }
@@ -33,6 +40,9 @@ impl fmt::Display for Caveat {
         match self {
             Self::MayRun(node) => {
                 write!(f, "nothing proves that the service has stopped on {node}")
+            }
+            Self::NotStopped(node) => {
+                write!(f, "a copy of the service could not be stopped on {node}")
             }
             Self::Runs(node) => write!(f, "the last probe has found the service running on {node}"),
             Self::MayBeUndone(node) => {
@@ -64,8 +74,20 @@ impl Services {
             let is_rival = self.policies.contest && !members.contains(id);
             is_rival.then(|| Caveat::MayBeUndone(self.policies.name(*id)))
         };
-        let copies = names.iter().filter_map(|name| self.stray(name));
-        let running = copies.filter(|it| stops && it.is_whole).map(|it| Caveat::Runs(it.node));
-        self.policies.nodes.keys().filter(is_absent).filter_map(caveat).chain(running).min()
+        let copies = names.iter().filter(|_| stops).filter_map(|name| self.caveat_of_copies(name));
+        self.policies.nodes.keys().filter(is_absent).filter_map(caveat).chain(copies).min()
+    }
+
+    /// The most serious copy of a service that should have stopped.
+    pub(crate) fn caveat_of_copies(&self, name: &str) -> Option<Caveat> {
+        let service = self.services.get(name)?;
+        let caveat = |id: &u32| {
+            let state = service.local_states.get(id);
+            if self.has_failed_stop(name, *id) || matches!(state, Some(LocalState::Stuck(_))) {
+                return Some(Caveat::NotStopped(self.policies.name(*id)));
+            }
+            (state == Some(&LocalState::Runs)).then(|| Caveat::Runs(self.policies.name(*id)))
+        };
+        self.policies.nodes.keys().filter(|id| service.owner != Some(**id)).filter_map(caveat).min()
     }
 }

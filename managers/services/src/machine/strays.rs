@@ -1,6 +1,6 @@
 //! Copies of a service on other nodes than its owner, such as those that were started by hand.
 
-use super::{LocalState, Phase, RULES_4, Services};
+use super::{Goal, LocalState, Phase, RULES_4, Services};
 
 /// A node on which a service may run, although the cluster has not started it there.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -43,6 +43,49 @@ impl Services {
     /// Whether a copy would keep the service from starting again on its owner.
     pub(super) fn is_blocked_by_stray(&self, name: &str) -> bool {
         self.rules >= RULES_4 && self.stray(name).is_some_and(|it| it.error.is_some())
+    }
+
+    /// Whether the copy on `node` has failed to stop. That remains true during the next attempt.
+    pub(super) fn has_failed_stop(&self, name: &str, node: u32) -> bool {
+        self.failed_stops.get(name).is_some_and(|nodes| nodes.contains(&node))
+    }
+
+    pub(super) fn record_failed_stops(&mut self, name: &str) {
+        let Some(service) = self.services.get(name).filter(|_| self.rules >= RULES_4) else {
+            return;
+        };
+        for (id, state) in &service.local_states {
+            if matches!(state, LocalState::Stuck(_)) && service.owner != Some(*id) {
+                self.failed_stops.entry(name.to_owned()).or_default().insert(*id);
+            }
+        }
+    }
+
+    /// Nodes that probe a disabled service after each backoff, because its copy has failed to stop.
+    /// They do not repeat the stop: another service may use the same resources by now.
+    pub(super) fn watched_copies(&self, name: &str) -> Vec<u32> {
+        let Some((nodes, service)) = self.failed_stops.get(name).zip(self.services.get(name))
+        else {
+            return Vec::new();
+        };
+        let is_left_alone = service.phase == Phase::Idle
+            && matches!(service.goal, Goal::Off | Goal::Rest)
+            && self.policies.services.contains_key(name)
+            && !self.is_held(name);
+        let is_due = |id: &&u32| is_left_alone && self.present.contains_key(id);
+        nodes.intersection(&service.looked).filter(is_due).copied().collect()
+    }
+
+    /// Forgets the copies that have stopped, and those whose node is now the owner or removed.
+    pub(super) fn prune_failed_stops(&mut self) {
+        self.failed_stops.retain(|name, nodes| {
+            let Some(service) = self.services.get(name) else { return false };
+            nodes.retain(|id| {
+                let has_stopped = service.local_states.get(id) == Some(&LocalState::Clean);
+                !has_stopped && service.owner != Some(*id) && self.policies.nodes.contains_key(id)
+            });
+            !nodes.is_empty()
+        });
     }
 
     /// Has the running copies probed again before an adoption. Nothing checks them, and their nodes

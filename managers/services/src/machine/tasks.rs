@@ -48,7 +48,11 @@ impl Services {
         let owns = service.owner == Some(me);
         let moves = !self.is_held(name) || planted!(FrozenMoves);
         let stuck = matches!(service.owner_state(), Some(LocalState::Stuck(_)));
-        if moves && owns && service.phase == Phase::Stopping && !stuck && !self.is_needed(name) {
+        let stops = owns && service.phase == Phase::Stopping && !stuck && !self.is_needed(name);
+        let retries = self.has_failed_stop(name, me)
+            && self.policies.services.contains_key(name)
+            && self.stops_copy(me, name, service);
+        if moves && (stops || retries) {
             // Stop without a probe, because the agent may never answer a check.
             return Some(Job::Stop);
         }
@@ -67,20 +71,25 @@ impl Services {
                 free.then_some(Job::Start)
             }
             Phase::Started if owns => Some(Job::Watch),
-            Phase::Idle | Phase::Starting | Phase::Started if !owns => {
-                let strays = matches!(
-                    service.local_states.get(&me),
-                    Some(LocalState::Runs | LocalState::Remains)
-                );
-                let gone = !self.policies.services.contains_key(name);
-                // A disabled service is left alone, but must not outlive the manager of its node.
-                let leaves = self.nodes.get(&me).is_some_and(|node| node.leaving);
-                let wanted = (service.goal == Goal::Run || gone || leaves) && !planted!(StrayStays);
-                (strays && wanted).then_some(Job::Stop)
+            Phase::New | Phase::Idle | Phase::Starting | Phase::Started => {
+                self.stops_copy(me, name, service).then_some(Job::Stop)
             }
-            Phase::New | Phase::Idle | Phase::Starting | Phase::Started => None,
             Phase::Stopping | Phase::Failed => None,
         }
+    }
+
+    /// Whether `me` has found a copy of the service that it has to stop.
+    fn stops_copy(&self, me: u32, name: &str, service: &Service) -> bool {
+        let strays = service.owner != Some(me)
+            && matches!(service.phase, Phase::Idle | Phase::Starting | Phase::Started)
+            && matches!(
+                service.local_states.get(&me),
+                Some(LocalState::Runs | LocalState::Remains)
+            );
+        let gone = || !self.policies.services.contains_key(name);
+        // A disabled service is left alone, but must not outlive the manager of its node.
+        let leaves = || self.nodes.get(&me).is_some_and(|node| node.leaving);
+        strays && (service.goal == Goal::Run || gone() || leaves()) && !planted!(StrayStays)
     }
 
     /// Generation of a service in backoff: no node could start it, or it failed to stop on a node
@@ -92,7 +101,9 @@ impl Services {
             matches!(state, LocalState::Stuck(_)) && Some(*id) != service.owner
         };
         let pauses = service.phase == Phase::Idle && service.goal == Goal::Pause;
-        (pauses || service.local_states.iter().any(stuck)).then_some(service.generation)
+        let is_watched = !self.watched_copies(name).is_empty();
+        (pauses || is_watched || service.local_states.iter().any(stuck))
+            .then_some(service.generation)
     }
 
     /// Whether the manager of the node participates and is responsible for an active service.

@@ -64,6 +64,7 @@ impl Services {
             }
         }
         self.choose_fencers();
+        self.prune_failed_stops();
         for name in self.index().requested.clone() {
             self.answer(&name);
             self.reindex(&name);

@@ -279,7 +279,7 @@ fn confirm(
     writeln!(err, "\nclusvcadm: {caveat}: {}", caveat.remedy())?;
     Ok(match caveat {
         Caveat::MayRun(_) => Code::Fence,
-        Caveat::Runs(_) => Code::Fail,
+        Caveat::NotStopped(_) | Caveat::Runs(_) => Code::Fail,
         Caveat::MayBeUndone(_) => Code::Success,
     })
 }

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use api::internal::{stray, stray_problem};
+use api::internal::{Caveat, caveat_of_copies, stray, stray_problem};
 use api::{Phase, ServiceView};
 use health::internal::Code;
 
@@ -24,7 +24,8 @@ fn exclusive(kind: &str, keys: &BTreeMap<String, String>) -> Option<String> {
 /// Refuses a service that may keep its resources after a stop. To disable it would confirm the
 /// opposite, which only an operator can know.
 pub(in crate::cluster) fn check_stoppable(view: &ServiceView, id: &str) -> Checked<()> {
-    let copy = || live::parts(view, id).find_map(|(name, _)| stuck_copy(view, name));
+    let of = |name| stuck_copy(view, name).or_else(|| earlier_failure(view, name));
+    let copy = || live::parts(view, id).find_map(|(name, _)| of(name));
     failed_stop(view, id).or_else(copy).map_or(Ok(()), |objection| Err(vec![objection]))
 }
 
@@ -40,12 +41,28 @@ pub(in crate::cluster) fn refuse_new_failures(view: &ServiceView, names: &[Strin
     })
 }
 
+/// The warning before a `failed` service is disabled.
+pub(in crate::cluster) fn warn_of_confirmation(view: &ServiceView, name: &str) -> Option<Step> {
+    let record = view.services.services().get(name).filter(|it| it.phase == Phase::Failed)?;
+    let node = record.owner.map(|id| view.services.policies().name(id));
+    let what = format!("{name} has failed to stop, and will count as stopped without a proof");
+    let remedy = "make sure that nothing of it runs, before it starts on another node";
+    Some(Step::Warn(Finding::warning(node, what, remedy)))
+}
+
 /// A copy beside that of the owner, which the cluster could not stop.
 fn stuck_copy(view: &ServiceView, name: &str) -> Option<Finding> {
     let copy = stray(&view.services, name).filter(|it| it.error.is_some())?;
     let found = stray_problem(view, name).filter(|it| it.code == Code::SecondCopy)?;
     let health::Problem { what, why, remedy, .. } = found.problem;
     Some(Finding::problem([copy.node], format!("{what}: {why}"), remedy))
+}
+
+/// A copy that has failed to stop before its service was disabled, or before the current attempt.
+fn earlier_failure(view: &ServiceView, name: &str) -> Option<Finding> {
+    let copy = caveat_of_copies(&view.services, name)?;
+    let Caveat::NotStopped(node) = &copy else { return None };
+    Some(Finding::problem([node.clone()], format!("{name}: {copy}"), copy.remedy()))
 }
 
 fn failed_stop(view: &ServiceView, id: &str) -> Option<Finding> {
@@ -75,8 +92,16 @@ pub(super) fn objections(
         if let Some(objection) = failed_stop(view, old) {
             return Some(objection);
         }
-        let owner = live::parts(view, old).find_map(|(_, it)| it.owner)?;
         let what = format!("{id} could use {used} before {old} has released it");
+        let Some(owner) = live::parts(view, old).find_map(|(_, it)| it.owner) else {
+            let copy =
+                live::parts(view, old).find_map(|(it, _)| caveat_of_copies(&view.services, it))?;
+            return Some(Finding::problem(
+                None::<String>,
+                format!("{what}: {copy}"),
+                copy.remedy(),
+            ));
+        };
         let remedy = format!("stop it first: cluster service disable {}", text::quote(old));
         Some(Finding::problem([view.services.policies().name(owner)], what, remedy))
     };

@@ -93,6 +93,8 @@ pub(in crate::cluster) fn plan(
     }
     if verb == Verb::Disable && !names.is_empty() {
         plan.steps.push(gate::handover::refuse_new_failures(view, &names));
+        plan.steps
+            .extend(names.iter().filter_map(|it| gate::handover::warn_of_confirmation(view, it)));
     }
     let waits = is_clone && verb == Verb::Restart && live::has_primary(facts) && !force;
     plan.steps.extend(requests(&names, operation, is_clone, waits));

@@ -3,7 +3,8 @@
 use super::colocation::report;
 use super::modes::{configure, new};
 use super::{WWW, arrive, ask, done, job, running, words};
-use crate::machine::{Code, Command, Job, Operation, Outcome, Services};
+use crate::machine::caveats::Caveat;
+use crate::machine::{Code, Command, Job, Operation, Outcome, RULES_3, RULES_4, Services};
 use crate::policy::{NodePolicy, Policy};
 
 /// The service runs on node 1. The manager of node 3 has never joined.
@@ -93,6 +94,50 @@ fn the_failed_stop_of_a_second_copy_is_retried_after_a_backoff() {
     assert_eq!(generation, services.services()[WWW].generation);
     services.on_command(1, Command::Again { service: WWW.to_owned(), generation, at: 62 });
     assert_eq!((job(&services, 1), job(&services, 2)), (Some(Job::Watch), Some(Job::Stop)));
+}
+
+fn end_backoff(services: &mut Services) {
+    let generation = services.rests(WWW).expect("it is in backoff");
+    services.on_command(1, Command::Again { service: WWW.to_owned(), generation, at: 62 });
+}
+
+/// A copy has failed to stop on node 2. The service was disabled during the next attempt.
+fn disabled_after_failed_stop(rules: [u32; 2]) -> Services {
+    let mut services = new();
+    services.on_rules(rules[0]);
+    arrive(&mut services, 2, "boot");
+    done(&mut services, 2, Outcome::Runs);
+    done(&mut services, 2, Outcome::NotStopped(words()));
+    services.on_rules(rules[1]);
+    end_backoff(&mut services);
+    ask(&mut services, 1, Operation::Disable);
+    done(&mut services, 1, Outcome::Stopped);
+    services
+}
+
+#[test]
+fn a_disabled_copy_with_a_failed_stop_is_probed_until_it_has_stopped() {
+    assert_eq!(disabled_after_failed_stop([RULES_4, RULES_3]).rests(WWW), None);
+    for rules in [RULES_3, RULES_4] {
+        let mut services = disabled_after_failed_stop([rules, RULES_4]);
+        let caveat = |it: &Services| it.caveat(&[WWW.to_owned()], Operation::Disable, &[1, 2]);
+        for result in [Outcome::Runs, Outcome::Partly(words()), Outcome::Absent] {
+            assert!(matches!(caveat(&services), Some(Caveat::NotStopped(_))));
+            assert_eq!(job(&services, 2), None);
+            end_backoff(&mut services);
+            assert_eq!((job(&services, 2), services.rests(WWW)), (Some(Job::Look), None));
+            done(&mut services, 2, result);
+        }
+        assert_eq!((caveat(&services), services.rests(WWW)), (None, None));
+    }
+}
+
+#[test]
+fn an_open_probe_does_not_delay_the_next_stop_of_such_a_copy() {
+    let mut services = disabled_after_failed_stop([RULES_4; 2]);
+    end_backoff(&mut services);
+    services.on_command(2, Command::Leave { at: 63 });
+    assert_eq!(job(&services, 2), Some(Job::Stop));
 }
 
 #[test]

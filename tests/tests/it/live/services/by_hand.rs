@@ -122,7 +122,7 @@ fn the_removal_of_a_disabled_service_fails_if_its_copy_does_not_stop() {
     run("until cluster status | grep 'may run on iscsi1'; do sleep 0.1; done", 0, "NOTE");
     run("cluster service remove www", 1, "service:www is removed, but may still run");
     run("cluster service show service:www", 0, "failed");
-    run(&format!("rm {part}.iscsi1*; cluster service disable service:www"), 0, "");
+    run(&format!("rm {part}.iscsi1*; cluster service disable service:www"), 0, "without a proof");
     run("while cluster status | grep service:www; do sleep 0.1; done", 0, "");
 }
 
@@ -153,10 +153,42 @@ mod long {
         let web = dir.path().join("httpd").display().to_string();
         run(&format!("cluster maintenance on && cp {part} {web}"), 0, "");
         run(&format!("touch {part}.iscsi2 {web}.iscsi2; cluster maintenance off"), 0, "");
-        run("cluster service disable www", 3, "enable the service and run this again");
+        run("cluster service disable www", 3, "enable the service and disable it again");
         run("clusvcadm -d www", 255, "has found the service running on iscsi2");
         run("cluster service enable www && cluster service disable www && clusvcadm -d www", 0, "");
         run(&format!("test ! -e {part}.iscsi2 -a ! -e {web}.iscsi2"), 0, "");
+    }
+
+    #[test]
+    fn disable_fails_until_a_copy_with_a_failed_stop_has_stopped() {
+        let dir = Scratch::new("unstopped-copy").expect("the temporary directory is writable");
+        let Some((lab, part)) = with_part(&dir) else { return };
+        let (_rack, owner) = start_managers(&lab);
+        let other = if owner == "iscsi1" { "iscsi2" } else { "iscsi1" };
+        let run = |line: &str, code, text| expect(&lab, 0, line, code, text);
+        let disable_beside_copy = || {
+            run("cluster wait --services && cluster maintenance on", 0, "");
+            run(&format!("touch {part}.{other} {part}.{other}.no-stop"), 0, "");
+            run("cluster maintenance off", 1, "may also run");
+            run("cluster service disable www", 1, "stop it by hand, wait a minute");
+            run("clusvcadm -d www", 255, "or repair its stop");
+        };
+        disable_beside_copy();
+        run(&format!("rm {part}.{other}.no-stop && cluster service enable www"), 0, "");
+        run(&format!("cluster service disable www && test ! -e {part}.{other}"), 0, "");
+
+        run(&format!("cluster service enable www && cluster service move www {owner}"), 0, "");
+        disable_beside_copy();
+        let config = lab.home(0).config().display().to_string();
+        let apply = |edit| format!("sed '{edit}' {config} >{part}.conf; cluster apply {part}.conf");
+        run(&apply(r#"s,</service>,<ip address="192.168.10.101/24"/>&,"#), 0, "");
+        run(&apply(r#"s,name="www",name="web","#), 3, "has released it: a copy");
+        run("cluster service remove www", 3, "could not be stopped on");
+        run(&format!("test ! -e {part}.{owner} && rm {part}.{other}"), 0, "");
+        // The lab ends each command after a minute.
+        let wait = "until cluster service disable www; do sleep 1; done";
+        assert!((0..2).any(|_| lab.run(0, wait).code == Some(0)), "the failure stays");
+        run("clusvcadm -d www && ! cluster status | grep 'may run on'", 0, "");
     }
 
     #[test]
