@@ -41,8 +41,13 @@ pub(in crate::cluster) fn refuse_new_failures(view: &ServiceView, names: &[Strin
     })
 }
 
-/// The warning before a `failed` service is disabled.
-pub(in crate::cluster) fn warn_of_confirmation(view: &ServiceView, name: &str) -> Option<Step> {
+/// Like [`refuse_new_failures`], with a warning for each service that has failed already.
+pub(in crate::cluster) fn before_disable(view: &ServiceView, names: &[String]) -> Vec<Step> {
+    let warnings = names.iter().filter_map(|name| warn_of_confirmation(view, name));
+    [refuse_new_failures(view, names)].into_iter().chain(warnings).collect()
+}
+
+fn warn_of_confirmation(view: &ServiceView, name: &str) -> Option<Step> {
     let record = view.services.services().get(name).filter(|it| it.phase == Phase::Failed)?;
     let node = record.owner.map(|id| view.services.policies().name(id));
     let what = format!("{name} has failed to stop, and will count as stopped without a proof");

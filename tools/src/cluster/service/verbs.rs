@@ -92,9 +92,7 @@ pub(in crate::cluster) fn plan(
         make_lasting(cluster, facts, &name, verb == Verb::Disable, &mut plan)?;
     }
     if verb == Verb::Disable && !names.is_empty() {
-        plan.steps.push(gate::handover::refuse_new_failures(view, &names));
-        plan.steps
-            .extend(names.iter().filter_map(|it| gate::handover::warn_of_confirmation(view, it)));
+        plan.steps.extend(gate::handover::before_disable(view, &names));
     }
     let waits = is_clone && verb == Verb::Restart && live::has_primary(facts) && !force;
     plan.steps.extend(requests(&names, operation, is_clone, waits));
