@@ -281,6 +281,10 @@ impl Cluster<'_> {
             self.witness(true)?;
         }
         now.running.iter().try_for_each(|host| self.site.launch(*host))?;
+        if now.conf.witness.is_some() {
+            // Corosync can abort if a quorum device registers while the ring is forming.
+            self.views(now)?;
+        }
         now.running.iter().try_for_each(|host| self.started(*host, &now.conf))
     }
 
