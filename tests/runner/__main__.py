@@ -78,9 +78,20 @@ def run_all(root: Path, revision: str) -> bool:
         return status(root, checkout)
 
 
+def for_commit(root: Path, suites: list[table.Suite]) -> list[table.Suite]:
+    """The suites of a run without arguments. Prints those whose recorded pass is enough."""
+    chosen = [suite for suite in suites if suite.tier == "commit"]
+    conditional = [suite for suite in suites if suite.tier == "if-stale"]
+    due = release.due(root, root, conditional)
+    for suite in conditional:
+        if suite not in due:
+            print(f"{suite.name} does not run: it has passed on the same inputs", flush=True)
+    return chosen + due
+
+
 def run_here(root: Path, names: list[str]) -> bool:
     suites = table.read(root)
-    chosen = table.select(suites, names) or [suite for suite in suites if suite.tier == "commit"]
+    chosen = table.select(suites, names) or for_commit(root, suites)
     seeds = os.environ.get("SEEDS")
     if seeds and not any(suite.batch for suite in chosen):
         raise table.Refused("SEEDS applies only to campaigns: name one, or unset SEEDS")

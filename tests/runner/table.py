@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 TABLE = "tests/suites.toml"
-TIERS = ("commit", "release", "figures")
+TIERS = ("commit", "if-stale", "release", "figures")
 LANES = ("hosts", "seeds", "alone")
 
 

@@ -225,6 +225,16 @@ class Runs(unittest.TestCase):
         pipe.unlink()
         self.assertEqual(self.expect(0, "--all"), ["b"])
 
+    def test_a_run_for_a_commit_relies_only_on_a_current_pass(self) -> None:
+        conditional = row("b", 'test -z "${FAIL:-}"', "tier = 'if-stale'\ncrates = ['top']")
+        self.commit(row("a", more="tier = 'commit'"), conditional, row("c"))
+        self.assertEqual(self.expect(0), ["a", "b"])
+        self.assertEqual(self.expect(0), ["a"])
+        self.write("low/lib.rs", "changed")
+        self.assertEqual(self.expect(1, FAIL="1"), ["a", "b"])
+        self.assertEqual(self.expect(0), ["a", "b"])
+        self.assertEqual(self.expect(0, "b"), ["b"])
+
     def test_figures_are_not_required(self) -> None:
         self.commit(row("a", "false", "tier = 'figures'"))
         self.assertEqual(self.expect(0, "--all"), [])
