@@ -9,6 +9,7 @@ import argparse
 import os
 import signal
 import sys
+from collections.abc import Iterator
 from pathlib import Path
 
 from . import record, release, table
@@ -78,20 +79,19 @@ def run_all(root: Path, revision: str) -> bool:
         return status(root, checkout)
 
 
-def for_commit(root: Path, suites: list[table.Suite]) -> list[table.Suite]:
-    """The suites of a run without arguments. Prints those whose recorded pass is enough."""
-    chosen = [suite for suite in suites if suite.tier == "commit"]
-    conditional = [suite for suite in suites if suite.tier == "if-stale"]
-    due = release.due(root, root, conditional)
-    for suite in conditional:
-        if suite not in due:
+def needed(root: Path, suites: list[table.Suite]) -> Iterator[table.Suite]:
+    """Leaves out the suites whose recorded pass is enough at the time when they would start."""
+    for suite in suites:
+        if suite.tier == "if-stale" and not release.due(root, root, [suite]):
             print(f"{suite.name} does not run: it has passed on the same inputs", flush=True)
-    return chosen + due
+        else:
+            yield suite
 
 
 def run_here(root: Path, names: list[str]) -> bool:
     suites = table.read(root)
-    chosen = table.select(suites, names) or for_commit(root, suites)
+    usual = [suite for suite in suites if suite.tier in ("commit", "if-stale")]
+    chosen = table.select(suites, names) or usual
     seeds = os.environ.get("SEEDS")
     if seeds and not any(suite.batch for suite in chosen):
         raise table.Refused("SEEDS applies only to campaigns: name one, or unset SEEDS")
@@ -99,7 +99,8 @@ def run_here(root: Path, names: list[str]) -> bool:
     installation = Installation(root, chosen)
     runner = Runner(root, root, suites, is_strict, installation.wait, seeds)
     stop_on_signals(runner)
-    failed = [suite.name for suite in chosen if not runner.run(suite, sys.stdout.buffer)]
+    due = chosen if names else needed(root, chosen)
+    failed = [suite.name for suite in due if not runner.run(suite, sys.stdout.buffer)]
     if not names:
         print("\n== all suites", flush=True)
         status(root, root)

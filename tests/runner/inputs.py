@@ -18,10 +18,12 @@ from .table import TABLE, Refused, Suite
 
 #: Inputs of every suite.
 COMMON = (
+    ".cargo/config",
     ".cargo/config.toml",
     ".config/nextest.toml",
     "Cargo.lock",
     "Cargo.toml",
+    "rust-toolchain",
     "rust-toolchain.toml",
     "tests/Cargo.toml",
     "tests/build",

@@ -227,11 +227,11 @@ class Runs(unittest.TestCase):
 
     def test_a_run_for_a_commit_relies_only_on_a_current_pass(self) -> None:
         conditional = row("b", 'test -z "${FAIL:-}"', "tier = 'if-stale'\ncrates = ['top']")
-        self.commit(row("a", more="tier = 'commit'"), conditional, row("c"))
+        always = row("a", 'printf "${EDIT:-}" >>low/lib.rs', "tier = 'commit'")
+        self.commit(always, conditional, row("c"))
         self.assertEqual(self.expect(0), ["a", "b"])
         self.assertEqual(self.expect(0), ["a"])
-        self.write("low/lib.rs", "changed")
-        self.assertEqual(self.expect(1, FAIL="1"), ["a", "b"])
+        self.assertEqual(self.expect(1, EDIT="changed", FAIL="1"), ["a", "b"])
         self.assertEqual(self.expect(0), ["a", "b"])
         self.assertEqual(self.expect(0, "b"), ["b"])
 
