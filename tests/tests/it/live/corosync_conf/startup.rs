@@ -61,10 +61,12 @@ fn the_tools_answer_on_a_node_that_is_never_admitted() {
     lab::managers::install(&clusterd, &libraries).expect("cargo build -p capi");
     (0..2).for_each(|host| lab.start(host, &[]));
     lab.agree(&[0, 1]);
-    // Another text with the same version keeps the node out.
+    // Another text with the same version keeps the node out. It would form a ring alone if the
+    // members did not answer within four `join` intervals, so these are long.
     let mut cluster = Cluster { lab, libraries };
-    cluster.edit(2, &cluster.text(2).replace("</cluster>", "<logging debug=\"on\"/></cluster>"));
+    cluster.edit(2, &cluster.text(2).replace("</cluster>", "<totem join=\"2500\"/></cluster>"));
     cluster.lab.start(2, &[]);
+    cluster.lab.logged(2, "it cannot be a member");
     // The tool opens four handles, and waits only for the first one.
     let ran = cluster.tool(2, "timeout 14 corosync-quorumtool -s");
     assert!(ran.stdout.contains("Quorate:          No") && ran.code != Some(124), "{ran:?}");
