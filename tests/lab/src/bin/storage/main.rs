@@ -41,7 +41,8 @@ const WRITE_OWN_FILE: &str = "exec 3>/srv/data/own; while echo && echo >&3; do s
 /// Prints a line when the service starts on this machine.
 const AWAIT_SERVICE: &str = "exec findmnt --poll=mount --first-only --noheadings /srv/ext4";
 
-/// Time from the proof that a host has stopped to the next write of the other one.
+/// Time from the proof that a host has stopped to the next write of the other one, without the
+/// replay of the journal. That depends on the speed of the emulation, and not on the cluster.
 const RECOVERY: Duration = Duration::from_secs(3);
 
 fn main() -> ExitCode {
@@ -75,7 +76,9 @@ fn test(dir: PathBuf, outages: impl Iterator<Item = io::Result<Outage>>) -> io::
     let machines = Machines::new(dir)?;
     both(|node| machines.boot(node))?;
     prepare(&machines)?;
-    println!("failure   of      fenced after  continues after   allowed  service after   records");
+    println!(
+        "failure   of      fenced after  continues after   allowed  service after   records  replay"
+    );
     let mut failed = 0;
     for outage in outages {
         let outage = outage?;
@@ -181,13 +184,13 @@ fn round(machines: &Machines, outage: Outage) -> io::Result<()> {
     if outage == Outage::Sbd {
         use_sbd(machines)?;
     }
-    let victim = outage.victim();
-    let other = other(victim);
+    let (victim, other) = (outage.victim(), other(outage.victim()));
     machines.run(victim, "clusvcadm -d files")?;
     let usual = usual(machines, outage)?;
     // Of two nodes that are alive, the one that runs the service wins.
     let host = if outage == Outage::Network { other } else { victim };
     machines.run(host, &format!("clusvcadm -e files -m {host}"))?;
+    machines.run(other, "dmesg --clear")?;
     let start = |node: &str, command: &str| Output::of(machines, node, command);
     let began = Instant::now();
     let writers = NODES.map(|node| start(node, &format!("exec storage write {LEDGER} {node}")));
@@ -217,15 +220,17 @@ fn round(machines: &Machines, outage: Outage) -> io::Result<()> {
     let pause = if outage.is_clean() { survivor.longest_pause(failed) } else { granted - failed };
     // The checks of the service can take half of the only processor, and `usual` ran without them.
     let checks = if host == other { usual } else { Duration::ZERO };
-    let recovery = RECOVERY + checks;
+    let replay = replay_time(machines, other)?;
+    let recovery = RECOVERY + replay + checks;
     let allowed = outage.detection() + recovery + usual;
     println!(
-        "{:<10}{victim:<8}{:>12}{:>17}{:>10}{:>15}{records:>10}",
+        "{:<10}{victim:<8}{:>12}{:>17}{:>10}{:>15}{records:>10}{:>8}",
         outage.name(),
         fenced.map_or_else(|| "never".to_owned(), |at| seconds(at - failed)),
         seconds(pause),
         seconds(allowed),
         moved.map_or_else(|| "it stays".to_owned(), |at| seconds(at - failed)),
+        seconds(replay),
     );
     if fenced.is_some_and(|at| granted < at || moved.is_some_and(|moved| moved < at)) {
         return Err(io::Error::other("a lock was granted before its holder was stopped"));
@@ -239,6 +244,15 @@ fn round(machines: &Machines, outage: Outage) -> io::Result<()> {
         return Err(io::Error::other(format!("{other} continued too late")));
     }
     Ok(())
+}
+
+/// The time that GFS2 reports for its first replay of a journal since `dmesg --clear`. Zero without
+/// one.
+fn replay_time(machines: &Machines, node: &str) -> io::Result<Duration> {
+    let log = machines.run(node, "dmesg")?;
+    let report = log.split_once("Journal replayed in ").and_then(|(_, rest)| rest.split_once("ms"));
+    let milliseconds = report.map_or(Ok(0), |(number, _)| number.parse());
+    milliseconds.map(Duration::from_millis).map_err(io::Error::other)
 }
 
 fn seconds(time: Duration) -> String {
