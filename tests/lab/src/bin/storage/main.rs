@@ -41,9 +41,12 @@ const WRITE_OWN_FILE: &str = "exec 3>/srv/data/own; while echo && echo >&3; do s
 /// Prints a line when the service starts on this machine.
 const AWAIT_SERVICE: &str = "exec findmnt --poll=mount --first-only --noheadings /srv/ext4";
 
-/// Time from the proof that a host has stopped to the next write of the other one, without the
-/// replay of the journal. That depends on the speed of the emulation, and not on the cluster.
+/// Time from the proof that a host has stopped until the other one gets its lock.
 const RECOVERY: Duration = Duration::from_secs(3);
+
+/// This much of the replay of the journal does not count, because the emulated kernel is slow.
+/// A longer replay can mean that the daemons take its processor.
+const MAX_REPLAY: Duration = Duration::from_millis(1500);
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
@@ -220,8 +223,8 @@ fn round(machines: &Machines, outage: Outage) -> io::Result<()> {
     let pause = if outage.is_clean() { survivor.longest_pause(failed) } else { granted - failed };
     // The checks of the service can take half of the only processor, and `usual` ran without them.
     let checks = if host == other { usual } else { Duration::ZERO };
-    let replay = replay_time(machines, other)?;
-    let recovery = RECOVERY + replay + checks;
+    let replay = if outage.is_clean() { Duration::ZERO } else { replay_time(machines, other)? };
+    let recovery = RECOVERY + checks.max(replay.min(MAX_REPLAY));
     let allowed = outage.detection() + recovery + usual;
     println!(
         "{:<10}{victim:<8}{:>12}{:>17}{:>10}{:>15}{records:>10}{:>8}",
