@@ -5,6 +5,7 @@
 //! that was acknowledged to either host. In the end, `fsck.gfs2` must find no error.
 
 mod ledger;
+mod limits;
 mod outage;
 
 use std::io;
@@ -16,6 +17,7 @@ use std::time::{Duration, Instant};
 use lab::machines::Machines;
 use lab::machines::output::Output;
 
+use self::limits::Limits;
 use self::outage::{Outage, SBD_TIMEOUT};
 
 /// Records that each host writes before an outage, and the other one after it.
@@ -40,13 +42,6 @@ const WRITE_OWN_FILE: &str = "exec 3>/srv/data/own; while echo && echo >&3; do s
 
 /// Prints a line when the service starts on this machine.
 const AWAIT_SERVICE: &str = "exec findmnt --poll=mount --first-only --noheadings /srv/ext4";
-
-/// Time from the proof that a host has stopped until the other one gets its lock.
-const RECOVERY: Duration = Duration::from_secs(3);
-
-/// This much of the replay of the journal does not count, because the emulated kernel is slow.
-/// A longer replay can mean that the daemons take its processor.
-const MAX_REPLAY: Duration = Duration::from_millis(1500);
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
@@ -80,7 +75,7 @@ fn test(dir: PathBuf, outages: impl Iterator<Item = io::Result<Outage>>) -> io::
     both(|node| machines.boot(node))?;
     prepare(&machines)?;
     println!(
-        "failure   of      fenced after  continues after   allowed  service after   records  replay"
+        "failure   of      fenced after  continues after   allowed  service after   records   usual"
     );
     let mut failed = 0;
     for outage in outages {
@@ -193,7 +188,6 @@ fn round(machines: &Machines, outage: Outage) -> io::Result<()> {
     // Of two nodes that are alive, the one that runs the service wins.
     let host = if outage == Outage::Network { other } else { victim };
     machines.run(host, &format!("clusvcadm -e files -m {host}"))?;
-    machines.run(other, "dmesg --clear")?;
     let start = |node: &str, command: &str| Output::of(machines, node, command);
     let began = Instant::now();
     let writers = NODES.map(|node| start(node, &format!("exec storage write {LEDGER} {node}")));
@@ -221,19 +215,15 @@ fn round(machines: &Machines, outage: Outage) -> io::Result<()> {
     survivor.wait(granted.max(Instant::now()), SAMPLE)?;
     let records = check(machines, &writers, other)?;
     let pause = if outage.is_clean() { survivor.longest_pause(failed) } else { granted - failed };
-    // The checks of the service can take half of the only processor, and `usual` ran without them.
-    let checks = if host == other { usual } else { Duration::ZERO };
-    let replay = if outage.is_clean() { Duration::ZERO } else { replay_time(machines, other)? };
-    let recovery = RECOVERY + checks.max(replay.min(MAX_REPLAY));
-    let allowed = outage.detection() + recovery + usual;
+    let limits = Limits::of(outage, usual);
     println!(
         "{:<10}{victim:<8}{:>12}{:>17}{:>10}{:>15}{records:>10}{:>8}",
         outage.name(),
         fenced.map_or_else(|| "never".to_owned(), |at| seconds(at - failed)),
         seconds(pause),
-        seconds(allowed),
+        seconds(limits.pause),
         moved.map_or_else(|| "it stays".to_owned(), |at| seconds(at - failed)),
-        seconds(replay),
+        seconds(usual),
     );
     if fenced.is_some_and(|at| granted < at || moved.is_some_and(|moved| moved < at)) {
         return Err(io::Error::other("a lock was granted before its holder was stopped"));
@@ -241,21 +231,10 @@ fn round(machines: &Machines, outage: Outage) -> io::Result<()> {
     if outage.is_clean() && machines.was_fenced(victim, failed) {
         return Err(io::Error::other(format!("{victim} left cleanly, and was fenced")));
     }
-    // `sbd` proves later than the reset that the machine has stopped.
-    let slow = fenced.is_some_and(|at| outage != Outage::Sbd && granted - at > recovery);
-    if slow || pause > allowed {
+    if !limits.are_met(fenced.map(|at| at - failed), pause) {
         return Err(io::Error::other(format!("{other} continued too late")));
     }
     Ok(())
-}
-
-/// The time that GFS2 reports for its first replay of a journal since `dmesg --clear`. Zero without
-/// one.
-fn replay_time(machines: &Machines, node: &str) -> io::Result<Duration> {
-    let log = machines.run(node, "dmesg")?;
-    let report = log.split_once("Journal replayed in ").and_then(|(_, rest)| rest.split_once("ms"));
-    let milliseconds = report.map_or(Ok(0), |(number, _)| number.parse());
-    milliseconds.map(Duration::from_millis).map_err(io::Error::other)
 }
 
 fn seconds(time: Duration) -> String {
