@@ -1,7 +1,7 @@
 //! Creates a report of benchmarks as Markdown, with tables and plots of the medians.
 //!
 //! Every value is shown next to the value that it is compared with. Missing measurements are empty
-//! cells, and failed runs are counted.
+//! cells, sections without any are left out, and failed runs are counted.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -65,6 +65,7 @@ pub fn write(records: &[PathBuf], into: &Path) -> Result<(), String> {
     report.ordinary();
     report.text += &releases::table(&report.rows);
     report.speed()?;
+    report.limit();
     report.latency();
     report.loss();
     report.links();
@@ -124,7 +125,9 @@ impl Report<'_> {
              library, that of the others one C program over `libcpg.so.4`.\n",
         );
         let (own, last) = (env!("CARGO_PKG_VERSION"), lab::old_release::LAST);
-        self.line(&format!("Measured with release {own}. The last release is {last}.\n"));
+        let mtu = self.rows.values("throughput", "mtu").join(" and ");
+        let mtu = if mtu.is_empty() { mtu } else { format!(" and an MTU of {mtu} bytes") };
+        self.line(&format!("Measured with release {own}{mtu}. The last release is {last}.\n"));
         let text = format!(
             "Machine: {processors} processors ({model}), Linux {}. {runs} runs, of which {failed} \
              failed. Load average at their starts: {least} to {most}.\n",
@@ -193,6 +196,13 @@ impl Report<'_> {
             );
             self.plot_speed(n, &sizes)?;
         }
+        Ok(())
+    }
+
+    fn limit(&mut self) {
+        if !self.rows.any("limit", &[]) {
+            return;
+        }
         self.line("The limit: datagrams to all over the same bridge, without a protocol.\n");
         let mut table = "| nodes | path | packets/s | MB/s |\n|---|---|---|---|\n".to_owned();
         for n in self.rows.values("limit", "nodes") {
@@ -205,10 +215,12 @@ impl Report<'_> {
             }
         }
         self.line(&table);
-        Ok(())
     }
 
     fn ordinary(&mut self) {
+        if !self.rows.any("ordinary", &[]) {
+            return;
+        }
         self.line("## Throughput of ordinary programs\n");
         self.line(
             "MB/s delivered at each node to programs at the priority that users' programs have, \
@@ -305,6 +317,9 @@ impl Report<'_> {
     }
 
     fn loss(&mut self) {
+        if !self.rows.any("loss", &[]) {
+            return;
+        }
         self.line("## Loss\n");
         for n in self.rows.values("loss", "nodes") {
             let rates = self.rows.values("loss", "loss_per_cent");
@@ -354,6 +369,9 @@ impl Report<'_> {
     }
 
     fn failures(&mut self) -> Result<(), String> {
+        if !self.rows.any("failure", &[]) && !self.rows.any("formation", &[]) {
+            return Ok(());
+        }
         self.line("## Failure and formation\n");
         self.line(
             "Milliseconds until the last survivor is notified of the new members and of quorum; \
@@ -406,6 +424,9 @@ impl Report<'_> {
     }
 
     fn idle(&mut self) {
+        if !self.rows.any("idle", &[]) {
+            return;
+        }
         self.line("## Idle\n");
         let nodes = self.rows.values("idle", "nodes");
         let keys: Vec<_> =

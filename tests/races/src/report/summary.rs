@@ -72,8 +72,6 @@ fn speeds(rows: &Rows) -> Vec<Row> {
         list.push((format!("ordinary programs, 64 B–64 KiB, {n} nodes"), measured));
     }
     for n in ["3", "8"] {
-        let measured = times_of(worst(speed(n, &["64"], "messages_per_second"), true));
-        list.push((format!("messages/s at 64 B, {n} nodes, all sending"), measured));
         let measured = times_of(worst(speed(n, &every, "cpu_ns_per_message"), false));
         list.push((format!("CPU per delivered message, {n} nodes, all sending"), measured));
     }

@@ -2,7 +2,7 @@ use super::*;
 
 const RECORDS: &str = concat!(
     r#"{"bench":"throughput","engine":"clusterd","nodes":3,"size":1024,"senders":3,"#,
-    r#""megabytes_per_second":400.00,"cpu_ns_per_message":5000,"load":1.00}"#,
+    r#""megabytes_per_second":400.00,"cpu_ns_per_message":5000,"load":1.00,"mtu":9000}"#,
     "\n",
     r#"{"bench":"throughput","engine":"corosync-aes256","nodes":3,"size":1024,"senders":3,"#,
     r#""megabytes_per_second":50.00,"cpu_ns_per_message":40000,"load":2.50}"#,
@@ -37,6 +37,10 @@ fn a_report_contains_tables_and_plots() {
     assert!(text.contains("| throughput, 1 KiB–64 KiB, 3 nodes, all sending | 8.00 × |"), "{text}");
     assert!(text.contains("| kill -9 → all agree, 3 nodes, default timers | 41.0 ms |"));
     assert!(text.contains("1 failed") || text.contains("of which 1"), "{text}");
+    assert!(text.contains(" and an MTU of 9000 bytes."), "{text}");
+    for unmeasured in ["## Throughput of ordinary programs", "The limit", "## Loss", "## Idle"] {
+        assert!(!text.contains(unmeasured), "{text}");
+    }
     let plot = fs::read_to_string(into.join("throughput-3.svg")).expect("a plot");
     assert!(plot.starts_with("<svg") && plot.contains("clusterd"), "{plot}");
 }
