@@ -263,7 +263,7 @@ class Project(unittest.TestCase):
         suites = table.read(ROOT)
         commands = " ".join(suite.build + suite.command for suite in suites)
         scripts = [it for it in ROOT.glob("tests/*") if it.is_file() and os.access(it, os.X_OK)]
-        commands += (ROOT / "tests/commit").read_text()
+        commands += "".join((ROOT / "tests" / it).read_text() for it in ["commit", "libraries"])
         helpers = {"former", "regenerate", "run", "system"}
         unused = {it.name for it in scripts if f"tests/{it.name}" not in commands} - helpers
         self.assertEqual(unused, set())
