@@ -1,7 +1,8 @@
 //! Time limits of an outage.
 //!
-//! The speed of an emulated processor varies by a factor of two and more. So each step may take its
-//! nominal time, plus the time that the same work has just taken without a failure.
+//! The speed of an emulated processor varies by a factor of two and more. So the fencing and the
+//! recovery may each take their nominal time, plus the time that a fence query and a mount have
+//! just taken without a failure.
 
 use std::time::Duration;
 
@@ -9,6 +10,10 @@ use super::outage::Outage;
 
 /// Nominal time from the proof that a host has stopped until the other one gets its lock.
 const RECOVERY: Duration = Duration::from_secs(3);
+
+/// Maximum extension of the recovery: the time of a query and a mount on the slowest idle machine.
+/// Without it, a daemon that takes the processor would extend its own limit.
+const MAX_EXTENSION: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Limits {
@@ -22,7 +27,7 @@ impl Limits {
     /// `usual` is the time of a fence query and a mount without a failure.
     pub(super) fn of(outage: Outage, usual: Duration) -> Self {
         let fencing = if outage.is_clean() { Duration::ZERO } else { outage.detection() + usual };
-        let recovery = RECOVERY + usual;
+        let recovery = RECOVERY + usual.min(MAX_EXTENSION);
         // `sbd` proves later than the reset that the machine has stopped.
         Self { pause: fencing + recovery, recovery: (outage != Outage::Sbd).then_some(recovery) }
     }
@@ -50,6 +55,14 @@ mod tests {
     fn early_fencing_does_not_excuse_a_slow_recovery() {
         assert!(is_in_time(Outage::Power, Some(10), 14));
         assert!(!is_in_time(Outage::Power, Some(10), 15));
+    }
+
+    #[test]
+    fn slow_work_without_a_failure_does_not_excuse_any_recovery() {
+        let seconds = Duration::from_secs;
+        let limits = Limits::of(Outage::Power, seconds(60));
+        assert!(limits.are_met(Some(seconds(30)), seconds(43)));
+        assert!(!limits.are_met(Some(seconds(30)), seconds(44)));
     }
 
     #[test]
