@@ -104,7 +104,12 @@ def run_here(root: Path, names: list[str]) -> bool:
     if not names:
         print("\n== all suites", flush=True)
         status(root, root)
-    print(f"FAILED: {' '.join(failed)}" if failed else "these checks passed")
+    if failed:
+        print(f"FAILED: {' '.join(failed)}")
+    elif runner.incomplete:
+        print(f"no check failed, but some did not run in: {' '.join(runner.incomplete)}")
+    else:
+        print("these checks passed")
     return not failed
 
 

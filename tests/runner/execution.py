@@ -150,6 +150,8 @@ class Runner:
     #: Seeds that the caller has chosen for a campaign. Such a run is not recorded.
     seeds: str | None = None
     commands: Commands = field(default_factory=Commands)
+    #: The names of the suites in which a check did not run.
+    incomplete: list[str] = field(default_factory=list)
 
     def run(self, suite: Suite, output: BinaryIO) -> bool:
         """Returns whether the suite has passed."""
@@ -164,6 +166,8 @@ class Runner:
             has_passed, seeds = self._campaign(suite, job, inputs, has_passed)
         elif has_passed:
             has_passed = self._command(suite, job)
+        if job.skips:
+            self.incomplete.append(suite.name)
         if job.skips and self.is_strict:
             job.on_line(f"{suite.name} has failed: {job.skips} checks did not run\n".encode())
             has_passed = False

@@ -5,6 +5,7 @@ campaigns of the ring. The hash covers the files as they are on the disk, commit
 """
 
 import dataclasses
+import fnmatch
 import functools
 import hashlib
 import os
@@ -14,6 +15,7 @@ import tomllib
 from pathlib import Path
 from typing import Any
 
+from .record import RECORD
 from .table import TABLE, Refused, Suite
 
 #: Inputs of every suite.
@@ -54,7 +56,7 @@ NAMED_ONLY = (
     "tests/mutants",
     "tests/mutants.txt",
     "tests/new-project",
-    "tests/passed.tsv",
+    RECORD,
     "tests/race",
     "tests/races",
     "tests/runner",
@@ -164,9 +166,12 @@ class Inputs:
         found = {path for path, crate in self._owners.items() if crate in crates}
         found -= self.other_tests(suite)
         for prefix in suite.files:
-            if not (named := self._below(prefix)):
+            if "*" in prefix:
+                found.update(fnmatch.filter(self._files - {RECORD}, prefix))
+            elif named := self._below(prefix):
+                found.update(named)
+            else:
                 raise Refused(f"{TABLE}: {suite.name}: there is no file {prefix}")
-            found.update(named)
         return sorted(found | self._files.intersection(COMMON))
 
     def _digest(self, path: str) -> bytes:

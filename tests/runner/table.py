@@ -47,6 +47,8 @@ def read(root: Path) -> list[Suite]:
         suites = [Suite(**row) for row in table["suite"]]
     except (OSError, KeyError, TypeError, tomllib.TOMLDecodeError) as why:
         raise Refused(f"{root / TABLE}: {why}") from why
+    if not suites:
+        raise Refused(f"{TABLE} has no suite")
     for suite in suites:
         if suite.tier not in TIERS or suite.lane not in LANES:
             raise Refused(f"{TABLE}: {suite.name}: tiers are {TIERS}, and lanes are {LANES}")

@@ -60,6 +60,7 @@ class Runs(unittest.TestCase):
         command, environment = [str(self.root / "tests/run"), *words], self.environment | variables
         ran = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=120)
         self.assertEqual(ran.returncode, status, ran.stdout + ran.stderr)
+        self.output = ran.stdout
         return calls.read_text().splitlines()
 
     def test_only_suites_with_changed_inputs_run_again(self) -> None:
@@ -132,6 +133,11 @@ class Runs(unittest.TestCase):
         self.assertEqual(record.read(self.root), {})
         self.expect(1, "a", CI="true")
         self.expect(1, "--all")
+
+    def test_the_last_line_names_a_suite_with_a_skip(self) -> None:
+        self.commit(row("a", "echo SKIPPED: no root"), row("b"))
+        self.expect(0, "a", "b")
+        self.assertTrue(self.output.endswith("some did not run in: a\n"), self.output)
 
     def test_a_skip_does_not_hide_a_failure(self) -> None:
         self.commit(row("a", 'test -z "${FAIL:-}" || { echo SKIPPED; false; }'))
@@ -235,6 +241,15 @@ class Runs(unittest.TestCase):
         self.assertEqual(self.expect(0), ["a", "b"])
         self.assertEqual(self.expect(0, "b"), ["b"])
 
+    def test_a_pattern_selects_new_files_but_not_the_record(self) -> None:
+        self.commit(row("a", more="files = ['*']"), row("b", more="files = ['*lint.toml']"))
+        self.expect(0, "a", "b")
+        self.expect(0, "--status")
+        for path, stale in [(".flake8", ["a"]), ("top/.lint.toml", ["a", "b"])]:
+            self.write(path, "new")
+            self.commit()
+            self.assertEqual(sorted(self.expect(0, "--all")), stale)
+
     def test_figures_are_not_required(self) -> None:
         self.commit(row("a", "false", "tier = 'figures'"))
         self.assertEqual(self.expect(0, "--all"), [])
@@ -243,6 +258,8 @@ class Runs(unittest.TestCase):
         for more in ["crates = ['none']", "files = ['none']", "lane = 'none'", "none = 1"]:
             self.commit(row("a", more=more))
             self.expect(2, "--status")
+        self.commit("suite = []")
+        self.expect(2, "--status")
         self.commit(row("a"))
         self.expect(2, "none")
         self.expect(2, "--all", "none")
