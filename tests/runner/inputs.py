@@ -4,6 +4,7 @@ A pass stays valid while this hash is the same. So a change of one manager does 
 campaigns of the ring. The hash covers the files as they are on the disk, committed or not.
 """
 
+import bisect
 import dataclasses
 import fnmatch
 import functools
@@ -96,6 +97,7 @@ class Inputs:
         self._digests: dict[str, bytes] = {}
         listed = git(root, "ls-files", "-z", "--cached", "--others", "--exclude-standard")
         self._files = {path for path in listed.split("\0") if os.path.isfile(f"{root}/{path}")}
+        self._sorted = sorted(self._files)
         members = self._manifest(".")["workspace"]["members"]
         manifests = {member: self._manifest(member) for member in members}
         self._crates = {it["package"]["name"]: it for it in manifests.values()}
@@ -109,8 +111,11 @@ class Inputs:
         }
 
     def _below(self, prefix: str) -> list[str]:
-        directory = prefix + "/"
-        return [path for path in self._files if path == prefix or path.startswith(directory)]
+        if prefix in self._files:
+            return [prefix]
+        # `0` is the character after `/`.
+        first, end = (bisect.bisect_left(self._sorted, prefix + it) for it in "/0")
+        return self._sorted[first:end]
 
     def _manifest(self, directory: str) -> dict[str, Any]:
         try:
