@@ -13,9 +13,9 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from . import record, release, table
-from .execution import Runner, Stopped
+from .execution import Commands, Runner, Stopped
 from .inputs import Inputs
-from .packages import Installation
+from .packages import Installation, installer
 
 
 def arguments() -> argparse.Namespace:
@@ -60,11 +60,18 @@ def status(root: Path, checkout: Path) -> bool:
     return not due
 
 
-def stop_on_signals(runner: Runner) -> None:
+def stop_on_signals(commands: Commands) -> None:
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         # `nohup` and background jobs of a shell ignore some of them.
         if signal.getsignal(number) != signal.SIG_IGN:
-            signal.signal(number, lambda _number, _frame: runner.commands.stop())
+            signal.signal(number, lambda _number, _frame: commands.stop())
+
+
+def install(root: Path, suites: list[table.Suite], commands: Commands) -> Installation:
+    # This may start the runner again, which would forget a signal.
+    words = installer(root, suites)
+    stop_on_signals(commands)
+    return Installation(root, words, commands)
 
 
 def run_all(root: Path, revision: str) -> bool:
@@ -72,9 +79,8 @@ def run_all(root: Path, revision: str) -> bool:
         checkout = release.check_out(root, revision)
         suites = table.read(checkout)
         due = release.due(root, checkout, suites)
-        Installation(root, due).wait()
         runner = Runner(root, checkout, suites, is_strict=True, wait_for_packages=lambda: None)
-        stop_on_signals(runner)
+        install(root, due, runner.commands).wait()
         release.run(runner, due)
         return status(root, checkout)
 
@@ -96,9 +102,9 @@ def run_here(root: Path, names: list[str]) -> bool:
     if seeds and not any(suite.batch for suite in chosen):
         raise table.Refused("SEEDS applies only to campaigns: name one, or unset SEEDS")
     is_strict = os.environ.get("CI", "").lower() not in ("", "0", "false")
-    installation = Installation(root, chosen)
-    runner = Runner(root, root, suites, is_strict, installation.wait, seeds)
-    stop_on_signals(runner)
+    commands = Commands()
+    installation = install(root, chosen, commands)
+    runner = Runner(root, root, suites, is_strict, installation.wait, seeds, commands)
     due = chosen if names else needed(root, chosen)
     failed = [suite.name for suite in due if not runner.run(suite, sys.stdout.buffer)]
     if not names:

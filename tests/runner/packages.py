@@ -1,13 +1,18 @@
 """Installs the Debian packages of the suites, into the container tree of `tests/system`."""
 
+import io
 import os
 import shutil
 import subprocess
 import sys
-import tempfile
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+from .execution import Commands, Job
 from .table import Refused, Suite
+
+#: Seconds for the installation of all packages.
+TIMEOUT = 3600
 
 
 def missing(suites: list[Suite]) -> list[str]:
@@ -23,40 +28,41 @@ def missing(suites: list[Suite]) -> list[str]:
     return sorted(wanted - names)
 
 
-class Installation:
-    """Runs apt-get in the background, because the compiler needs none of the packages.
+def installer(root: Path, suites: list[Suite]) -> list[str]:
+    """The command that installs the missing packages. Empty if there is nothing to run.
 
-    Outside of the container tree, the constructor starts the runner again inside of it. If that is
+    Outside of the container tree, this starts the runner again inside of it. If that is
     impossible, it prints the command for this host, and the tests report what they lack.
     """
+    packages = missing(suites)
+    if not packages:
+        return []
+    command = ["apt-get", "install", "-qyf", "--no-install-recommends", *packages]
+    if "CLUSTER_SYSTEM" in os.environ:
+        # The last run may have been stopped during an installation.
+        return ["sh", "-c", 'dpkg --configure -a; apt-get update -q && exec "$@"', "sh", *command]
+    system = str(root / "tests/system")
+    if os.geteuid() == 0 and subprocess.run([system, "true"]).returncode == 0:
+        os.execv(system, [system, str(root / "tests/run"), *sys.argv[1:]])
+    print("Installing packages needs root and overlays in target. For this host, run:")
+    print(" ".join(command), flush=True)
+    return []
 
-    def __init__(self, root: Path, suites: list[Suite]) -> None:
-        self._process: subprocess.Popen[bytes] | None = None
-        packages = missing(suites)
-        if not packages:
-            return
-        command = ["apt-get", "install", "-qyf", "--no-install-recommends", *packages]
-        if "CLUSTER_SYSTEM" not in os.environ:
-            system = str(root / "tests/system")
-            if os.geteuid() == 0 and subprocess.run([system, "true"]).returncode == 0:
-                os.execv(system, [system, str(root / "tests/run"), *sys.argv[1:]])
-            print("Installing packages needs root and overlays in target. For this host, run:")
-            print(" ".join(command), flush=True)
-            return
-        self._output = tempfile.TemporaryFile()
-        self._process = subprocess.Popen(
-            # The last run may have been stopped during an installation.
-            ["sh", "-c", 'dpkg --configure -a; apt-get update -q && exec "$@"', "sh", *command],
-            env=os.environ | {"DEBIAN_FRONTEND": "noninteractive"},
-            stdin=subprocess.DEVNULL,
-            stdout=self._output,
-            stderr=subprocess.STDOUT,
+
+class Installation:
+    """Runs an installer in the background, because the compiler needs none of the packages."""
+
+    def __init__(self, root: Path, words: list[str], commands: Commands) -> None:
+        self._output = io.BytesIO()
+        job = Job(root, os.environ | {"DEBIAN_FRONTEND": "noninteractive"}, self._output)
+        self._has_passed = ThreadPoolExecutor().submit(
+            lambda: not words or commands.run(words, job, TIMEOUT)
         )
         if not shutil.which("cc"):
             self.wait()
 
     def wait(self) -> None:
         """Returns when the packages are installed."""
-        if self._process is not None and self._process.wait() != 0:
-            self._output.seek(0)
-            raise Refused(f"apt-get has failed:\n{self._output.read().decode(errors='replace')}")
+        if not self._has_passed.result():
+            output = self._output.getvalue().decode(errors="replace")
+            raise Refused(f"apt-get has failed:\n{output}")

@@ -2,6 +2,7 @@
 
 import os
 import re
+import select
 import shutil
 import signal
 import subprocess
@@ -231,6 +232,38 @@ class Runs(unittest.TestCase):
         pipe.unlink()
         self.assertEqual(self.expect(0, "--all"), ["b"])
 
+    def with_apt_get(self, script: str) -> None:
+        """A container tree without packages, in which `apt-get install` runs this script."""
+        programs = {"dpkg": "", "dpkg-query": "", "apt-get": f'[ "$1" = update ] || {script}'}
+        for name, text in programs.items():
+            (self.scratch / name).write_text(f"#!/bin/sh\n{text}\n")
+            (self.scratch / name).chmod(0o755)
+        self.environment |= {"PATH": f"{self.scratch}:{os.environ['PATH']}", "CLUSTER_SYSTEM": "1"}
+        self.write(table.TABLE, row("a", more='crates = ["top"]\npackages = ["corosync"]'))
+
+    def test_a_suite_runs_only_after_its_packages_are_installed(self) -> None:
+        self.with_apt_get("exit 100")
+        self.commit()
+        self.assertEqual(self.expect(2, "a") + self.expect(2, "--all"), [])
+        self.with_apt_get('echo installed >>"$CALLS"')
+        self.assertEqual(self.expect(0, "a"), ["installed", "a"])
+
+    def test_a_stopped_run_ends_its_installation(self) -> None:
+        pipe = self.scratch / "pipe"
+        os.mkfifo(pipe)
+        self.with_apt_get(f"cat {pipe}")
+        self.commit()
+        for selection in ["a", "--all"]:
+            command = [str(self.root / "tests/run"), selection]
+            with subprocess.Popen(command, env=self.environment, stderr=subprocess.DEVNULL) as run:
+                # The pipe opens when the installation runs.
+                with pipe.open("w") as writer:
+                    run.send_signal(signal.SIGTERM)
+                    self.assertEqual(run.wait(60), 130)
+                    without_reader = select.poll()
+                    without_reader.register(writer, select.POLLERR)
+                    self.assertTrue(without_reader.poll(60_000), "apt-get still runs")
+
     def test_a_run_for_a_commit_relies_only_on_a_current_pass(self) -> None:
         conditional = row("b", 'test -z "${FAIL:-}"', "tier = 'if-stale'\ncrates = ['top']")
         always = row("a", 'printf "${EDIT:-}" >>low/lib.rs', "tier = 'commit'")
@@ -295,6 +328,11 @@ class Project(unittest.TestCase):
         for suite in table.read(ROOT):
             scripts = re.findall(r"\b(?:packaging|tests)/[\w-]+", suite.command)
             self.assertEqual(set(scripts) - set(inputs.files(suite)), set(), suite.name)
+
+    def test_the_crates_that_commit_leaves_out_are_those_of_libraries(self) -> None:
+        (excluded,) = re.findall(r"for crate in ([^;]*)", (ROOT / "tests/commit").read_text())
+        for suite in table.select(table.read(ROOT), ["commit", "libraries"]):
+            self.assertIn(f"package(/^({excluded.replace(' ', '|')})$/)", suite.tests)
 
     def test_shipped_crates_leave_out_the_simulators(self) -> None:
         storage = next(suite for suite in table.read(ROOT) if suite.name == "storage")
