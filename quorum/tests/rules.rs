@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorum::{Config, Departure, Message, Output, Quorum, State, Votes};
+use quorum::{Config, Departure, Message, Output, Quorum, Rules, State, TieBreaker, Votes};
 use totem::{Instant, NodeId, NodeSet};
 
 const NOW: Instant = Instant::ORIGIN;
@@ -61,4 +61,31 @@ fn a_node_that_joins_again_repeats_what_the_members_have_ignored() {
     assert_eq!(ignored, [Message::DeviceStatus(Votes::ONE)]);
     exchange(&mut quorum, without_device);
     assert_eq!(sent(&mut quorum), ignored);
+}
+
+/// Completes an exchange of states among these members.
+fn meet(members: &mut [(u32, Quorum)]) {
+    let states = members.iter().map(|(id, it)| (node(*id), it.state())).collect();
+    members.iter_mut().for_each(|(_, it)| it.on_states(NOW, &states));
+}
+
+#[test]
+fn a_new_member_without_a_vote_agrees_with_the_half_that_has_won_a_tie() {
+    let start = |me| {
+        let votes = (1..).zip([1, 1, 1, 1, 0]).map(|(id, it)| (node(id), Votes::new(it))).collect();
+        let tie_breaker = Some(TieBreaker::List(vec![node(1), node(3)]));
+        let config = Config::new(node(me), votes, None, false)
+            .and_then(|it| it.with_rules(Rules { tie_breaker, ..Rules::default() }));
+        (me, Quorum::new(&config.expect("valid")))
+    };
+    let mut members = Vec::from([1, 2, 3, 4].map(start));
+    meet(&mut members);
+    members.truncate(2);
+    let gone = Departure { all: NodeSet::from([node(3), node(4)]), ..Departure::default() };
+    members.iter_mut().for_each(|(_, it)| it.on_departure(NOW, &gone));
+    members.push(start(5));
+    meet(&mut members);
+    for (id, member) in &members {
+        assert!(member.verdict().quorate, "node {id}");
+    }
 }
