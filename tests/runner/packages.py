@@ -39,6 +39,8 @@ def installer(root: Path, suites: list[Suite]) -> list[str]:
         return []
     command = ["apt-get", "install", "-qyf", "--no-install-recommends", *packages]
     if "CLUSTER_SYSTEM" in os.environ:
+        # With a terminal of its own, dpkg would leave the process group that a stop ends.
+        command += ["-o", "Dpkg::Use-Pty=0"]
         # The last run may have been stopped during an installation.
         return ["sh", "-c", 'dpkg --configure -a; apt-get update -q && exec "$@"', "sh", *command]
     system = str(root / "tests/system")

@@ -251,7 +251,8 @@ class Runs(unittest.TestCase):
     def test_a_stopped_run_ends_its_installation(self) -> None:
         pipe = self.scratch / "pipe"
         os.mkfifo(pipe)
-        self.with_apt_get(f"cat {pipe}")
+        # Like the real one, it starts dpkg in a new session unless it has this option.
+        self.with_apt_get(f"case $* in *Use-Pty=0*) cat {pipe} ;; *) setsid cat {pipe} ;; esac")
         self.commit()
         for selection in ["a", "--all"]:
             command = [str(self.root / "tests/run"), selection]
