@@ -21,7 +21,10 @@ def missing(suites: list[Suite]) -> list[str]:
     if not wanted or not shutil.which("dpkg-query"):
         return []
     query = ["dpkg-query", "--show", "--showformat=${db:Status-Status} ${Package},${Provides}\n"]
-    lines = subprocess.run(query, capture_output=True, text=True, check=True).stdout.splitlines()
+    ran = subprocess.run(query, capture_output=True, text=True)
+    if ran.returncode != 0:
+        raise Refused(f"dpkg-query has failed: {ran.stderr.strip()}")
+    lines = ran.stdout.splitlines()
     installed = [line.removeprefix("installed ") for line in lines if line.startswith("installed ")]
     # The `nodejs` of its makers provides `npm`, and conflicts with Debian's.
     names = {name.strip().partition(" ")[0] for line in installed for name in line.split(",")}
