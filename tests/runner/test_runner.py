@@ -301,6 +301,25 @@ class Runs(unittest.TestCase):
         self.expect(2, "--status")
 
 
+class Mutants(unittest.TestCase):
+    def refusal(self, reasons: str, glob: str = "tests/mutants") -> str:
+        """Runs `tests/mutants` with a mistake, which it must refuse before it builds its tool."""
+        root = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (root / "tests").mkdir()
+        (root / "tests/mutants.txt").write_text(reasons)
+        script = shutil.copy(ROOT / "tests/mutants", root / "tests")
+        ran = subprocess.run([script, "a", "all()", glob], capture_output=True, text=True)
+        self.assertEqual(ran.returncode, 2, ran.stderr)
+        return ran.stderr
+
+    def test_a_reason_cannot_excuse_all_mutants(self) -> None:
+        for line in ["replace || with && in f  # a reason", "f(  # a reason", "without a reason"]:
+            self.assertIn(line, self.refusal(f"  # a comment\n \n{line}\n"))
+
+    def test_each_part_of_a_glob_selects_a_file(self) -> None:
+        self.assertIn("correct the glob", self.refusal("", "tests/{mutants,renamed}"))
+
+
 class Project(unittest.TestCase):
     def test_the_manual_has_the_table(self) -> None:
         page = ROOT / "docs/tests.md"
@@ -334,6 +353,13 @@ class Project(unittest.TestCase):
         (excluded,) = re.findall(r"for crate in ([^;]*)", (ROOT / "tests/commit").read_text())
         for suite in table.select(table.read(ROOT), ["commit", "libraries"]):
             self.assertIn(f"package(/^({excluded.replace(' ', '|')})$/)", suite.tests)
+
+    def test_the_file_that_the_world_borrows_is_an_input_of_its_suites(self) -> None:
+        inputs = Inputs(ROOT)
+        for suite in table.read(ROOT):
+            if "package(world)" in suite.tests:
+                files = inputs.files(suite)
+                self.assertIn("managers/files/src/simulation/voters.rs", files, suite.name)
 
     def test_shipped_crates_leave_out_the_simulators(self) -> None:
         storage = next(suite for suite in table.read(ROOT) if suite.name == "storage")
