@@ -313,7 +313,7 @@ class Mutants(unittest.TestCase):
         return ran.stderr
 
     def test_a_reason_cannot_excuse_all_mutants(self) -> None:
-        for line in ["replace || with && in f  # a reason", "f(  # a reason", "without a reason"]:
+        for line in ["replace & with | in f  # why", ".*  # why", "f(  # why", "without a reason"]:
             self.assertIn(line, self.refusal(f"  # a comment\n \n{line}\n"))
 
     def test_each_part_of_a_glob_selects_a_file(self) -> None:
