@@ -39,6 +39,7 @@ NAMED_ONLY = (
     "managers/files/src/csync2/oracle.rs",
     "managers/files/src/simulation",
     "managers/files/src/simulation.rs",
+    "managers/services/tests",
     "quorum/tests",
     "tests/arm64",
     "tests/checks.sh",
