@@ -1,13 +1,14 @@
-//! The states that forecasts expect.
+//! Rules of the state machine that other crates can observe.
 
 use std::collections::BTreeMap;
 
+use common::replica::Shared;
 use services::clones::ClonePolicy;
-use services::internal::after_all_jobs;
+use services::internal::{ChangeReport, Message, Replicated, after_all_jobs};
 use services::machine::{Command, Phase, Services};
 use services::policy::{ClusterPolicy, NodePolicy, Policy};
 
-/// The first version of the rules with evidence for a promotion.
+/// The first version of the rules with evidence for a promotion, and with reports of changes.
 const RULES: u32 = 4;
 
 #[test]
@@ -35,4 +36,17 @@ fn a_new_clone_gets_its_primary_although_a_node_is_absent() {
     };
     services.on_command(1, Command::Configure(Box::new(policy), 1));
     assert_eq!(after_all_jobs(&services).services()[&primary].phase, Phase::Started);
+}
+
+#[test]
+fn a_report_of_changes_counts_only_if_all_managers_support_it() {
+    for (rules, counts) in [(RULES - 1, false), (RULES, true)] {
+        let mut replica = Replicated::default();
+        replica.on_rules(rules);
+        let before = replica.clone();
+        let report =
+            ChangeReport { version: 2, services: ["vm:a".to_owned()].into(), missing: [].into() };
+        replica.on_command(1, Message::Changes(report, 7));
+        assert_eq!(replica != before, counts, "rules {rules}");
+    }
 }
