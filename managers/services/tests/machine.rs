@@ -1,41 +1,84 @@
 //! Rules of the state machine that other crates can observe.
 
-use std::collections::BTreeMap;
-
 use common::replica::Shared;
 use services::clones::ClonePolicy;
+use services::forecast::jobs;
 use services::internal::{ChangeReport, Message, Replicated, after_all_jobs};
-use services::machine::{Command, Phase, Services};
+use services::machine::{Command, Done, Job, Operation, Outcome, Phase, Request, Services, Ticket};
 use services::policy::{ClusterPolicy, NodePolicy, Policy};
 
 /// The first version of the rules with evidence for a promotion, and with reports of changes.
 const RULES: u32 = 4;
 
-#[test]
-fn a_new_clone_gets_its_primary_although_a_node_is_absent() {
-    let (clone, primary) = ("clone:db".to_owned(), "service:db".to_owned());
+const SERVICE: &str = "service:db";
+const BOOT: &str = "first";
+
+/// The managers of three nodes, and a policy without services that they have not read yet.
+fn three_managers() -> (Services, ClusterPolicy) {
     let mut services = Services::default();
     services.on_rules(RULES);
     services.on_view([(1, 1), (2, 1), (3, 1)]);
-    let boot = || "first".to_owned();
     for id in 1..=3 {
-        services.on_command(id, Command::Arrive { boot: boot(), arrival: 1, first: true, at: 1 });
+        let arrival = Command::Arrive { boot: BOOT.to_owned(), arrival: 1, first: true, at: 1 };
+        services.on_command(id, arrival);
     }
-    services.on_view([(1, 1), (2, 1)]);
-    services.on_command(1, Command::Off { node: 3, boot: boot(), how: "fenced".to_owned(), at: 1 });
-
     let node = |id| (id, NodePolicy { name: format!("n{id}"), fenced: true, standby: false });
+    (services, ClusterPolicy { nodes: (1..=3).map(node).collect(), ..ClusterPolicy::default() })
+}
+
+fn configure(services: &mut Services, policy: &mut ClusterPolicy) {
+    policy.version += 1;
+    services.on_command(1, Command::Configure(Box::new(policy.clone()), 1));
+}
+
+#[test]
+fn a_new_clone_gets_its_primary_although_a_node_is_absent() {
+    let (mut services, mut policy) = three_managers();
+    services.on_view([(1, 1), (2, 1)]);
+    let (boot, how) = (BOOT.to_owned(), "fenced".to_owned());
+    services.on_command(1, Command::Off { node: 3, boot, how, at: 1 });
+
+    let clone = "clone:db".to_owned();
     let with_clone = Policy { with: Some(clone.clone()), ..Policy::default() };
-    let promotable =
-        ClonePolicy { instance: Policy::default(), primary: Some((primary.clone(), with_clone)) };
-    let policy = ClusterPolicy {
-        version: 1,
-        nodes: (1..=3).map(node).collect(),
-        clones: BTreeMap::from([(clone, promotable)]),
-        ..ClusterPolicy::default()
-    };
-    services.on_command(1, Command::Configure(Box::new(policy), 1));
-    assert_eq!(after_all_jobs(&services).services()[&primary].phase, Phase::Started);
+    let primary = Some((SERVICE.to_owned(), with_clone));
+    policy.clones.insert(clone, ClonePolicy { instance: Policy::default(), primary });
+    configure(&mut services, &mut policy);
+    assert_eq!(after_all_jobs(&services).services()[SERVICE].phase, Phase::Started);
+}
+
+/// Ends all jobs. The service is found on the nodes 1 and 2, and stops only on its owner.
+fn work_with_a_stuck_copy(services: &mut Services) {
+    while let Some((node, service, job, generation)) = jobs(services).into_iter().next() {
+        let result = match job {
+            Job::Stop if services.services()[&service].owner == Some(node) => Outcome::Stopped,
+            Job::Stop => Outcome::NotStopped("busy".to_owned()),
+            _ if node == 3 => Outcome::Absent,
+            _ => Outcome::Runs,
+        };
+        services.on_command(node, Command::Done(Done { service, generation, result, at: 1 }));
+    }
+}
+
+#[test]
+fn a_disabled_copy_with_a_failed_stop_is_not_probed_during_maintenance() {
+    for maintenance in [false, true] {
+        let (mut services, mut policy) = three_managers();
+        policy.services.insert(SERVICE.to_owned(), Policy::default());
+        configure(&mut services, &mut policy);
+        work_with_a_stuck_copy(&mut services);
+        let (ticket, service) = (Ticket { node: 1, number: 1 }, SERVICE.to_owned());
+        let disable = Request { ticket, service: service.clone(), wish: Operation::Disable, at: 1 };
+        services.on_command(1, Command::Ask(disable));
+        work_with_a_stuck_copy(&mut services);
+        policy.maintenance = maintenance;
+        configure(&mut services, &mut policy);
+        work_with_a_stuck_copy(&mut services);
+
+        let generation = services.services()[SERVICE].generation;
+        services.on_command(1, Command::Again { service, generation, at: 2 });
+        let due: Vec<Job> = jobs(&services).into_iter().map(|(_, _, job, _)| job).collect();
+        assert_eq!(due, Vec::from_iter((!maintenance).then_some(Job::Look)));
+    }
 }
 
 #[test]
