@@ -52,8 +52,9 @@ fn work_with_a_stuck_copy(services: &mut Services) {
         let result = match job {
             Job::Stop if services.services()[&service].owner == Some(node) => Outcome::Stopped,
             Job::Stop => Outcome::NotStopped("busy".to_owned()),
-            _ if node == 3 => Outcome::Absent,
-            _ => Outcome::Runs,
+            Job::Look | Job::Watch if node == 3 => Outcome::Absent,
+            Job::Look | Job::Watch => Outcome::Runs,
+            Job::Start => panic!("the running service is adopted"),
         };
         services.on_command(node, Command::Done(Done { service, generation, result, at: 1 }));
     }
