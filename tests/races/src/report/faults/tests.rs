@@ -31,10 +31,7 @@ fn the_page_has_a_row_for_each_fault() {
     let rows: Vec<&str> = PAGE.lines().filter_map(|line| line.strip_prefix("| ")).collect();
     let row = |title: &str| rows.iter().position(|row| row.starts_with(&format!("{title} |")));
     let first = row("fault").expect("the table is in docs/speed.md");
-    // The page states the timeout for a silent host once, below the table.
-    let listed =
-        Fault::ALL.into_iter().filter(|fault| !matches!(fault, Fault::Isolation | Fault::Crash));
-    for (place, fault) in listed.enumerate() {
+    for (place, fault) in Fault::ALL.into_iter().enumerate() {
         assert_eq!(row(fault.title()), Some(first + 1 + place), "{}", fault.title());
     }
 }
