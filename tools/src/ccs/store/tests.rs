@@ -35,13 +35,12 @@ fn backup_and_mode_are_kept() {
 
 #[test]
 fn owner_is_kept_when_root_writes() {
-    let scratch = Scratch::with("one");
-    let path = scratch.conf();
-    if std::os::unix::fs::chown(&path, Some(4711), Some(4712)).is_err() {
-        // Only root can change the owner of a file.
-        assert!(!rustix::process::geteuid().is_root());
+    if !kit::need(rustix::process::geteuid().is_root(), "run as root, to change an owner") {
         return;
     }
+    let scratch = Scratch::with("one");
+    let path = scratch.conf();
+    std::os::unix::fs::chown(&path, Some(4711), Some(4712)).expect("root may do that");
     write(&path, "two").expect("there is room");
     let found = path.metadata().expect("it is there");
     assert_eq!((found.uid(), found.gid()), (4711, 4712));
