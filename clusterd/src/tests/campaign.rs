@@ -234,11 +234,12 @@ fn histories_are_linearizable() {
 
 fn check_histories(has_witness: bool) {
     let (seeds, mut operations, mut paths) = (kit::seeds(0..6), 0, BTreeSet::new());
-    for seed in seeds.clone() {
-        let seen = run(seed, has_witness).unwrap_or_else(|why| panic!("seed {seed}: {why}"));
+    kit::check_seeds(seeds.clone(), |seed| -> Result<(), String> {
+        let seen = run(seed, has_witness)?;
         operations += seen.records.iter().flatten().count();
         paths.extend(seen.paths.iter().filter(|[a, b]| a != b).map(|it| it.map(|it| it.is_some())));
-    }
+        Ok(())
+    });
     println!("seeds {seeds:?}: {operations} operations");
     // A single seed need not move to the ring, and back.
     let has_both = paths.contains(&[true, false]) && paths.contains(&[false, true]);

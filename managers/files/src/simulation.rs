@@ -441,8 +441,9 @@ fn run(variant: Variant, seed: u64, directory: &Path) -> Result<usize, String> {
     let result = catch_unwind(AssertUnwindSafe(|| world.run()));
     interrupt_after(None);
     call_after(None);
-    let result =
-        result.map(|()| world.completed).map_err(|_| world.users.borrow().trace.join("\n"));
+    let result = result.map(|()| world.completed).map_err(|panic| {
+        format!("{}\n{}", kit::panic_message(&*panic), world.users.borrow().trace.join("\n"))
+    });
     drop(world);
     host::unmount(directory);
     result
@@ -465,19 +466,10 @@ fn no_edit_is_lost_and_success_means_that_all_members_have_the_version() {
     let Some(directory) = private_mounts() else { return };
     let seeds = kit::seeds(0..30);
     let (count, mut completed) = (seeds.end - seeds.start, 0);
-    let mut failed = Vec::new();
     let kept = REGRESSIONS.into_iter().filter(|_| kit::chosen_seeds().is_none());
-    for seed in seeds.chain(kept) {
-        match run(Variant::Plain, seed, directory.path()) {
-            Ok(pushes) => completed += pushes,
-            Err(trace) if count == 1 => panic!("{trace}"),
-            Err(_) => {
-                println!("seed {seed} has failed");
-                failed.push(seed);
-            }
-        }
-    }
-    assert_eq!(failed, [0; 0], "repeat one with SEEDS=SEED");
+    kit::check_seeds(seeds.chain(kept), |seed| {
+        run(Variant::Plain, seed, directory.path()).map(|pushes| completed += pushes)
+    });
     println!("{completed} pushes were checked");
     assert!(count < 30 || completed >= 30, "only {completed} pushes were checked");
 }

@@ -14,7 +14,6 @@ mod view;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
 
 use confdb::load::corosync::differences;
 use testbed::scratch::Scratch;
@@ -71,19 +70,4 @@ pub enum Verdict {
 fn applies(name: &str, text: &[u8]) -> bool {
     let read = confdb::load::configuration("corosync.conf", text);
     read.is_ok_and(|read| differences::applying(&read).iter().any(|it| it.name == name))
-}
-
-/// Runs `work` on `threads` threads. Each thread takes jobs from the function that it is given.
-pub fn in_parallel<J: Send>(
-    jobs: impl Iterator<Item = J> + Send,
-    threads: usize,
-    work: impl Fn(&mut dyn FnMut() -> Option<J>) + Sync,
-) {
-    let jobs = Mutex::new(jobs);
-    let next = || jobs.lock().unwrap_or_else(PoisonError::into_inner).next();
-    std::thread::scope(|scope| {
-        for _ in 0..threads {
-            scope.spawn(|| work(&mut || next()));
-        }
-    });
 }

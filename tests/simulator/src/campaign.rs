@@ -3,11 +3,9 @@
 //! Seeds share no state, so the result of a seed does not depend on the other threads.
 
 use core::cell::Cell;
-use core::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use core::time::Duration;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Mutex;
-use std::thread;
 
 use crate::plan::{Kind, Plan};
 use crate::statistics::Statistics;
@@ -44,11 +42,6 @@ pub fn run(plan: Plan, detail: Detail, echo: bool) -> (Statistics, Result<(), Bo
     let result = catch_unwind(AssertUnwindSafe(|| world.run()));
     SEED.set(None);
     let result = result.unwrap_or_else(|panic| {
-        let what = panic
-            .downcast_ref::<String>()
-            .map(String::as_str)
-            .or_else(|| panic.downcast_ref::<&str>().copied())
-            .unwrap_or("a panic without a message");
         Err(Box::new(Violation {
             property: "nobody panics",
             seed,
@@ -56,7 +49,7 @@ pub fn run(plan: Plan, detail: Detail, echo: bool) -> (Statistics, Result<(), Bo
             at: world.now(),
             nodes: Vec::new(),
             messages: Vec::new(),
-            detail: what.into(),
+            detail: kit::panic_message(&*panic).into(),
             tail: Vec::new(),
         }))
     });
@@ -79,7 +72,7 @@ pub fn run_seed(kind: Kind, seed: u64) -> (Statistics, Result<(), Box<Violation>
 /// Parameters of a campaign.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Campaign {
-    /// Kind of the simulated worlds; `None` draws every kind.
+    /// Kind of the simulated worlds.
     pub kind: Kind,
     pub from: u64,
     pub seeds: u64,
@@ -99,33 +92,15 @@ pub struct Outcome {
 
 #[must_use]
 pub fn run_all(campaign: Campaign, progress: impl Fn(u64, Duration) + Sync) -> Outcome {
-    let next = AtomicU64::new(campaign.from);
-    let stop = AtomicBool::new(false);
-    let end = campaign.from.saturating_add(campaign.seeds);
-    let outcome = Mutex::new(Outcome::default());
-    let work = || {
-        while !stop.load(Ordering::Relaxed) {
-            let seed = next.fetch_add(1, Ordering::Relaxed);
-            if seed >= end {
-                break;
-            }
-            let (figures, result) = run_seed(campaign.kind, seed);
-            let mut all = outcome.lock().expect("no thread panicked");
-            all.figures.add(&figures);
-            if let Err(violation) = result {
-                all.violations.push(*violation);
-                let enough = all.violations.len() >= campaign.most_violations;
-                stop.fetch_or(enough, Ordering::Relaxed);
-            }
-            progress(all.figures.seeds, Duration::from_nanos(all.figures.nanos));
-        }
-    };
-    thread::scope(|scope| {
-        for _ in 0..campaign.threads.max(1) {
-            scope.spawn(work);
-        }
+    let seeds = campaign.from..campaign.from.saturating_add(campaign.seeds);
+    let sum = Mutex::new(Statistics::default());
+    let failed = kit::failed_seeds(seeds, campaign.threads, campaign.most_violations, |seed| {
+        let (figures, result) = run_seed(campaign.kind, seed);
+        let mut sum = sum.lock().expect("no thread panicked");
+        sum.add(&figures);
+        progress(sum.seeds, Duration::from_nanos(sum.nanos));
+        result.err().map(|violation| *violation)
     });
-    let mut outcome = outcome.into_inner().expect("no thread panicked");
-    outcome.violations.sort_by_key(|violation| violation.seed);
-    outcome
+    let figures = sum.into_inner().expect("no thread panicked");
+    Outcome { figures, violations: failed.into_values().collect() }
 }

@@ -151,7 +151,8 @@ fn play_with_lying_devices(seed: u64) -> usize {
 #[test]
 fn devices_that_lie_or_answer_late_violate_no_property() {
     let seeds = kit::seeds(0..12);
-    let reports: usize = seeds.clone().map(play_with_lying_devices).sum();
+    let mut reports = 0;
+    kit::check_seeds(seeds.clone(), |seed| reports += play_with_lying_devices(seed));
     println!("{reports} reports in the worlds {seeds:?}");
     assert!(reports > 0);
 }

@@ -102,7 +102,7 @@ fn survive(plan: Plan, faults: &[Fault], rng: &mut Rng) -> Duration {
 
 #[test]
 fn small_unicast_packets_are_enough_for_a_stable_ring() {
-    for seed in kit::seeds(0..12) {
+    kit::check_seeds(kit::seeds(0..12), |seed| {
         let mut rng = Rng::new(seed);
         let mut plan = healthy(seed, rng.size(2, 5));
         plan.timing.token = ms(1_000);
@@ -114,13 +114,13 @@ fn small_unicast_packets_are_enough_for_a_stable_ring() {
             faults.push(Fault::Filter { from, to, port: Port::Data, most });
         }
         survive(plan, &faults, &mut rng);
-    }
+    });
 }
 
 /// These clusters postpone their probe rounds, and send fewer probes and answers.
 #[test]
 fn large_clusters_survive_the_same_faults_and_closed_token_ports() {
-    for seed in kit::seeds(0..3) {
+    kit::check_seeds(kit::seeds(0..3), |seed| {
         let mut rng = Rng::new(seed);
         let (nodes, mtu) = (rng.size(17, 20), rng.size(550, PACKET));
         let limits = match seed % 3 {
@@ -132,12 +132,12 @@ fn large_clusters_survive_the_same_faults_and_closed_token_ports() {
         let paths = pairs(nodes).filter(|(_, to)| (to + first) % nodes < hosts);
         let filter = |(from, to)| limits.map(|(port, most)| Fault::Filter { from, to, port, most });
         survive(healthy(seed, nodes), &paths.flat_map(filter).collect::<Vec<_>>(), &mut rng);
-    }
+    });
 }
 
 #[test]
 fn a_ring_forms_if_each_pair_has_a_working_link() {
-    for seed in kit::seeds(0..6) {
+    kit::check_seeds(kit::seeds(0..6), |seed| {
         let mut rng = Rng::new(seed);
         let plan = Plan { links: rng.size(2, 3), ..healthy(seed, rng.size(3, 5)) };
         let mut faults = Vec::new();
@@ -148,7 +148,7 @@ fn a_ring_forms_if_each_pair_has_a_working_link() {
         }
         let longest = survive(plan, &faults, &mut rng);
         assert!(longest < ms(100), "seed {seed}: a message took {longest:?}");
-    }
+    });
 }
 
 #[test]
@@ -214,10 +214,10 @@ fn a_broken_path_costs_a_large_cluster_little_time_and_linear_work() {
 
 #[test]
 fn nobody_is_evicted_from_a_large_cluster() {
-    for seed in kit::seeds(0..2) {
+    kit::check_seeds(kit::seeds(0..2), |seed| {
         let plan = with_nodes(seed, setting("TRANSPORT_NODES", 17));
         run(plan, Detail::Nothing, false).1.unwrap_or_else(|violation| panic!("{violation}"));
-    }
+    });
 }
 
 #[test]
@@ -232,20 +232,10 @@ fn bugs_in_the_pair_check_are_found() {
         (Planted::BrokenPathsNotChecked, 1),
         (Planted::RepairsIgnored, 1),
     ];
-    for (bug, first) in bugs {
-        let violation = |seed, bug| {
+    kit::check_bugs(bugs, |(bug, first)| {
+        kit::find_bug(bug, first..first + 40, |seed, bug| {
             let plan = Plan { plant: Plant::new(bug), ..with_nodes(seed, 17) };
             run(plan, Detail::Nothing, false).1.err()
-        };
-        let found = (first..first + 40).find_map(|seed| violation(seed, Some(bug)));
-        let found = found.unwrap_or_else(|| panic!("{bug:?} survives"));
-        println!("{bug:?}: seed {}, {}", found.seed, found.property);
-        // The previous test runs the first two seeds without a bug.
-        if found.seed >= 2 {
-            assert!(
-                violation(found.seed, None).is_none(),
-                "{bug:?}: it also fails without the bug"
-            );
-        }
-    }
+        })
+    });
 }

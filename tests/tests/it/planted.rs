@@ -5,11 +5,6 @@
 //!
 //! `PLANTED=DropTail` selects bugs by name, and `SEEDS=0..N` tries more seeds.
 
-use std::collections::BTreeMap;
-use std::sync::Mutex;
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::thread;
-
 use simulator::campaign::run;
 use simulator::plan::{Kind, Plan};
 use simulator::trace::Detail;
@@ -61,13 +56,6 @@ const RELAYS: [Planted; 17] = [
     Planted::DeadKeptByOthers,
 ];
 
-/// The seed and violation that revealed a bug.
-struct Discovery {
-    seed: u64,
-    property: &'static str,
-    detail: String,
-}
-
 /// Kind of worlds in which a bug is visible. Some bugs need many interrupted recoveries, others
 /// need several links.
 fn world(bug: Planted) -> Kind {
@@ -85,14 +73,12 @@ fn world(bug: Planted) -> Kind {
     }
 }
 
-fn find(bug: Planted, seeds: u64) -> Option<Discovery> {
+fn find(bug: Planted, seeds: u64) -> Result<(), String> {
     let first = FIRST.iter().find(|(hard, _)| *hard == bug).map_or(0, |(_, seed)| *seed);
     let first = first.min(seeds);
-    (first..seeds).chain(0..first).find_map(|seed| {
-        let plan = Plan { plant: Plant::new(Some(bug)), ..world(bug).draw(seed) };
-        let violation = run(plan, Detail::Nothing, false).1.err()?;
-        let (property, detail) = (violation.property, violation.detail);
-        Some(Discovery { seed, property, detail })
+    kit::find_bug(bug, (first..seeds).chain(0..first), |seed, planted| {
+        let plan = Plan { plant: Plant::new(planted), ..world(bug).draw(seed) };
+        run(plan, Detail::Nothing, false).1.err()
     })
 }
 
@@ -112,32 +98,5 @@ fn every_planted_bug_is_found() {
         bugs.len() >= 20 || std::env::var("PLANTED").is_ok(),
         "too few bugs for a meaningful result"
     );
-    let (next, found) = (AtomicUsize::new(0), Mutex::new(BTreeMap::new()));
-    thread::scope(|scope| {
-        for _ in 0..2 {
-            scope.spawn(|| {
-                while let Some(bug) = bugs.get(next.fetch_add(1, Ordering::Relaxed)) {
-                    let find = find(*bug, seeds);
-                    let mut found = found.lock().expect("no thread panicked");
-                    found.insert(format!("{bug:?}"), find);
-                }
-            });
-        }
-    });
-    let found = found.into_inner().expect("no thread panicked");
-    let mut failures = Vec::new();
-    for bug in &bugs {
-        let name = format!("{bug:?}");
-        let Some(find) = &found[&name] else {
-            println!("{name:<24}     -  not found");
-            failures.push(format!("{name} survives {seeds} seeds"));
-            continue;
-        };
-        let detail: String = find.detail.lines().take(1).flat_map(str::chars).take(100).collect();
-        println!("{name:<24} {:>5}  {}: {detail}", find.seed, find.property);
-        if let Err(violation) = run(world(*bug).draw(find.seed), Detail::Nothing, false).1 {
-            failures.push(format!("{name}: the world also fails without the bug:\n{violation}"));
-        }
-    }
-    assert!(failures.is_empty(), "{}", failures.join("\n"));
+    kit::check_bugs(bugs, |bug| find(bug, seeds));
 }

@@ -32,30 +32,17 @@ const BUGS: [(&str, &str); 7] = [
     ("RequestSentOnce", "never served"),
 ];
 
-/// Runs the simulation for a seed, and returns the first violation.
-fn violation(seed: u64) -> Option<String> {
-    let mut world = World::new(seed);
-    world.run().err().map(|why| format!("seed {seed}: {why}"))
-}
-
 #[test]
 fn locks_are_exclusive_and_every_request_is_served() {
-    let found: Vec<String> = kit::seeds(0..SEEDS).filter_map(violation).take(3).collect();
-    assert!(found.is_empty(), "{}", found.join("\n"));
+    kit::check_seeds(kit::seeds(0..SEEDS), |seed| World::new(seed).run());
 }
 
 #[test]
 fn every_planted_bug_is_found() {
-    // Each thread has its own bug.
-    let search = |(bug, expected): (&'static str, &str)| {
-        plant(Some(bug));
-        let is_found = |seed: &u64| violation(*seed).is_some_and(|why| why.contains(expected));
-        (bug, (0..MAX_SEEDS).find(is_found))
-    };
-    let found = std::thread::scope(|scope| {
-        let threads = BUGS.map(|bug| scope.spawn(move || search(bug)));
-        threads.map(|thread| thread.join().expect("the search does not panic"))
+    kit::check_bugs(BUGS, |(bug, expected)| {
+        kit::find_bug(bug, 0..MAX_SEEDS, |seed, bug| {
+            plant(bug);
+            World::new(seed).run().err().filter(|why| bug.is_none() || why.contains(expected))
+        })
     });
-    println!("seeds: {found:?}");
-    assert!(found.iter().all(|(_, seed)| seed.is_some()), "{found:?}");
 }

@@ -101,9 +101,8 @@ mod long {
 
     #[test]
     fn histories_are_linearizable_with_guests() {
-        for seed in kit::seeds(0..4) {
-            let result = run_with(seed, seed % 4 == 3, with_guests);
-            result.unwrap_or_else(|why| panic!("seed {seed}: {why}"));
-        }
+        kit::check_seeds(kit::seeds(0..4), |seed| {
+            run_with(seed, seed % 4 == 3, with_guests).map(drop)
+        });
     }
 }

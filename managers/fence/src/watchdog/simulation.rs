@@ -292,13 +292,12 @@ impl World {
 }
 
 fn violation(seed: u64) -> Option<String> {
-    World::new(Plan::draw(seed, true)).run().map(|why| format!("seed {seed}: {why}"))
+    World::new(Plan::draw(seed, true)).run()
 }
 
 #[test]
 fn no_node_is_reported_as_stopped_before_its_watchdog_has_expired() {
-    let found: Vec<String> = kit::seeds(0..SEEDS).filter_map(violation).take(3).collect();
-    assert!(found.is_empty(), "{}", found.join("\n"));
+    kit::check_seeds(kit::seeds(0..SEEDS), |seed| violation(seed).map_or(Ok(()), Err));
 }
 
 #[test]
@@ -311,10 +310,10 @@ fn release_0_3_waits_long_enough_for_a_newer_node() {
 
 #[test]
 fn every_planted_watchdog_bug_is_found() {
-    for (bug, expected) in BUGS {
-        plant(Some(bug));
-        let is_found = |seed: u64| violation(seed).is_some_and(|why| why.contains(expected));
-        assert!((0..SEEDS).any(is_found), "{bug}");
-    }
-    plant(None);
+    kit::check_bugs(BUGS, |(bug, expected)| {
+        kit::find_bug(bug, 0..SEEDS, |seed, bug| {
+            plant(bug);
+            violation(seed).filter(|why| bug.is_none() || why.contains(expected))
+        })
+    });
 }

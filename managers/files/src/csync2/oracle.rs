@@ -158,7 +158,7 @@ fn generated_configurations_select_the_same_files_or_are_refused() {
     let seeds = kit::seeds(0..100);
     let total = seeds.end - seeds.start;
     let (mut with_files, mut refused) = (0, 0);
-    for seed in seeds {
+    kit::check_seeds(seeds, |seed| {
         let rng = &mut Rng::with_seed(seed);
         let names: Vec<&str> = (0..4).map(|_| pick(rng, &NAMES)).collect();
         let file = |_| {
@@ -179,7 +179,7 @@ fn generated_configurations_select_the_same_files_or_are_refused() {
                 refused += 1;
             }
         }
-    }
+    });
     println!("{total} configurations: {with_files} select files, {refused} are refused");
     assert!(with_files > total / 3, "only {with_files} select files, {refused} are refused");
 }

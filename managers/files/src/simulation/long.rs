@@ -37,19 +37,16 @@ const BUGS: [(&str, u64); 23] = [
 #[test]
 fn the_simulation_finds_planted_bugs() {
     let Some(directory) = private_mounts() else { return };
-    let mut missed = Vec::new();
     let only = std::env::var("FILES_BUG").unwrap_or_default();
-    for (bug, first) in BUGS.into_iter().filter(|(bug, _)| bug.contains(&only)) {
-        let finds = |seed: &u64| {
-            planted::plant(Some(bug));
-            let has_failed = run(Variant::Plain, *seed, directory.path()).is_err();
-            planted::plant(None);
-            has_failed && run(Variant::Plain, *seed, directory.path()).is_ok()
-        };
-        match kit::seeds(first..first + 100).find(finds) {
-            Some(seed) => println!("(\"{bug}\", {seed}),"),
-            None => missed.push(bug),
-        }
-    }
-    assert_eq!(missed, [""; 0]);
+    let bugs: Vec<_> = BUGS.into_iter().filter(|(bug, _)| bug.contains(&only)).collect();
+    assert!(!bugs.is_empty(), "FILES_BUG selects no bug");
+    // The searches share one directory, so they cannot run in parallel.
+    let search = |(bug, first)| {
+        kit::find_bug(bug, kit::seeds(first..first + 100), |seed, bug| {
+            planted::plant(bug);
+            run(Variant::Plain, seed, directory.path()).err()
+        })
+    };
+    let missed: Vec<String> = bugs.into_iter().map(search).filter_map(Result::err).collect();
+    assert!(missed.is_empty(), "{}", missed.join("\n"));
 }

@@ -97,14 +97,12 @@ impl World {
 /// Runs the seeds, and then finds a planted bug with one of 30 seeds from `first`.
 fn campaign(variant: Variant, default: Range<u64>, bug: &'static str, first: u64) {
     let Some(directory) = private_mounts() else { return };
-    for seed in kit::seeds(default) {
-        if let Err(trace) = run(variant, seed, directory.path()) {
-            panic!("{trace}\nrepeat it with SEEDS={seed}..{}", seed + 1);
-        }
-    }
-    planted::plant(Some(bug));
-    let found = (first..first + 30).find(|seed| run(variant, *seed, directory.path()).is_err());
-    println!("seed {} finds {bug}", found.expect("no seed finds the bug"));
+    kit::check_seeds(kit::seeds(default), |seed| run(variant, seed, directory.path()).map(drop));
+    let found = kit::find_bug(bug, first..first + 30, |seed, bug| {
+        planted::plant(bug);
+        run(variant, seed, directory.path()).err()
+    });
+    found.unwrap_or_else(|why| panic!("{why}"));
 }
 
 #[test]

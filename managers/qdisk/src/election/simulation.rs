@@ -43,11 +43,7 @@ fn run(seed: u64) -> Result<(), String> {
 
 #[test]
 fn only_one_partition_has_the_votes() {
-    for seed in kit::seeds(0..60) {
-        if let Err(why) = run(seed) {
-            panic!("seed {seed}: {why}");
-        }
-    }
+    kit::check_seeds(kit::seeds(0..60), run);
 }
 
 #[test]
@@ -64,13 +60,12 @@ fn the_simulation_finds_planted_bugs() {
         ("RivalIgnored", 22),
         ("VoteOutlivesClaim", 466),
     ];
-    for (bug, first) in BUGS {
-        plant(Some(bug));
-        let found = (first..first + 500).find(|&seed| run(seed).is_err());
-        plant(None);
-        let seed = found.unwrap_or_else(|| panic!("{bug} is not found"));
-        assert_eq!(run(seed), Ok(()), "seed {seed} also fails without {bug}");
-    }
+    kit::check_bugs(BUGS, |(bug, first)| {
+        kit::find_bug(bug, first..first + 500, |seed, bug| {
+            plant(bug);
+            run(seed).err()
+        })
+    });
 }
 
 /// A new master has the votes before the ring has noticed the loss of the old one, so that the

@@ -150,11 +150,7 @@ fn levels_hold(layout: &Layout<'_>) {
 
 #[test]
 fn services_start_and_stop_in_order_despite_failures() {
-    for seed in kit::seeds(0..3000) {
-        if let Err(why) = catch_unwind(|| world(seed)) {
-            panic!("seed {seed}: {:?}", why.downcast_ref::<String>());
-        }
-    }
+    kit::check_seeds(kit::seeds(0..3000), world);
 }
 
 #[test]

@@ -15,7 +15,7 @@ use std::sync::{Mutex, PoisonError};
 
 use lab::differential::files::Bench;
 use lab::differential::plan::Plan;
-use lab::differential::{Engines, Verdict, generator, history, in_parallel};
+use lab::differential::{Engines, Verdict, generator, history};
 
 const USAGE: &str = "usage: differential files|histories FIRST_SEED COUNT [THREADS [ROOT]]";
 
@@ -64,17 +64,15 @@ fn campaign() -> Result<BTreeMap<String, u64>, String> {
     };
     let seeds = first..first.saturating_add(count);
     match words[0].as_str() {
-        "files" => in_parallel(seeds, threads, |next| {
+        "files" => kit::in_parallel(seeds, threads, |next| {
             let mut bench = Bench::new(&engines);
             while let Some(seed) = next() {
                 let verdict = bench.as_mut().map(|bench| bench.compare(&generator::file(seed)));
                 report(seed, verdict.unwrap_or_else(|why| Verdict::Different(why.clone())));
             }
         }),
-        "histories" => in_parallel(seeds, threads, |next| {
-            while let Some(seed) = next() {
-                report(seed, history::compare(&engines, &Plan::draw(seed, STEPS)));
-            }
+        "histories" => kit::for_each_in_parallel(seeds, threads, |seed| {
+            report(seed, history::compare(&engines, &Plan::draw(seed, STEPS)));
         }),
         _ => return Err(USAGE.to_owned()),
     }

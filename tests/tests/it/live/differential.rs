@@ -3,7 +3,7 @@
 //! The program `differential` runs more seeds, see [`lab::differential`].
 
 use lab::differential::plan::{Change, Conf, Plan, Step};
-use lab::differential::{Engines, Verdict, files, generator, history, in_parallel};
+use lab::differential::{Engines, Verdict, files, generator, history};
 
 /// Returns `None` if live tests are off, or Corosync is not installed.
 fn engines() -> Option<Engines> {
@@ -90,7 +90,7 @@ fn sections_can_be_nested() {
 #[test]
 fn generated_files_differ_only_as_intended() {
     let Some(engines) = engines() else { return };
-    in_parallel(1..=16, 2, |next| {
+    kit::in_parallel(1..=16, 2, |next| {
         let mut bench = files::Bench::new(&engines).expect("the hosts can be created");
         while let Some(seed) = next() {
             if let Verdict::Different(what) = bench.compare(&generator::file(seed)) {

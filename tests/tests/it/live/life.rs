@@ -17,7 +17,6 @@ mod switch;
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Mutex;
-use std::thread;
 
 use lab::internal::Template;
 
@@ -115,18 +114,11 @@ fn play_all(
     lives: Vec<(String, Life)>,
 ) -> Option<BTreeMap<String, Vec<String>>> {
     let (_original, template) = site::installation(release)?;
-    let (waiting, failed) = (Mutex::new(lives.into_iter()), Mutex::new(BTreeMap::new()));
-    let next = || waiting.lock().expect("an iterator does not panic").next();
-    thread::scope(|scope| {
-        for _ in 0..AT_ONCE {
-            scope.spawn(|| {
-                while let Some((name, life)) = next() {
-                    let faults = play(&name, &life, &template);
-                    if !faults.is_empty() {
-                        failed.lock().expect("a map does not panic").insert(name, faults);
-                    }
-                }
-            });
+    let failed = Mutex::new(BTreeMap::new());
+    kit::for_each_in_parallel(lives.into_iter(), AT_ONCE, |(name, life)| {
+        let faults = play(&name, &life, &template);
+        if !faults.is_empty() {
+            failed.lock().expect("a map does not panic").insert(name, faults);
         }
     });
     Some(failed.into_inner().expect("a map does not panic"))

@@ -231,7 +231,7 @@ fn run(seed: u64, statuses: &mut BTreeMap<u8, u32>) {
 #[test]
 fn commands_tell_the_truth_whatever_happens() {
     let mut statuses = BTreeMap::new();
-    kit::seeds(0..12).for_each(|seed| run(seed, &mut statuses));
+    kit::check_seeds(kit::seeds(0..12), |seed| run(seed, &mut statuses));
     assert_eq!(statuses.keys().collect::<Vec<_>>(), [&0, &1, &3], "{statuses:?}");
 }
 

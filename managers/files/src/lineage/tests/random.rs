@@ -84,5 +84,5 @@ fn run(seed: u64) {
 
 #[test]
 fn no_merge_loses_a_change_despite_gaps_in_the_logs() {
-    kit::seeds(0..200).for_each(run);
+    kit::check_seeds(kit::seeds(0..200), run);
 }

@@ -68,10 +68,8 @@ async fn follow(seed: u64) {
     }
 }
 
-#[tokio::test]
-async fn exactly_the_parts_that_were_given_up_are_stopped() {
-    for seed in kit::seeds(0..100) {
-        println!("seed {seed}");
-        follow(seed).await;
-    }
+#[test]
+fn exactly_the_parts_that_were_given_up_are_stopped() {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    kit::check_seeds(kit::seeds(0..100), |seed| runtime.block_on(follow(seed)));
 }

@@ -378,7 +378,7 @@ fn evidence_changes_nothing_else_while_a_manager_of_release_0_4_is_a_member() {
 
 #[test]
 fn random_faults_never_cause_two_primaries_and_end_with_one() {
-    for seed in kit::seeds(0..200) {
+    kit::check_seeds(kit::seeds(0..200), |seed| {
         // A linear congruential generator (Knuth, MMIX).
         let mut state = seed;
         let mut below = |limit: usize| {
@@ -416,7 +416,7 @@ fn random_faults_never_cause_two_primaries_and_end_with_one() {
         cluster.work();
         let (instances, primaries) = cluster.placed();
         assert_eq!((instances, primaries.len()), (vec![1, 2, 3], 1), "seed {seed}");
-    }
+    });
 }
 
 #[test]
