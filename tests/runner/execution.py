@@ -27,6 +27,9 @@ SWITCHES = re.compile(
 #: A result of nextest for the program in `tests/tests/it`, with the modules of the test.
 RESULT = re.compile(rb"\s*PASS .* tests::it (\S+)::\w+$")
 
+#: A result of nextest for a unit test, with its crate.
+CRATE = re.compile(rb"\s*PASS \[.*?\] \(.*?\) ([\w-]+)(::bin/\S+)? ")
+
 #: Seconds for a build, and for a command in addition to three times the minutes of its suite.
 BUILD_TIMEOUT = 3600
 
@@ -124,6 +127,8 @@ class Job:
     skips: int = 0
     #: Paths that may be the files of the tests that have passed in `tests/tests/it`.
     sources: set[str] = field(default_factory=set)
+    #: The crates of the unit tests that have passed.
+    crates: set[str] = field(default_factory=set)
 
     def on_line(self, line: bytes) -> None:
         # The test harness may have begun the line with the name of a test.
@@ -131,6 +136,8 @@ class Job:
         if passed := RESULT.match(line):
             modules = Path(passed[1].decode(errors="replace").replace("::", "/"))
             self.sources.update(f"tests/tests/it/{it}.rs" for it in [modules, *modules.parents])
+        if passed := CRATE.match(line):
+            self.crates.add(passed[1].decode())
         if not self.output.closed:
             self.output.write(line)
             self.output.flush()
@@ -173,6 +180,9 @@ class Runner:
             has_passed = False
         if unlisted := sorted(job.sources & Inputs(self.checkout).other_tests(suite)):
             job.on_line(f"{suite.name} has failed: its tests_in lacks {unlisted[0]}\n".encode())
+            has_passed = False
+        if unlisted := sorted(it for it in job.crates if not suite.names(it)):
+            job.on_line(f"{suite.name} has failed: add {unlisted[0]} to its crates\n".encode())
             has_passed = False
         if reason := self._why_not_recorded(suite, job, inputs, has_passed):
             job.on_line(f"{suite.name} is not recorded: {reason}\n".encode())
@@ -235,4 +245,6 @@ class Runner:
         kept = {name: value for name, value in os.environ.items() if not SWITCHES.fullmatch(name)}
         listed = " | ".join(f"({' '.join(it.tests.split())})" for it in self.table if it.tests)
         own = {"TESTS": " ".join(suite.tests.split()), "LISTED_TESTS": listed}
+        # The runner and the scripts read the output of cargo and nextest.
+        own["CARGO_TERM_COLOR"] = "never"
         return kept | own | ({"CLUSTER_NO_SKIPS": "1"} if self.is_strict else {})

@@ -31,20 +31,20 @@ COMMON = (
     "tests/Cargo.toml",
     "tests/build",
     "tests/nextest",
+    "tests/system",
 )
 
 #: Files that are inputs only for a suite that names them. The row of a suite is hashed separately.
 NAMED_ONLY = (
     TABLE,
-    "managers/files/src/csync2/oracle.rs",
-    "managers/files/src/simulation",
-    "managers/files/src/simulation.rs",
     "managers/services/tests",
     "quorum/tests",
     "tests/arm64",
+    "tests/campaign",
     "tests/checks.sh",
     "tests/commit",
     "tests/debian-13",
+    "tests/drivers",
     "tests/fuzz",
     "tests/fuzzer",
     "tests/kernel/src/bin",
@@ -56,17 +56,20 @@ NAMED_ONLY = (
     "tests/lab/src/differential",
     "tests/libraries",
     "tests/macos",
+    "tests/memory-root",
     "tests/mutants",
     "tests/mutants.txt",
     "tests/new-project",
     RECORD,
     "tests/race",
     "tests/races",
+    "tests/regenerate",
     "tests/runner",
     "tests/scale",
     "tests/semver",
     "tests/soak",
     "tests/src/bin/bench.rs",
+    "tests/storage",
     "tests/stores",
     "tests/surface",
     "tests/tests/it/live/arm64.rs",
@@ -74,6 +77,9 @@ NAMED_ONLY = (
 
 #: Words through which a Rust file can affect code in another one.
 SHARES = re.compile(r"\b(pub|macro_rules|no_mangle|fn main|mod \w+;|impl\b[^{;]*\bfor)(?!\w)")
+
+#: The declaration of a module that only the unit tests of its crate contain.
+TEST_MODULE = re.compile(rb"\n#\[cfg\(test\)\]\n(?:pub\S* )?mod (\w+);")
 
 
 def git(root: Path, *words: str) -> str:
@@ -156,6 +162,18 @@ class Inputs:
         texts = {path: (self._root / path).read_text(errors="replace") for path in paths}
         return {it for it, text in texts.items() if "test]" in text and not SHARES.search(text)}
 
+    @functools.cached_property
+    def _unit_tests(self) -> set[str]:
+        """The source files that no dependent crate compiles, such as simulations."""
+        found = set()
+        for path in (it for it in self._owners if it.endswith(".rs")):
+            parent = re.sub(r"(/lib|/main)?\.rs$", "", path)
+            for name in TEST_MODULE.findall((self._root / path).read_bytes()):
+                module = f"{parent}/{name.decode()}"
+                found.update(self._below(module) + self._below(f"{module}.rs"))
+        # Other crates include some samples.
+        return {it for it in found if it.endswith(".rs")}
+
     def other_tests(self, suite: Suite) -> set[str]:
         """The files with only tests that are no inputs of a suite, because it does not run them."""
         if not suite.tests_in:
@@ -171,6 +189,7 @@ class Inputs:
         """The inputs of a suite. Pages are among them only if the suite names them."""
         crates = self._closure(suite)
         found = {path for path, crate in self._owners.items() if crate in crates}
+        found -= {it for it in found & self._unit_tests if not suite.names(self._owners[it])}
         found -= self.other_tests(suite)
         for prefix in suite.files:
             if "*" in prefix:

@@ -30,6 +30,10 @@ class Suite:
     tests_in: list[str] = field(default_factory=list, repr=False)
     packages: list[str] = field(default_factory=list)
 
+    def names(self, crate: str) -> bool:
+        """Whether the row names the crate itself, so that its unit tests are inputs."""
+        return self.crates == ["*"] or crate in self.crates
+
     @property
     def is_required(self) -> bool:
         """Whether a release needs a pass. Figures depend on the machine, and gate nothing."""

@@ -104,6 +104,23 @@ class Runs(unittest.TestCase):
         self.expect(0, "a", MODULE="own")
         self.expect(1, "a", MODULE="other")
 
+    def test_unit_tests_are_inputs_only_of_suites_that_name_their_crate(self) -> None:
+        self.write("low/lib.rs", "mod rule;\n#[cfg(test)]\npub(crate) mod model;\nmod models;\n")
+        self.write("low/rule.rs", "//! A rule.\n#[cfg(test)]\nmod simulation;\n")
+        self.commit(row("a"), row("b", more='crates = ["low"]'), row("c", more='crates = ["*"]'))
+        self.expect(0, "--all")
+        only_tests = ["model.rs", "rule/simulation/disk.rs"]
+        for path in [*only_tests, "model/sample.conf", "models.rs", "simulation.rs"]:
+            self.write(f"low/{path}", "pub fn f() {}")
+            self.commit()
+            stale = ["b", "c"] if path in only_tests else ["a", "b", "c"]
+            self.assertCountEqual(self.expect(0, "--all"), stale, path)
+
+    def test_a_suite_fails_if_it_runs_unit_tests_of_a_dependency(self) -> None:
+        self.commit(row("a", 'echo "  PASS [   0.1s] ( 1/12) $BINARY rule::tests::one"'))
+        for binary, status in [("top", 0), ("low::api", 0), ("low", 1), ("low::bin/tool", 1)]:
+            self.expect(status, "a", BINARY=binary)
+
     def test_status_ends_quietly_if_its_reader_has_gone(self) -> None:
         self.commit(row("a"))
         reader, writer = os.pipe()
@@ -210,8 +227,8 @@ class Runs(unittest.TestCase):
         self.expect(0, "--all")
 
     def test_switches_of_the_caller_do_not_reach_a_suite(self) -> None:
-        self.commit(row("a", 'test -z "${CLUSTER_BIN:-}"'))
-        self.assertEqual(self.expect(0, "a", CLUSTER_BIN="/old"), ["a"])
+        self.commit(row("a", 'test -z "${CLUSTER_BIN:-}" -a "$CARGO_TERM_COLOR" = never'))
+        self.assertEqual(self.expect(0, "a", CLUSTER_BIN="/old", CARGO_TERM_COLOR="always"), ["a"])
 
     def test_seeds_are_refused_without_a_campaign(self) -> None:
         self.commit(row("a"), row("b", more="batch = 5"))
