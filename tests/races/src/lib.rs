@@ -22,6 +22,7 @@ pub mod meter;
 pub mod race;
 pub mod report;
 pub mod seal;
+mod stacks;
 pub mod steady;
 pub mod swarm;
 pub mod watch;

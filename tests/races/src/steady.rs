@@ -2,14 +2,18 @@
 //!
 //! Times on a shared machine vary by more than ten percent, instruction counts do not. The work
 //! depends only on its arguments, so two runs of the same program have equal results.
+//!
+//! The ring is compared with stored values, and `LinkedStack` with a baseline of the same run.
+
+mod linked;
 
 use std::process::Command;
 
 use super::mesh;
 use lab::record::{Journal, Record};
 
-/// Tolerated increase over the stored value, in percent.
-const TOLERANCE: u64 = 10;
+/// Tolerated increase over a baseline, in percent.
+const TOLERANCE: u64 = 2;
 
 /// Stored values: a line per workload, with its name and the instructions per message.
 pub const STORED_VALUES: &str = include_str!("steady/known.txt");
@@ -61,11 +65,22 @@ impl Work {
     pub fn run(&self, times: u64) {
         mesh::deliver(self.nodes, self.size, self.sealed, self.messages * times);
     }
+}
 
-    /// Instructions per message: the difference between two runs and one run.
-    fn count(&self) -> Result<u64, String> {
-        let (once, twice) = (instructions(self.name, 1)?, instructions(self.name, 2)?);
-        Ok(twice.saturating_sub(once) / self.messages)
+/// Runs the workload with this name `times` times. Returns `None` if there is none.
+#[must_use]
+pub fn run(name: &str, times: u64) -> Option<()> {
+    Work::named(name).map(|work| work.run(times)).or_else(|| linked::run(name, times))
+}
+
+/// Instructions per message: the difference between two runs and one run.
+fn per_message(name: &str, messages: u64) -> Result<u64, String> {
+    let (once, twice) = (instructions(name, 1)?, instructions(name, 2)?);
+    let count = twice.saturating_sub(once) / messages;
+    if count == 0 {
+        Err(format!("{name}: more messages have cost no instructions"))
+    } else {
+        Ok(count)
     }
 }
 
@@ -79,7 +94,9 @@ fn instructions(name: &str, times: u64) -> Result<u64, String> {
         .output()
         .map_err(|error| format!("valgrind: {error}: apt-get install valgrind"))?;
     let output = String::from_utf8_lossy(&ran.stderr);
+    // Callgrind also prints a count after a panic.
     collected(&output)
+        .filter(|_| ran.status.success())
         .ok_or_else(|| format!("valgrind ended with {}: {}", ran.status, output.trim()))
 }
 
@@ -95,29 +112,43 @@ fn known(text: &str, name: &str) -> Option<u64> {
     line.trim().parse().ok()
 }
 
-/// Measures all workloads and compares them with `known_text`. Returns the new values.
+/// Records a count. Returns a text if it exceeds the baseline by more than the tolerance.
+fn compare(
+    name: &'static str,
+    count: u64,
+    baseline: u64,
+    journal: &mut Journal,
+) -> Result<Option<String>, String> {
+    let mut record = Record::new("guard");
+    record
+        .text("path", name)
+        .count("instructions_per_message", count)
+        .count("baseline", baseline)
+        .hundredths("per_cent", count * 10_000 / baseline.max(1));
+    journal.note(&record)?;
+    let is_regression = count * 100 > baseline * (100 + TOLERANCE);
+    Ok(is_regression
+        .then(|| format!("{name}: {count} is more than {TOLERANCE} % above {baseline}")))
+}
+
+/// Measures all workloads, and compares those of the ring with `known_text`. Returns their new
+/// values.
 ///
 /// # Errors
-/// Valgrind is missing, or some workloads exceed the tolerance.
+/// Valgrind is missing, or some workloads fail or exceed the tolerance.
 pub fn guard(known_text: &str, journal: &mut Journal) -> Result<String, String> {
-    let (mut text, mut dearer) = (String::new(), Vec::new());
-    for work in WORKLOADS {
-        let (count, before) = (work.count()?, known(known_text, work.name));
-        let percent = before.map_or(100, |before| count * 100 / before.max(1));
-        let mut record = Record::new("guard");
-        record
-            .text("path", work.name)
-            .count("instructions_per_message", count)
-            .count("known", before.unwrap_or(0))
-            .count("per_cent", percent);
-        journal.note(&record)?;
-        text += &format!("{} {count}\n", work.name);
-        if percent > 100 + TOLERANCE {
-            let before = before.unwrap_or(0);
-            dearer.push(format!("{}: {count} instructions a message, was {before}", work.name));
-        }
+    let (mut text, mut regressions) = (String::new(), linked::regressions(journal)?);
+    for Work { name, messages, .. } in WORKLOADS {
+        let count = per_message(name, messages)?;
+        regressions.extend(compare(
+            name,
+            count,
+            known(known_text, name).unwrap_or(count),
+            journal,
+        )?);
+        text += &format!("{name} {count}\n");
     }
-    if dearer.is_empty() { Ok(text) } else { Err(dearer.join("; ")) }
+    if regressions.is_empty() { Ok(text) } else { Err(regressions.join("; ")) }
 }
 
 #[cfg(test)]

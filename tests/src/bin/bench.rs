@@ -12,8 +12,7 @@ use races::engine::Engine;
 use races::race::faults::Fault;
 use races::race::limit::Flood;
 use races::race::{self, Plan};
-use races::steady::{self, Work};
-use races::{Effort, report, watch};
+use races::{Effort, report, steady, watch};
 
 /// Measure the speed of the ring, alone and compared with Corosync
 #[derive(Debug, Parser)]
@@ -80,7 +79,7 @@ enum Part {
     /// Send multicast datagrams without a protocol
     #[command(hide = true)]
     Flood { size: usize, seconds: u32, receivers: usize, segmented: u8 },
-    /// Count instructions, and fail if a workload exceeds its stored value by more than 10 percent
+    /// Count instructions, and fail if a workload exceeds its baseline by more than 2 percent
     Guard {
         /// Update the stored values in the source tree instead
         #[arg(long)]
@@ -295,11 +294,10 @@ fn swarm(nodes: &[usize], instructions: bool, json: Option<&Path>) -> Vec<String
 }
 
 fn steady(name: &str, times: u64) -> ExitCode {
-    let Some(work) = Work::named(name) else {
+    if steady::run(name, times).is_none() {
         eprintln!("bench steady: no path {name}");
         return ExitCode::FAILURE;
-    };
-    work.run(times);
+    }
     ExitCode::SUCCESS
 }
 

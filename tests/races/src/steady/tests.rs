@@ -24,3 +24,10 @@ fn the_output_of_callgrind_is_parsed() {
     assert_eq!(collected(output), Some(123_456));
     assert_eq!(collected("valgrind: failed"), None);
 }
+
+#[test]
+fn more_than_two_percent_is_a_regression() {
+    let regression = |count| compare("a", count, 1000, &mut Journal::new(None).unwrap()).unwrap();
+    assert_eq!(regression(1020), None);
+    assert_eq!(regression(1021).unwrap(), "a: 1021 is more than 2 % above 1000");
+}
