@@ -3,7 +3,7 @@
 //! Times on a shared machine vary by more than ten percent, instruction counts do not. The work
 //! depends only on its arguments, so two runs of the same program have equal results.
 //!
-//! The ring is compared with stored values, and `LinkedStack` with a baseline of the same run.
+//! Each count is compared with a stored value. `LinkedStack` also has a baseline in the same run.
 
 mod linked;
 
@@ -36,7 +36,7 @@ pub struct Work {
     pub messages: u64,
 }
 
-/// All measured workloads.
+/// The workloads for the ring alone.
 pub const WORKLOADS: [Work; 6] = [
     Work::plain("plain-3x64", 3, 64, 300_000),
     Work::plain("plain-3x1024", 3, 1024, 12_000),
@@ -112,41 +112,45 @@ fn known(text: &str, name: &str) -> Option<u64> {
     line.trim().parse().ok()
 }
 
-/// Records a count. Returns a text if it exceeds the baseline by more than the tolerance.
+/// Records a count beside its named baselines. Returns a text for each one that it exceeds by more
+/// than the tolerance.
 fn compare(
     name: &'static str,
     count: u64,
-    baseline: u64,
+    baselines: impl IntoIterator<Item = (&'static str, u64)>,
     journal: &mut Journal,
-) -> Result<Option<String>, String> {
-    let mut record = Record::new("guard");
-    record
-        .text("path", name)
-        .count("instructions_per_message", count)
-        .count("baseline", baseline)
-        .hundredths("per_cent", count * 10_000 / baseline.max(1));
+) -> Result<Vec<String>, String> {
+    let (mut record, mut regressions) = (Record::new("guard"), Vec::new());
+    record.text("path", name).count("instructions_per_message", count);
+    for (label, baseline) in baselines {
+        record.count(label, baseline);
+        if count * 100 > baseline * (100 + TOLERANCE) {
+            let limit = format!("{TOLERANCE} % above the {label} count of {baseline}");
+            regressions.push(format!("{name}: {count} is more than {limit}"));
+        }
+    }
     journal.note(&record)?;
-    let is_regression = count * 100 > baseline * (100 + TOLERANCE);
-    Ok(is_regression
-        .then(|| format!("{name}: {count} is more than {TOLERANCE} % above {baseline}")))
+    Ok(regressions)
 }
 
-/// Measures all workloads, and compares those of the ring with `known_text`. Returns their new
-/// values.
+/// Measures all workloads and compares them with `known_text`. Returns the new values.
 ///
 /// # Errors
 /// Valgrind is missing, or some workloads fail or exceed the tolerance.
 pub fn guard(known_text: &str, journal: &mut Journal) -> Result<String, String> {
-    let (mut text, mut regressions) = (String::new(), linked::regressions(journal)?);
-    for Work { name, messages, .. } in WORKLOADS {
-        let count = per_message(name, messages)?;
-        regressions.extend(compare(
-            name,
-            count,
-            known(known_text, name).unwrap_or(count),
-            journal,
-        )?);
+    let (mut text, mut regressions) = (String::new(), Vec::new());
+    let mut check = |name, count, direct: Option<u64>| {
         text += &format!("{name} {count}\n");
+        let stored = known(known_text, name).map(|it| ("known", it));
+        let baselines = stored.into_iter().chain(direct.map(|it| ("direct", it)));
+        compare(name, count, baselines, journal).map(|found| regressions.extend(found))
+    };
+    for Work { name, messages, .. } in WORKLOADS {
+        check(name, per_message(name, messages)?, None)?;
+    }
+    for (name, _, messages) in linked::WORKLOADS {
+        let count = |wiring| per_message(&format!("{wiring}-{name}"), messages);
+        check(name, count("linked")?, Some(count("direct")?))?;
     }
     if regressions.is_empty() { Ok(text) } else { Err(regressions.join("; ")) }
 }

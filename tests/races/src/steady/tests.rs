@@ -6,7 +6,10 @@ fn every_workload_has_exactly_one_stored_value() {
         assert!(known(STORED_VALUES, work.name).is_some_and(|count| count > 0), "{}", work.name);
         assert_eq!(Work::named(work.name), Some(work));
     }
-    assert_eq!(STORED_VALUES.lines().count(), WORKLOADS.len());
+    for (name, ..) in linked::WORKLOADS {
+        assert!(known(STORED_VALUES, name).is_some(), "{name}");
+    }
+    assert_eq!(STORED_VALUES.lines().count(), WORKLOADS.len() + linked::WORKLOADS.len());
 }
 
 #[test]
@@ -27,7 +30,10 @@ fn the_output_of_callgrind_is_parsed() {
 
 #[test]
 fn more_than_two_percent_is_a_regression() {
-    let regression = |count| compare("a", count, 1000, &mut Journal::new(None).unwrap()).unwrap();
-    assert_eq!(regression(1020), None);
-    assert_eq!(regression(1021).unwrap(), "a: 1021 is more than 2 % above 1000");
+    let (baselines, mut journal) =
+        ([("known", 2000), ("direct", 1000)], Journal::new(None).unwrap());
+    let mut regressions = |count| compare("a", count, baselines, &mut journal).unwrap();
+    assert_eq!(regressions(1020), [""; 0]);
+    assert_eq!(regressions(1021), ["a: 1021 is more than 2 % above the direct count of 1000"]);
+    assert_eq!(regressions(2041).len(), 2);
 }
