@@ -54,11 +54,15 @@ pub fn check_seeds_in_parallel<V: SeedResult>(
     simulate: impl Fn(u64) -> V + Sync,
 ) {
     let failure = |seed| failure_of(|| simulate(seed));
-    expect_none(&failed_seeds(expect_some(seeds), processors(), MAX_FAILURES, failure));
+    expect_none(&failed_seeds(seeds, processors(), MAX_FAILURES, failure));
 }
 
 /// Runs the seeds on several threads, and returns the failures by seed. After `max_failures`, or
 /// after one if that is 0, only the running seeds finish.
+///
+/// # Panics
+/// If there is no seed, or if `failure` panics.
+#[track_caller]
 pub fn failed_seeds<F: Send>(
     seeds: impl Iterator<Item = u64> + Send,
     threads: usize,
@@ -67,7 +71,7 @@ pub fn failed_seeds<F: Send>(
 ) -> BTreeMap<u64, F> {
     let failures = Mutex::new(BTreeMap::new());
     let locked = || failures.lock().expect("the lock is not poisoned");
-    let seeds = seeds.take_while(|_| locked().len() < max_failures.max(1));
+    let seeds = expect_some(seeds).take_while(|_| locked().len() < max_failures.max(1));
     for_each_in_parallel(seeds, threads, |seed| {
         if let Some(failure) = failure(seed) {
             locked().insert(seed, failure);

@@ -44,4 +44,5 @@ fn a_campaign_without_seeds_fails() {
     let report = "no seed is selected";
     assert_eq!(failure_of(|| check_seeds(0..0, simulate)).unwrap(), report);
     assert_eq!(failure_of(|| check_seeds_in_parallel(0..0, simulate)).unwrap(), report);
+    assert_eq!(failure_of(|| drop(failed_seeds(0..0, 1, 1, Some))).unwrap(), report);
 }
