@@ -73,10 +73,11 @@ fn world(bug: Planted) -> Kind {
     }
 }
 
-fn find(bug: Planted, seeds: u64) -> Result<(), String> {
+fn find(bug: Planted) -> Result<(), String> {
     let first = FIRST.iter().find(|(hard, _)| *hard == bug).map_or(0, |(_, seed)| *seed);
-    let first = first.min(seeds);
-    kit::find_bug(bug, (first..seeds).chain(0..first), |seed, planted| {
+    let seeds = kit::seeds(0..MAX_SEEDS);
+    let first = first.clamp(seeds.start, seeds.end);
+    kit::find_bug(bug, (first..seeds.end).chain(seeds.start..first), |seed, planted| {
         let plan = Plan { plant: Plant::new(planted), ..world(bug).draw(seed) };
         run(plan, Detail::Nothing, false).1.err()
     })
@@ -92,11 +93,10 @@ fn chosen() -> Vec<Planted> {
 
 #[test]
 fn every_planted_bug_is_found() {
-    let seeds = kit::seeds(0..MAX_SEEDS).end;
     let bugs = chosen();
     assert!(
         bugs.len() >= 20 || std::env::var("PLANTED").is_ok(),
         "too few bugs for a meaningful result"
     );
-    kit::check_bugs(bugs, |bug| find(bug, seeds));
+    kit::check_bugs(bugs, find);
 }

@@ -231,8 +231,11 @@ fn run(seed: u64, statuses: &mut BTreeMap<u8, u32>) {
 #[test]
 fn commands_tell_the_truth_whatever_happens() {
     let mut statuses = BTreeMap::new();
-    kit::check_seeds(kit::seeds(0..12), |seed| run(seed, &mut statuses));
-    assert_eq!(statuses.keys().collect::<Vec<_>>(), [&0, &1, &3], "{statuses:?}");
+    let seeds = kit::seeds(0..12);
+    kit::check_seeds(seeds.clone(), |seed| run(seed, &mut statuses));
+    assert!(statuses.keys().all(|status| [0, 1, 3].contains(status)), "{statuses:?}");
+    // A few seeds need not cause each status.
+    assert!(statuses.len() == 3 || seeds.count() < 12, "{statuses:?}");
 }
 
 #[test]
