@@ -79,7 +79,7 @@ NAMED_ONLY = (
 SHARES = re.compile(r"\b(pub|macro_rules|no_mangle|fn main|mod \w+;|impl\b[^{;]*\bfor)(?!\w)")
 
 #: The declaration of a module that only the unit tests of its crate contain.
-TEST_MODULE = re.compile(rb"\n#\[cfg\(test\)\]\n(?:pub\S* )?mod (\w+);")
+TEST_MODULE = re.compile(rb"\n#\[cfg\(test\)\]\n(?:#\[cfg.*\]\n)*(?:pub\S* )?mod (\w+);")
 
 
 def git(root: Path, *words: str) -> str:

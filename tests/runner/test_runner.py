@@ -106,7 +106,7 @@ class Runs(unittest.TestCase):
 
     def test_unit_tests_are_inputs_only_of_suites_that_name_their_crate(self) -> None:
         self.write("low/lib.rs", "mod rule;\n#[cfg(test)]\npub(crate) mod model;\nmod models;\n")
-        self.write("low/rule.rs", "//! A rule.\n#[cfg(test)]\nmod simulation;\n")
+        self.write("low/rule.rs", "//! A rule.\n#[cfg(test)]\n#[cfg(unix)]\nmod simulation;\n")
         self.commit(row("a"), row("b", more='crates = ["low"]'), row("c", more='crates = ["*"]'))
         self.expect(0, "--all")
         only_tests = ["model.rs", "rule/simulation/disk.rs"]
