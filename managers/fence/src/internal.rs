@@ -3,7 +3,7 @@
 
 pub use crate::event_log::{EventLog, FENCING_LOG, LogEntry, SERVICE_LOG, added, read_events};
 use crate::locks::agent::Agent;
-use crate::locks::table::Command;
+use crate::locks::table::{Command, Table};
 pub use crate::power::fuzz::is_usable_cib;
 pub use crate::power::trust::Trust;
 pub use crate::tools::lock::program::cluster_lock;
@@ -17,8 +17,13 @@ pub fn unresponsive(domain: &crate::domain::Domain) -> &[u32] {
 
 /// Adds the Unix time in milliseconds to the commands of a step of the lock agent.
 #[must_use]
-pub fn stamp_lock_commands(agent: &Agent, commands: Vec<Command>, unix: u64) -> Vec<Command> {
-    agent.stamp(commands, unix)
+pub fn stamp_lock_commands(
+    agent: &mut Agent,
+    table: &Table,
+    commands: Vec<Command>,
+    unix: u64,
+) -> Vec<Command> {
+    agent.stamp(table, commands, unix)
 }
 
 /// The process group in the record of a lock, for its fuzz target.

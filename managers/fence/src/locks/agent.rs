@@ -37,6 +37,8 @@ pub struct Agent {
     arrivals: u64,
     /// Commands without an effect yet, and the time of their last transmission.
     sent: BTreeMap<Command, Duration>,
+    /// Commands that wait until the number of the table has reached this Unix time.
+    withheld: BTreeMap<Command, u64>,
     /// Daemons that take part, and the time of their last change.
     daemons: BTreeMap<u32, u32>,
     settled: Duration,
@@ -98,6 +100,7 @@ impl Agent {
             local: BTreeMap::new(),
             arrivals: 0,
             sent: BTreeMap::new(),
+            withheld: BTreeMap::new(),
             daemons: BTreeMap::new(),
             settled: Duration::ZERO,
         }
@@ -200,6 +203,7 @@ impl Agent {
             // Messages in transit are lost with a view.
             (self.daemons, self.settled) = (daemons, now + SETTLE_TIME);
             self.sent.clear();
+            self.withheld.clear();
         }
         self.number = self.number.max(cluster.table.number());
         let wanted = self.wanted(now, cluster);
@@ -210,18 +214,37 @@ impl Agent {
             new.extend(at.is_none().then(|| command.clone()));
             self.sent.insert(command, at.unwrap_or(now));
         }
+        self.withheld.retain(|command, _| self.sent.contains_key(command));
         new
     }
 
     /// Adds the Unix time in milliseconds to the commands of a step. Commands that end the wait for
-    /// an absent node get a report before them, because its numbers are unknown.
-    pub(crate) fn stamp(&self, mut commands: Vec<Command>, unix: u64) -> Vec<Command> {
+    /// an absent node get a report before them, because its numbers are unknown. That report can
+    /// be lost, so they are withheld until the table has its time.
+    pub(crate) fn stamp(
+        &mut self,
+        table: &Table,
+        mut commands: Vec<Command>,
+        unix: u64,
+    ) -> Vec<Command> {
         let frees = |it: &Command| matches!(it, Command::Stopped { .. } | Command::Nodes(_));
         if commands.iter().any(frees) && !matches!(commands.first(), Some(Command::Report(_))) {
             commands.insert(0, Command::Report(self.report()));
         }
         if let Some(Command::Report(report)) = commands.first_mut() {
             report.number = report.number.max(unix);
+        }
+        for command in commands.extract_if(.., |it| frees(it)) {
+            // After a step back of the clock, later reports carry an earlier time.
+            let time = self.withheld.entry(command).or_insert(unix);
+            *time = unix.min(*time);
+        }
+        let must_wait = self.withheld.values().any(|time| table.is_raised_by(*time));
+        if !must_wait || planted!(ProofOvertakesReport) {
+            // Added nodes come first, or a proof could complete the table without them.
+            let mut due = Vec::from_iter(std::mem::take(&mut self.withheld).into_keys());
+            due.sort_by_key(|it| !matches!(it, Command::Nodes(_)));
+            commands.append(&mut due);
         }
         commands
     }

@@ -279,7 +279,8 @@ impl Service {
             let cluster = Cluster { table: &self.state.shared, names, is_stopped };
             let commands = agent.step(now, &cluster);
             let unix = u64::try_from(unix_time().as_millis()).unwrap_or_default();
-            agent.stamp(commands, unix).into_iter().for_each(|command| replica.send(command));
+            let commands = agent.stamp(cluster.table, commands, unix);
+            commands.into_iter().for_each(|command| replica.send(command));
         }
         self.disk.store(self.state.shared.number());
         for (request, number) in agent.requests().filter(|(_, number)| *number > 0) {

@@ -215,6 +215,11 @@ impl Table {
         self.listed && self.unproven().next().is_none() || planted!(GrantsWithoutProof)
     }
 
+    /// Whether a repeated report with this number would raise the number of the next grant.
+    pub(super) const fn is_raised_by(&self, number: u64) -> bool {
+        self.repeats_count && self.number < number
+    }
+
     fn has_entries(&self, id: u32) -> bool {
         self.entries.iter().any(|entry| entry.node == id)
     }

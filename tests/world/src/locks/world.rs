@@ -278,7 +278,7 @@ impl World {
         let cluster = Cluster { table: &manager.copy, names: &self.names, is_stopped };
         let commands = agent.step(Duration::from_millis(self.now * STEP), &cluster);
         let unix = if self.no_clock { 0 } else { self.now };
-        for command in stamp_lock_commands(agent, commands, unix) {
+        for command in stamp_lock_commands(agent, &manager.copy, commands, unix) {
             // Some messages are lost.
             if self.random.u32(0..10) > 0 {
                 self.group.send(id, (self.now + 1) * STEP, &command);

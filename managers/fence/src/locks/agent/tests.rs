@@ -1,3 +1,5 @@
+mod numbers;
+
 use super::is_stopped;
 use crate::domain::{Command, Domain, Host, Proof, Report, Seen};
 
