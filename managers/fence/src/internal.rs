@@ -8,6 +8,7 @@ pub use crate::power::fuzz::is_usable_cib;
 pub use crate::power::trust::Trust;
 pub use crate::tools::lock::program::cluster_lock;
 pub use crate::tools::node::verdict::Verdict;
+pub use crate::watchdog::unannounced::await_announced_watchdog;
 
 /// The ids of the nodes whose `fenced` hangs, as the local one sees it.
 #[must_use]

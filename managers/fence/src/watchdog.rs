@@ -36,6 +36,7 @@ mod service;
 #[cfg(test)]
 mod simulation;
 pub mod table;
+pub(crate) mod unannounced;
 
 use std::path::PathBuf;
 use std::time::Duration;

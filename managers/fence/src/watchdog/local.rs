@@ -8,7 +8,7 @@ use tracing::{info, warn};
 use super::device::Device;
 use super::feeder::Feeder;
 use super::table::{Command, Table};
-use super::{DeviceSettings, Settings, guest};
+use super::{DeviceSettings, Settings, guest, unannounced};
 
 /// Interval between attempts to use the device.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
@@ -66,6 +66,7 @@ impl Local {
         // A stop that was announced is completed, even if the old settings have returned.
         if is_released && self.feeder.deadline().is_none() {
             self.stop();
+            unannounced::clear(&self.run_dir);
         }
         let is_due = is_released && self.running.is_none() && now >= self.retry_at;
         if let Some(wanted) = self.wanted.clone().filter(|_| is_due)

@@ -15,13 +15,13 @@ use common::{outage, service_marker};
 use tokio::sync::{mpsc, oneshot, watch};
 use tracing::warn;
 
-use super::Settings;
 use super::control::{Answer, ControlRequest, PendingRequest, SOCKET};
 use super::feeder::Feeder;
 use super::judge::{Judge, find};
 use super::limit::Timers;
 use super::local::Local;
 use super::table::{Node, Table};
+use super::{Settings, unannounced};
 use crate::tools::HostPaths;
 use crate::tools::domain::has_lockspaces;
 
@@ -70,7 +70,8 @@ impl Watchdog {
                 running.settings.send_replace(settings);
             }
             None if settings.is_some() => *running = Some(self.start(settings, me)?),
-            None => {}
+            // No node is fenced by a watchdog any more.
+            None => unannounced::clear(&self.paths.run_dir),
         }
         drop(running);
         Ok(())
@@ -274,10 +275,22 @@ impl Service {
         if self.local.is_running() && now < until && (self.acts() || reason.is_some()) {
             return;
         }
-        self.local.end(reason);
+        self.local.end(reason.or_else(|| self.mark_unannounced_stop()));
         if let Some((done, _)) = self.stopping.take() {
             // The main loop does not wait any more if the daemon was killed.
             let _ = done.send(());
+        }
+    }
+
+    /// Keeps `rgmanager` from starting, if the others still rely on the watchdog. Returns a reason
+    /// if it must continue after all.
+    fn mark_unannounced_stop(&self) -> Option<&'static str> {
+        if !self.local.is_running() {
+            None
+        } else if unannounced::mark(&self.paths.run_dir).is_err() {
+            Some("the run directory cannot be written")
+        } else {
+            (!self.is_idle()).then_some("rgmanager has just started")
         }
     }
 

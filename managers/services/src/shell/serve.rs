@@ -24,12 +24,13 @@ impl std::error::Error for ClusterDown {}
 /// its services. After SIGHUP it exits immediately and leaves them running for its successor.
 ///
 /// # Errors
-/// The cluster daemon is not running, or another `rgmanager` is running. [`ClusterDown`] if the
-/// daemon has exited.
+/// The cluster daemon is not running, another `rgmanager` is running, or the other nodes rely on a
+/// watchdog that has stopped. [`ClusterDown`] if the daemon has exited.
 pub async fn serve() -> Result<(), Box<dyn std::error::Error>> {
     // Each running agent needs two descriptors, and all services are probed at the same time.
     common::descriptors::raise_limit();
     let paths = HostPaths::of_process();
+    fence::internal::await_announced_watchdog(&paths.run_dir).await?;
     let mut requests = common::control::listen(paths.run_dir.join(control::SOCKET)).await?;
     let mut signals = runtime::signals(&[
         (SignalKind::terminate(), Signal::Stop),
@@ -37,6 +38,8 @@ pub async fn serve() -> Result<(), Box<dyn std::error::Error>> {
         (SignalKind::hangup(), Signal::HandOver),
     ])?;
     let mut manager = Manager::start(paths.clone()).await?;
+    // `fenced` may have stopped the watchdog before this manager had set its own marker.
+    fence::internal::await_announced_watchdog(&paths.run_dir).await?;
     runtime::notify_ready();
     loop {
         match manager.run(&mut requests, &mut signals).await {

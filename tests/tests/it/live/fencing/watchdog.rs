@@ -31,7 +31,7 @@ esac
 "#;
 
 /// Starts `rgmanager`, and a shell that runs the lines of a pipe among the processes of the host.
-const BOOT: &str = "fenced=$!\nrgmanager &\nmkfifo \"$home/shell\"\n\
+const BOOT: &str = "fenced=$!\nrgmanager &\nrgmanager=$!\nmkfifo \"$home/shell\"\n\
                     while read -r line; do eval \"$line\"; done <>\"$home/shell\" &\n";
 
 /// Three hosts with watchdogs. The last one runs a service.
@@ -123,7 +123,7 @@ impl Cluster<'_> {
         assert_eq!(ran.code, Some(0), "{:?}", self.lab.run(0, "fence_tool check"));
     }
 
-    /// Runs a line on the last host. `$fenced` is the id of that process.
+    /// Runs a line on the last host. `$fenced` and `$rgmanager` are the ids of these processes.
     fn on_last(&self, line: &str) {
         let home = self.lab.home(2).dir();
         let done = home.join("done");

@@ -39,6 +39,35 @@ fn a_host_whose_restart_fails_is_reset() {
 }
 
 #[test]
+fn no_service_starts_while_the_others_rely_on_a_watchdog_that_has_stopped() {
+    with_cluster(USUAL, |cluster| {
+        let (lab, owners) = (cluster.lab, cluster.dir.join("owners"));
+        let log = lab.home(2).dir().join("console");
+        let end = |pid| {
+            cluster.on_last(&format!("kill {pid}; while test -e /proc/{pid}/exe; do :; done"));
+        };
+        cluster.armed();
+        end("$rgmanager");
+        lab.written(0, &owners, |text| !text.ends_with("iscsi3\n"));
+        lab.cut(2);
+        lab.agree(&[2]);
+        end("$fenced");
+        lab.written(2, &log, |text| text.contains("the watchdog has stopped"));
+        lab.heal(2);
+        lab.agree(&[0, 1, 2]);
+        cluster.on_last("(rgmanager; echo \"rgmanager has ended with $?\") & :");
+        let text = lab.written(2, &log, |text| text.contains("rgmanager has ended with 1"));
+        assert!(text.contains("rgmanager can start when fenced runs with quorum"), "{text}");
+
+        cluster.on_last("fenced & fence_tool join -t 30; rgmanager & :");
+        lab.written(0, &owners, |text| text.ends_with("iscsi3\n"));
+        cluster.armed();
+        lab.cut(2);
+        cluster.fails_over();
+    });
+}
+
+#[test]
 fn a_long_pause_grace_does_not_reset_the_healthy_hosts() {
     with_cluster(Variant { more: "<cman pause_grace=\"11\"/>", ..USUAL }, |cluster| {
         cluster.armed();
