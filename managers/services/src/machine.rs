@@ -119,7 +119,7 @@ pub(crate) const RULES_3: u32 = 3;
 
 /// Since this version of the rules, a primary is placed only where it may be promoted, there are
 /// health checks, restarts are counted, and one of two nodes becomes a holder only by a start. The
-/// failed stop of a copy is remembered until that copy has stopped.
+/// failed stop of a copy is remembered until that copy has stopped, and the copy occupies its node.
 const RULES_4: u32 = 4;
 
 /// Newest version of the rules that this release supports.

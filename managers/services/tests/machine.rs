@@ -4,7 +4,9 @@ use common::replica::Shared;
 use services::clones::ClonePolicy;
 use services::forecast::jobs;
 use services::internal::{ChangeReport, Message, Replicated, after_all_jobs};
-use services::machine::{Command, Done, Job, Operation, Outcome, Phase, Request, Services, Ticket};
+use services::machine::{
+    Code, Command, Done, Job, Operation, Outcome, Phase, Request, Services, Ticket,
+};
 use services::policy::{ClusterPolicy, NodePolicy, Policy};
 
 /// The first version of the rules with evidence for a promotion, and with reports of changes.
@@ -93,4 +95,51 @@ fn a_report_of_changes_counts_only_if_all_managers_support_it() {
         replica.on_command(1, Message::Changes(report, 7));
         assert_eq!(replica != before, counts, "rules {rules}");
     }
+}
+
+const RIVAL: &str = "service:test";
+
+/// Adds a service that must be apart from [`SERVICE`], which runs on node 1 and is stuck on node 2.
+/// Node 3 is in standby. `on_node_2` is the result of the probe for the new service there.
+fn with_rival(on_node_2: &Outcome) -> Services {
+    let (mut services, mut policy) = three_managers();
+    policy.services.insert(SERVICE.to_owned(), Policy::default());
+    policy.nodes.entry(3).and_modify(|node| node.standby = true);
+    configure(&mut services, &mut policy);
+    work_with_a_stuck_copy(&mut services);
+    let apart = Policy { apart_from: [SERVICE.to_owned()].into(), ..Policy::default() };
+    policy.services.insert(RIVAL.to_owned(), apart);
+    configure(&mut services, &mut policy);
+    for node in 1..=3 {
+        let result = if node == 2 { on_node_2.clone() } else { Outcome::Absent };
+        finish(&mut services, node, RIVAL, result);
+    }
+    services
+}
+
+fn finish(services: &mut Services, node: u32, name: &str, result: Outcome) {
+    let (service, generation) = (name.to_owned(), services.services()[name].generation);
+    services.on_command(node, Command::Done(Done { service, generation, result, at: 1 }));
+}
+
+#[test]
+fn a_service_waits_until_the_stuck_copy_of_its_rival_has_stopped() {
+    let mut services = with_rival(&Outcome::Absent);
+    assert_eq!(services.services()[RIVAL].owner, None);
+    let (service, generation) = (SERVICE.to_owned(), services.services()[SERVICE].generation);
+    services.on_command(1, Command::Again { service, generation, at: 2 });
+    assert_eq!(services.duty(2)[SERVICE].job, Job::Stop);
+    assert_eq!(services.services()[RIVAL].owner, None, "the next stop can fail too");
+    finish(&mut services, 2, SERVICE, Outcome::Stopped);
+    assert_eq!(services.duty(2)[RIVAL].job, Job::Start);
+}
+
+#[test]
+fn a_service_beside_the_stuck_copy_of_its_rival_keeps_running() {
+    let mut services = with_rival(&Outcome::Runs);
+    let ticket = Ticket { node: 1, number: 1 };
+    let restart = Request { ticket, service: RIVAL.to_owned(), wish: Operation::Restart, at: 1 };
+    services.on_command(1, Command::Ask(restart));
+    assert_eq!(services.reply(ticket).map(|reply| reply.code), Some(Code::Domain));
+    assert_eq!(services.duty(2)[RIVAL].job, Job::Watch);
 }

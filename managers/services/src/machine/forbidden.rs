@@ -37,7 +37,8 @@ impl Services {
         if self.is_blocked_by_stray(name) {
             return Some(Code::Fence);
         }
-        let refusal = self.forbidden(name).filter(|_| self.rules >= RULES_1)?;
+        let refusal = self.forbidden(name).or_else(|| self.stuck_rival(name));
+        let refusal = refusal.filter(|_| self.rules >= RULES_1)?;
         Some(if refusal == Refusal::Exclusive {
             Code::Exclusive
         } else if matches!(refusal, Refusal::Elsewhere(_) | Refusal::NoInstance(_)) {
@@ -45,6 +46,13 @@ impl Services {
         } else {
             Code::Domain
         })
+    }
+
+    /// The conflict with a service that has a stuck copy on the owner of this one.
+    fn stuck_rival(&self, name: &str) -> Option<Refusal> {
+        let owner = self.services.get(name)?.owner?;
+        let mut rivals = self.rivals(name).into_iter();
+        rivals.find_map(|(other, _, refusal)| self.has_stuck_copy(other, owner).then_some(refusal))
     }
 
     /// Moves a running service away from a node that the configuration forbids, if another node can

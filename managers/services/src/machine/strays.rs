@@ -50,6 +50,17 @@ impl Services {
         self.failed_stops.get(name).is_some_and(|nodes| nodes.contains(&node))
     }
 
+    /// Whether the service occupies `node` with a copy that has failed to stop. The local state
+    /// comes first, because the record of failed stops follows it.
+    pub(super) fn has_stuck_copy(&self, name: &str, node: u32) -> bool {
+        let is_stuck = match self.services.get(name).and_then(|it| it.local_states.get(&node)) {
+            Some(LocalState::Stuck(_)) => true,
+            Some(LocalState::Clean) => false,
+            Some(LocalState::Runs | LocalState::Remains) | None => self.has_failed_stop(name, node),
+        };
+        is_stuck && self.rules >= RULES_4
+    }
+
     pub(super) fn record_failed_stops(&mut self, name: &str) {
         let Some(service) = self.services.get(name).filter(|_| self.rules >= RULES_4) else {
             return;

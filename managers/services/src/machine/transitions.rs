@@ -374,7 +374,12 @@ impl Services {
         let rivals = self.rivals(name);
         let host = |&id: &u32| {
             let is_there = |(other, it, _): &&(&str, &super::Service, Refusal)| {
-                it.owner == Some(id) || it.target == Some(id) && self.keeps_place(other)
+                // A stuck copy prevents a start, but not the adoption of a running service.
+                let is_adoption = service.owner.is_none()
+                    && service.local_states.get(&id) == Some(&LocalState::Runs);
+                it.owner == Some(id)
+                    || it.target == Some(id) && self.keeps_place(other)
+                    || !is_adoption && self.has_stuck_copy(other, id)
             };
             // A service that was not looked for on the node yet may be found running there, and one
             // that was found there is about to be adopted.
