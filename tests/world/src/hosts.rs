@@ -229,9 +229,10 @@ impl World {
         }
         let up = self.now + self.rng.u64(3000..20_000);
         let delays = [self.rng.u64(50..2000), self.rng.u64(50..2000)];
-        let Host { boot, side, dark, old, supplies, switching, .. } = self.hosts[&id];
+        let Host { boot, side, dark, old, supplies, switching, late_incarnation, .. } =
+            self.hosts[&id];
         let host = Host::new(boot + 1, up, delays);
-        let mut host = Host { side, dark, old, supplies, switching, ..host };
+        let mut host = Host { side, dark, old, supplies, switching, late_incarnation, ..host };
         if !self.calm && self.rng.u32(0..8) == 0 {
             // The access to shared disks cannot be restored, so `fenced` does not join the domain.
             host.fenced.starts = NEVER;

@@ -32,6 +32,8 @@ pub(crate) struct Ledger {
 struct Account {
     /// Times of restarts in place, in seconds.
     restarts: Vec<u64>,
+    /// Times of restarts before the network was split or healed. The managers may still count them.
+    earlier_restarts: Vec<u64>,
     expects: Option<Expected>,
     /// Time of the last failure.
     broke: u64,
@@ -45,6 +47,26 @@ struct Account {
     /// The managers' restart count for this host is uncertain: one restart expired when another was
     /// due, or a request may have been refused.
     blurred: bool,
+}
+
+impl Account {
+    /// Records the host of the service. Restarts are counted per host.
+    fn set_host(&mut self, id: u32) {
+        if self.host.replace(id) != Some(id) {
+            self.clear_restarts();
+            self.blurred = false;
+        }
+    }
+
+    fn clear_restarts(&mut self) {
+        self.restarts.clear();
+        self.earlier_restarts.clear();
+    }
+
+    /// Highest number of restarts that the managers may have counted.
+    const fn max_count(&self) -> usize {
+        self.restarts.len() + self.earlier_restarts.len()
+    }
 }
 
 /// Where a service may start next.
@@ -73,7 +95,7 @@ impl Ledger {
         self.configured = now;
         let is_removed = |name: &str| !policies.services.contains_key(name);
         self.services.retain(|name, account| {
-            !is_removed(name) || account.blurred || !account.restarts.is_empty()
+            !is_removed(name) || account.blurred || account.max_count() > 0
         });
         // A service that returns before its stop has ended keeps its restarts.
         for (_, account) in self.services.iter_mut().filter(|(name, _)| is_removed(name)) {
@@ -97,7 +119,18 @@ impl Ledger {
         expecting.for_each(|account| (account.expects, account.blurred) = (None, true));
     }
 
-    /// Clears the history. The managers have lost their state, or the network was split or healed.
+    /// Clears the history when the network is split or healed, except for the restarts. They still
+    /// count if the state of their partition is kept.
+    pub(crate) fn repartition(&mut self) {
+        for account in self.services.values_mut() {
+            let Account { host, restarts, mut earlier_restarts, .. } = std::mem::take(account);
+            earlier_restarts.extend(restarts);
+            (account.host, account.earlier_restarts) = (host, earlier_restarts);
+        }
+        self.services.retain(|_, account| account.max_count() > 0);
+    }
+
+    /// Clears the history, because the managers have lost their state.
     pub(crate) fn forget(&mut self) {
         self.services.clear();
     }
@@ -120,10 +153,8 @@ impl World {
         let (now, steady) = (self.now / 1000, self.ring_of(id).whole && self.is_member(id));
         let account = self.ledger.services.entry(service.to_owned()).or_default();
         account.broke = self.now;
-        if account.host.replace(id) != Some(id) {
-            // The service was found running on this host. Restarts are counted per host.
-            (account.restarts, account.blurred) = (Vec::new(), false);
-        }
+        // The service may have been found running on this host.
+        account.set_host(id);
         // An operator request may reach the other nodes before the failure does. Without the other
         // nodes, the failure is not counted.
         let is_recent = self.now < account.requested.max(configured) + LATE;
@@ -135,6 +166,8 @@ impl World {
         account.restarts.retain(|at| expires == 0 || now - at < expires);
         let limit = usize::try_from(policy.max_restarts).expect("they are few");
         let again = limit == 0 || account.restarts.len() < limit;
+        account.earlier_restarts.retain(|at| expires == 0 || now - at < expires + MARGIN);
+        account.blurred |= account.restarts.len() < limit && limit <= account.max_count();
         if unsure || account.blurred && limit > 0 {
             account.expects = None;
             return;
@@ -150,7 +183,7 @@ impl World {
             }
             Recovery::RestartDisable => Expected::Nowhere,
             Recovery::Restart => {
-                account.restarts.clear();
+                account.clear_restarts();
                 Expected::NotOn(id)
             }
         });
@@ -246,10 +279,7 @@ impl World {
         }
         let account = self.ledger.services.entry(service.to_owned()).or_default();
         account.expects = None;
-        if account.host.replace(id) != Some(id) {
-            // Restarts are counted per host.
-            (account.restarts, account.blurred) = (Vec::new(), false);
-        }
+        account.set_host(id);
     }
 
     /// Whether the lock of a host may have just taken effect. It is delayed while the view waits

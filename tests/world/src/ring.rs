@@ -96,7 +96,7 @@ impl World {
     pub(crate) fn split(&mut self) {
         let there: BTreeSet<u32> = self.hosts.keys().copied().filter(|_| self.rng.bool()).collect();
         self.log(format_args!("{there:?} do not hear the others"));
-        self.ledger.forget();
+        self.ledger.repartition();
         // The result of a fencing may stay on one side.
         for id in self.hosts.keys().copied().collect::<Vec<_>>() {
             self.forget_work(id);
@@ -135,7 +135,7 @@ impl World {
         if self.hosts.values().any(|host| host.side == 1) {
             self.log(format_args!("all hear each other"));
             // If both partitions were active, the state of only one of them is kept.
-            self.ledger.forget();
+            self.ledger.repartition();
             self.divide(&BTreeSet::new());
         }
     }

@@ -81,6 +81,28 @@ fn the_replicas_agree_after_two_losses_without_a_view() {
 #[test]
 fn a_boot_that_becomes_known_late_gets_a_fencing_of_its_own() {
     check_one(8731);
+    // Here it learns the boot during the first fencing, which then reboots the host.
+    check_one(10_711);
+    check_one(10_830);
+}
+
+/// The fencing of a third host lets one service start, and the other one fail, in the same step.
+#[test]
+fn an_exclusive_service_avoids_a_host_with_a_failed_stop() {
+    check_one(10_912);
+}
+
+/// An idle, quorate host stops `fenced`. Later it runs services without a watchdog, and hangs.
+#[test]
+fn a_watchdog_that_was_stopped_with_quorum_proves_nothing() {
+    check_one(13_716);
+}
+
+/// A service restarts, the network heals, and the next failure exceeds `max_restarts`.
+#[test]
+fn a_restart_during_a_partition_may_count_after_it() {
+    check_one(11_631);
+    check_one(14_777);
 }
 
 /// A new manager stops a primary, and adopts it in the meantime. An instance with old data starts.

@@ -166,7 +166,9 @@ impl World {
         if let Some(until) = *stops {
             feeder.set_watchdog(None, String::new());
             let is_known = acts && feeder.is_released(&manager.copy);
-            if is_known || !self.hosts[&id].marked && !feeder.is_condemned(&manager.copy) {
+            let is_idle = !self.hosts[&id].marked && !feeder.is_condemned(&manager.copy);
+            // As in `finish_stop` of `fenced`, a quorate node announces the stop even when idle.
+            if is_known || is_idle && (!acts || now >= until) {
                 expiries.remove(&id);
             } else if now < until {
                 let (_, command) = feeder.step(elapsed, acts, &manager.copy);
