@@ -212,6 +212,15 @@ pub const ALL: &[Difference] = &[
         scope: Scope::All,
     },
     Difference {
+        name: "edit-before-quorum",
+        subject: "nodes that have never been quorate restart one after the other with an edited \
+                  file without `config_version`",
+        corosync: "uses the new file",
+        clusterd: "may keep the text in use, with a warning, until a reload",
+        reason: "the file of a new host does not outrank that of its cluster",
+        scope: Scope::All,
+    },
+    Difference {
         name: "reload-keeps-quorum",
         subject: "a reload that would cost the quorum, split the cluster, or give nodes different \
                   keys, or that follows a change of votes at runtime",

@@ -71,11 +71,16 @@ fn run(engines: &Engines, plan: &Plan) -> Result<Verdict, Failure> {
     let mut outcomes = [View::default(), View::default()];
     let mut steps = plan.steps.iter().enumerate();
     let mut last: Option<(usize, &Step)> = None;
+    let mut was_quorate = false;
     loop {
         let place = |failure: Failure| failure.at(&format!("after step {last:?}"));
         let [theirs, ours] = settle(&clusters, &now).map_err(place)?;
+        was_quorate |= theirs.values().chain(ours.values()).any(View::is_quorate);
         if theirs != ours || outcomes[0] != outcomes[1] {
             let step = last.map(|(_, step)| step);
+            if !was_quorate && awaits_reload(step, &now, &clusters[1]) {
+                return Ok(Verdict::Intended(["edit-before-quorum"].into()));
+            }
             let name = life::intended(step, [&theirs, &ours], &outcomes);
             return match name.or_else(|| intended(step, &now, [&theirs, &ours], &outcomes)) {
                 Some(name) => Ok(Verdict::Intended([name].into())),
@@ -95,6 +100,12 @@ fn run(engines: &Engines, plan: &Plan) -> Result<Verdict, Failure> {
             both(&mut clusters, |cluster| cluster.write_all(&now.conf))?;
         }
     }
+}
+
+/// Whether a restart without a `config_version` has left a file unused, with a warning.
+fn awaits_reload(step: Option<&Step>, now: &Situation, ours: &Cluster<'_>) -> bool {
+    let warns = |host: &usize| ours.site.log(*host, 50).contains("it has other changes");
+    matches!(step, Some(Step::Restart(_))) && now.conf.version == 0 && now.running.iter().any(warns)
 }
 
 /// Does the same on both clusters at once.

@@ -128,6 +128,30 @@ fn members_without_quorum_do_not_wait_for_a_new_node() {
     cluster.lab.logged(0, "could make two parts of the cluster quorate");
 }
 
+/// `wait_for_all` prevents the quorum.
+#[test]
+fn an_edit_before_the_first_quorum_is_kept_until_a_reload_applies_it() {
+    let Some(mut cluster) = three(0) else { return };
+    (0..2).for_each(|host| cluster.lab.start(host, &[]));
+    cluster.lab.agree(&[0, 1]);
+    cluster.lab.shows(&[0, 1], "no quorum", |it| it.quorum.present == 2 && !it.quorum.quorate);
+    // Node 2 restarts, since the text of node 1 wins a tie.
+    cluster.lab.terminate(1);
+    assert!(cluster.lab.ended(1).success());
+    let new = changed(&cluster.text(1), 900);
+    cluster.edit(1, &new);
+    cluster.lab.start(1, &[]);
+    cluster.lab.logged(1, "it has other changes; copy the right file to all nodes, and reload");
+    cluster.lab.agree(&[0, 1]);
+    assert_eq!(cluster.text(1), new);
+    cluster.edit(0, &new);
+    assert_eq!(cluster.output(0, RELOAD), RELOADED);
+    for host in 0..2 {
+        let is_used = || cluster.key(host, "totem.token") == "totem.token (u32) = 900";
+        cluster.lab.shows(&[host], "the new token", |_| is_used());
+    }
+}
+
 #[test]
 fn a_reload_that_gives_the_first_quorum_replaces_the_other_files() {
     let Some(mut cluster) = listing(&[1, 2, 3, 4], 2) else { return };
