@@ -62,6 +62,13 @@ fn weak_witness() -> Life {
     Life { witness: Witness::Server, ..Life::of(2, [&faults[..], &absence].concat()) }
 }
 
+/// The nodes withdraw the vote of a stopped witness. After its return, a failover needs no consent.
+fn returned_witness() -> Life {
+    let steps = [Step::StopWitness, Cut(1), Start(vec![1]), Step::StartWitness];
+    let failover = [Cut(1), Start(vec![1])];
+    Life { witness: Witness::Server, ..Life::of(2, [&steps[..], &failover].concat()) }
+}
+
 /// Each with the property that release 0.4 violates.
 fn named_lives() -> [(&'static str, Life, Property); 5] {
     [
@@ -79,6 +86,7 @@ fn the_generator_can_produce_the_named_lives() {
         assert!(life.can_be_drawn(), "{life:?}");
     }
     assert!(weak_witness().can_be_drawn());
+    assert!(returned_witness().can_be_drawn());
     assert!(!Life::of(2, [Step::Wipe(1)]).can_be_drawn(), "a running host is not wiped");
 }
 
@@ -125,7 +133,7 @@ fn play_all(
 }
 
 mod long {
-    use super::{Life, named_lives, play_all, weak_witness};
+    use super::{Life, named_lives, play_all, returned_witness, weak_witness};
 
     #[test]
     fn no_host_from_the_past_wins_in_the_named_lives() {
@@ -137,6 +145,13 @@ mod long {
     #[test]
     fn a_witness_that_was_emptied_and_stopped_refuses_an_outdated_node() {
         let lives = vec![("weak-witness".to_owned(), weak_witness())];
+        let Some(failed) = play_all(None, lives) else { return };
+        assert!(failed.is_empty(), "{failed:#?}");
+    }
+
+    #[test]
+    fn a_witness_that_has_returned_allows_a_failover_without_consent() {
+        let lives = vec![("returned-witness".to_owned(), returned_witness())];
         let Some(failed) = play_all(None, lives) else { return };
         assert!(failed.is_empty(), "{failed:#?}");
     }

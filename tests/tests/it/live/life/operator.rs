@@ -174,6 +174,9 @@ impl Operator {
         let was_quorate = self.model.is_quorate();
         self.model.apply(step);
         self.settle(&outdated, !was_quorate)?;
+        if *step == Step::StartWitness && self.model.is_quorate() {
+            self.await_witness_vote()?;
+        }
         if std::mem::take(&mut self.owes_consent) {
             let how = format!("{} continue without consent", names(&self.model.running()));
             self.oracle.violated(Property::OutdatedNodeHasNoVote, how);

@@ -16,6 +16,9 @@ const STATUS_DELAY: Duration = Duration::from_secs(45);
 /// Time after which the operator looks for the reason why the cluster waits.
 const ADVICE_INTERVAL: Duration = Duration::from_secs(8);
 
+/// Time for all nodes to get the vote of a witness that has returned.
+const VOTE_TIMEOUT: Duration = Duration::from_secs(60);
+
 /// Time for a removed host to reach the witness.
 const OBSERVATION: Duration = Duration::from_secs(12);
 
@@ -61,6 +64,25 @@ impl Operator {
             }
             self.site.await_new_owner();
         }
+    }
+
+    /// Waits until all running nodes have the vote of the witness, which the model already counts.
+    /// Nodes retry with a backoff, and a failure before their retry can cost them the quorum.
+    pub(super) fn await_witness_vote(&mut self) -> Result<(), String> {
+        let start = Instant::now();
+        let has_vote = |line: &str| line.starts_with("Witness") && line.contains(" votes; current");
+        for host in self.model.running() {
+            while !self.site.run(host, "cluster status --full").stdout.lines().any(has_vote) {
+                self.oracle.check_safety(&self.site);
+                if start.elapsed() > VOTE_TIMEOUT {
+                    self.attempt(host, "cluster status --full");
+                    self.oracle.violated(Property::Recovers, format!("{} has no vote", name(host)));
+                    return Err("the vote of the witness does not return".to_owned());
+                }
+                self.site.await_new_owner();
+            }
+        }
+        Ok(())
     }
 
     /// The first part of the intended state that is missing. Cheap checks come first.
