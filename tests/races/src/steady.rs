@@ -133,17 +133,17 @@ fn compare(
     Ok(regressions)
 }
 
-/// Measures all workloads and compares them with `known_text`, unless that is empty. Returns the
-/// new values.
+/// Measures all workloads and compares them with `known_text`, if there is one. Returns the new
+/// values.
 ///
 /// # Errors
 /// Valgrind is missing, or some workloads fail, have no stored value or exceed the tolerance.
-pub fn guard(known_text: &str, journal: &mut Journal) -> Result<String, String> {
+pub fn guard(known_text: Option<&str>, journal: &mut Journal) -> Result<String, String> {
     let (mut text, mut regressions) = (String::new(), Vec::new());
     let mut check = |name, count, direct: Option<u64>| {
         text += &format!("{name} {count}\n");
-        let stored = known(known_text, name).map(|it| ("known", it));
-        if stored.is_none() && !known_text.is_empty() {
+        let stored = known_text.and_then(|it| known(it, name)).map(|it| ("known", it));
+        if stored.is_none() && known_text.is_some() {
             return Err(format!("{name} has no count in {STORED_PATH}"));
         }
         let baselines = stored.into_iter().chain(direct.map(|it| ("direct", it)));

@@ -302,7 +302,7 @@ fn steady(name: &str, times: u64) -> ExitCode {
 }
 
 fn guard(write: bool) -> Result<(), String> {
-    let known = if write { "" } else { steady::STORED_VALUES };
+    let known = (!write).then_some(steady::STORED_VALUES);
     let text = steady::guard(known, &mut Journal::new(None)?)?;
     if write {
         let at = steady::STORED_PATH;
