@@ -154,7 +154,7 @@ fn devices_that_lie_or_answer_late_violate_no_property() {
     let mut reports = 0;
     kit::check_seeds(seeds.clone(), |seed| reports += play_with_lying_devices(seed));
     println!("{reports} reports in the worlds {seeds:?}");
-    // A few worlds need not have a silent node.
+    // A run with fewer seeds than the default may have no silent node.
     assert!(reports > 0 || seeds.count() < 12);
 }
 

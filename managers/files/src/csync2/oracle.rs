@@ -181,7 +181,7 @@ fn generated_configurations_select_the_same_files_or_are_refused() {
         }
     });
     println!("{total} configurations: {with_files} select files, {refused} are refused");
-    // A few configurations need not select any file.
+    // A run with fewer seeds than the default may select no file.
     assert!(with_files > total / 3 || total < 100, "too few configurations select files");
 }
 

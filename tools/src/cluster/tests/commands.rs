@@ -234,7 +234,7 @@ fn commands_tell_the_truth_whatever_happens() {
     let seeds = kit::seeds(0..12);
     kit::check_seeds(seeds.clone(), |seed| run(seed, &mut statuses));
     assert!(statuses.keys().all(|status| [0, 1, 3].contains(status)), "{statuses:?}");
-    // A few seeds need not cause each status.
+    // A run with fewer seeds than the default may miss a status.
     assert!(statuses.len() == 3 || seeds.count() < 12, "{statuses:?}");
 }
 
