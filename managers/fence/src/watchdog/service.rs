@@ -1,7 +1,7 @@
 //! The part of `fenced` that feeds the watchdog of this host, and serves `fenced_watchdog`.
 //!
 //! It runs in a thread of its own, so that a slow disk, fence agent or tool never delays the
-//! watchdog. The thread starts only if the configuration uses watchdogs.
+//! watchdog. The thread starts only if the configuration uses watchdogs, or a stop is unannounced.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -69,9 +69,11 @@ impl Watchdog {
             Some(running) => {
                 running.settings.send_replace(settings);
             }
-            None if settings.is_some() => *running = Some(self.start(settings, me)?),
-            // No node is fenced by a watchdog any more.
-            None => unannounced::clear(&self.paths.run_dir),
+            // Even without a watchdog in these settings, the others may still rely on one.
+            None if settings.is_some() || unannounced::is_marked(&self.paths.run_dir) => {
+                *running = Some(self.start(settings, me)?);
+            }
+            None => {}
         }
         drop(running);
         Ok(())
@@ -351,5 +353,22 @@ impl Service {
         };
         // The client may have closed the connection.
         let _ = answer.send(result.map_or_else(Answer::Refused, Answer::Done));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{HostPaths, Watchdog, unannounced};
+
+    /// The configuration of a node without quorum can be older than that of the others.
+    #[tokio::test]
+    async fn a_stop_stays_unannounced_without_quorum_even_if_no_watchdog_is_configured() {
+        let dir = tempfile::tempdir().unwrap();
+        let (run_dir, socket) = (dir.path().to_owned(), dir.path().join("clusterd.sock"));
+        unannounced::mark(&run_dir).unwrap();
+        let watchdog = Watchdog::new(HostPaths { run_dir, socket, ..HostPaths::of_process() });
+        watchdog.configure(None, 1).unwrap();
+        watchdog.stop().await;
+        assert!(unannounced::is_marked(dir.path()));
     }
 }

@@ -23,6 +23,10 @@ pub(super) fn mark(run_dir: &Path) -> io::Result<()> {
     fs::write(run_dir.join(MARKER_FILE), "")
 }
 
+pub(super) fn is_marked(run_dir: &Path) -> bool {
+    run_dir.join(MARKER_FILE).try_exists().unwrap_or(true)
+}
+
 pub(super) fn clear(run_dir: &Path) {
     // Usually there is none. A marker that stays only prevents the start of services.
     let _ = fs::remove_file(run_dir.join(MARKER_FILE));
@@ -34,10 +38,11 @@ pub(super) fn clear(run_dir: &Path) {
 /// They still do after a few seconds. The text has the remedy.
 pub async fn await_announced_watchdog(run_dir: &Path) -> Result<(), &'static str> {
     let start = Instant::now();
-    while run_dir.join(MARKER_FILE).try_exists().unwrap_or(true) {
+    while is_marked(run_dir) {
         if start.elapsed() > ANNOUNCE_TIMEOUT {
             return Err("the other nodes rely on the watchdog of this host, which was stopped \
-                        without quorum; rgmanager can start when fenced runs with quorum");
+                        without quorum; rgmanager can start when fenced runs with quorum, or else \
+                        after a reboot");
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }

@@ -30,7 +30,7 @@ pub async fn serve() -> Result<(), Box<dyn std::error::Error>> {
     // Each running agent needs two descriptors, and all services are probed at the same time.
     common::descriptors::raise_limit();
     let paths = HostPaths::of_process();
-    fence::internal::await_announced_watchdog(&paths.run_dir).await?;
+    await_watchdog(&paths).await?;
     let mut requests = common::control::listen(paths.run_dir.join(control::SOCKET)).await?;
     let mut signals = runtime::signals(&[
         (SignalKind::terminate(), Signal::Stop),
@@ -39,7 +39,7 @@ pub async fn serve() -> Result<(), Box<dyn std::error::Error>> {
     ])?;
     let mut manager = Manager::start(paths.clone()).await?;
     // `fenced` may have stopped the watchdog before this manager had set its own marker.
-    fence::internal::await_announced_watchdog(&paths.run_dir).await?;
+    await_watchdog(&paths).await?;
     runtime::notify_ready();
     loop {
         match manager.run(&mut requests, &mut signals).await {
@@ -47,5 +47,17 @@ pub async fn serve() -> Result<(), Box<dyn std::error::Error>> {
             End::ClusterDown(why) => return Err(ClusterDown(why).into()),
             End::DaemonRestarted => manager = Manager::start(paths.clone()).await?,
         }
+    }
+}
+
+/// Fails while the other nodes rely on a watchdog of this host that has stopped.
+async fn await_watchdog(paths: &HostPaths) -> Result<(), Box<dyn std::error::Error>> {
+    match fence::internal::await_announced_watchdog(&paths.run_dir).await {
+        Ok(()) => Ok(()),
+        // systemd repeats any other failed start, and would start the cluster daemon with it.
+        Err(_) if !paths.socket.exists() => {
+            Err(ClusterDown("the cluster daemon is not running".to_owned()).into())
+        }
+        Err(refusal) => Err(refusal.into()),
     }
 }

@@ -3,7 +3,11 @@
 use kernel::stand_in::Driver;
 use lab::old_release;
 
-use super::{USUAL, Variant, device, with_cluster};
+use super::{Cluster, USUAL, Variant, device, with_cluster};
+
+/// Removes all watchdogs from the configuration.
+const REMOVE: &str = "sed -i 's,<fence><method[^>]*><device[^>]*></method></fence>,,g; \
+                      s/_version=.1./_version=\"2\"/' $CLUSTER_CONF && cman_tool version -r";
 
 #[test]
 fn another_program_cannot_stop_the_watchdog_after_fenced_was_killed() {
@@ -38,32 +42,56 @@ fn a_host_whose_restart_fails_is_reset() {
     });
 }
 
+/// Stops `fenced` on the last host while that is idle and cut off, and connects the host again.
+fn stop_unannounced(cluster: &Cluster<'_>) {
+    let lab = cluster.lab;
+    let end = |pid| {
+        cluster.on_last(&format!("kill {pid}; while test -e /proc/{pid}/exe; do :; done"));
+    };
+    cluster.armed();
+    end("$rgmanager");
+    lab.written(0, &cluster.dir.join("owners"), |text| !text.ends_with("iscsi3\n"));
+    lab.cut(2);
+    lab.agree(&[2]);
+    end("$fenced");
+    let log = lab.home(2).dir().join("console");
+    lab.written(2, &log, |text| text.contains("the watchdog has stopped"));
+    lab.heal(2);
+    lab.agree(&[0, 1, 2]);
+}
+
+/// Starts the managers of the last host, and waits until the service has returned to it.
+fn start_managers(cluster: &Cluster<'_>) {
+    cluster.on_last("fenced & fence_tool join -t 30; rgmanager & :");
+    cluster.lab.written(0, &cluster.dir.join("owners"), |text| text.ends_with("iscsi3\n"));
+}
+
 #[test]
 fn no_service_starts_while_the_others_rely_on_a_watchdog_that_has_stopped() {
     with_cluster(USUAL, |cluster| {
-        let (lab, owners) = (cluster.lab, cluster.dir.join("owners"));
-        let log = lab.home(2).dir().join("console");
-        let end = |pid| {
-            cluster.on_last(&format!("kill {pid}; while test -e /proc/{pid}/exe; do :; done"));
-        };
-        cluster.armed();
-        end("$rgmanager");
-        lab.written(0, &owners, |text| !text.ends_with("iscsi3\n"));
-        lab.cut(2);
-        lab.agree(&[2]);
-        end("$fenced");
-        lab.written(2, &log, |text| text.contains("the watchdog has stopped"));
-        lab.heal(2);
-        lab.agree(&[0, 1, 2]);
+        let (lab, log) = (cluster.lab, cluster.lab.home(2).dir().join("console"));
+        stop_unannounced(cluster);
         cluster.on_last("(rgmanager; echo \"rgmanager has ended with $?\") & :");
         let text = lab.written(2, &log, |text| text.contains("rgmanager has ended with 1"));
         assert!(text.contains("rgmanager can start when fenced runs with quorum"), "{text}");
+        // After status 69, systemd starts neither `rgmanager` nor the cluster daemon again.
+        cluster.on_last("(CLUSTER_SOCKET=$home/none rgmanager; echo \"no daemon: $?\") & :");
+        lab.written(2, &log, |text| text.contains("no daemon: 69"));
 
-        cluster.on_last("fenced & fence_tool join -t 30; rgmanager & :");
-        lab.written(0, &owners, |text| text.ends_with("iscsi3\n"));
+        start_managers(cluster);
         cluster.armed();
         lab.cut(2);
         cluster.fails_over();
+    });
+}
+
+#[test]
+fn services_start_again_if_the_stopped_watchdog_has_left_the_configuration() {
+    with_cluster(USUAL, |cluster| {
+        stop_unannounced(cluster);
+        assert_eq!(cluster.lab.run(0, REMOVE).code, Some(0));
+        start_managers(cluster);
+        assert_eq!(cluster.resets(), [None; 3]);
     });
 }
 
@@ -82,9 +110,7 @@ fn a_long_pause_grace_does_not_reset_the_healthy_hosts() {
 fn a_watchdog_without_a_way_out_is_fed_after_it_has_left_the_configuration() {
     with_cluster(Variant { driver: Driver::Nowayout, ..USUAL }, |cluster| {
         cluster.armed();
-        let remove = "sed -i 's,<fence><method[^>]*><device[^>]*></method></fence>,,g; \
-                      s/_version=.1./_version=\"2\"/' $CLUSTER_CONF && cman_tool version -r";
-        assert_eq!(cluster.lab.run(0, remove).code, Some(0));
+        assert_eq!(cluster.lab.run(0, REMOVE).code, Some(0));
         let log = cluster.lab.home(2).dir().join("console");
         let text = cluster.lab.written(2, &log, |text| text.contains("cannot be stopped"));
         assert!(text.contains("nowayout") && !text.contains("the watchdog has stopped"), "{text}");
