@@ -6,7 +6,6 @@
 
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::thread;
 
 use core::time::Duration;
 
@@ -145,31 +144,22 @@ fn run(change: &str, cut: &Cut, steps: usize, plant: Plant) -> Result<bool, Stri
 fn interrupt_everywhere(plant: Plant) -> (usize, Option<String>) {
     let cuts = cuts();
     let all = CHANGES.iter().flat_map(|change| cuts.iter().map(move |cut| (change, cut)));
-    let all: Vec<_> = all.collect();
-    let (next, runs, wrong) = (AtomicUsize::new(0), AtomicUsize::new(0), Mutex::new(None));
-    thread::scope(|scope| {
-        for _ in 0..2 {
-            scope.spawn(|| {
-                loop {
-                    let number = next.fetch_add(1, Ordering::Relaxed);
-                    let Some(((change, text), (what, cut))) = all.get(number) else { return };
-                    // Each fault has other events, so that together they cover all.
-                    for steps in (number % STRIDE..).step_by(STRIDE) {
-                        if wrong.lock().expect("no thread panicked").is_some() {
-                            return;
-                        }
-                        runs.fetch_add(1, Ordering::Relaxed);
-                        match run(text, cut, steps, plant) {
-                            Ok(true) => break,
-                            Ok(false) => {}
-                            Err(why) => {
-                                let why = format!("{change}, step {steps}, {what}: {why}");
-                                wrong.lock().expect("no thread panicked").get_or_insert(why);
-                            }
-                        }
-                    }
+    let (runs, wrong) = (AtomicUsize::new(0), Mutex::new(None));
+    kit::for_each_in_parallel(all.enumerate(), 2, |(number, ((change, text), (what, cut)))| {
+        // Each fault has other events, so that together they cover all.
+        for steps in (number % STRIDE..).step_by(STRIDE) {
+            if wrong.lock().expect("no thread panicked").is_some() {
+                return;
+            }
+            runs.fetch_add(1, Ordering::Relaxed);
+            match run(text, cut, steps, plant) {
+                Ok(true) => break,
+                Ok(false) => {}
+                Err(why) => {
+                    let why = format!("{change}, step {steps}, {what}: {why}");
+                    wrong.lock().expect("no thread panicked").get_or_insert(why);
                 }
-            });
+            }
         }
     });
     (runs.into_inner(), wrong.into_inner().expect("no thread panicked"))

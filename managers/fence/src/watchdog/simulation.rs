@@ -303,9 +303,10 @@ fn no_node_is_reported_as_stopped_before_its_watchdog_has_expired() {
 #[test]
 fn release_0_3_waits_long_enough_for_a_newer_node() {
     plant(Some("LimitOfRelease03"));
-    let found = (0..SEEDS / 2).find_map(|seed| World::new(Plan::draw(seed, false)).run());
+    kit::check_seeds(kit::seeds(0..SEEDS / 2), |seed| {
+        World::new(Plan::draw(seed, false)).run().map_or(Ok(()), Err)
+    });
     plant(None);
-    assert_eq!(found, None);
 }
 
 #[test]

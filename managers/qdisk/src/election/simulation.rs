@@ -72,14 +72,14 @@ fn the_simulation_finds_planted_bugs() {
 /// remaining node stays quorate all the time.
 #[test]
 fn the_last_node_takes_over_before_the_token_timeout() {
-    for seed in 0..20 {
+    kit::check_seeds(kit::seeds(0..20), |seed| {
         let mut world = World::of(seed, 2);
         world.run_until(30 * SECOND).expect("no violation");
         let master = world.master().expect("a node has the votes");
         world.inject(Fault::Crash(master));
         world.run_until(30 * SECOND + cluster::TOKEN).expect("no violation");
         assert_eq!(world.master(), Some(1 - master), "{}", world.report("too late"));
-    }
+    });
 }
 
 /// The master gives its votes back, and still counts the vote of a member that is paused.
@@ -97,20 +97,22 @@ fn a_node_that_starts_waits_for_the_members_of_a_master_that_it_has_missed() {
         world.inject(Fault::Restart(other));
         world.run_until(90 * SECOND).map(|()| world.master() == Some(other))
     };
-    (0..20).for_each(|seed| assert_eq!(run(seed), Ok(true), "seed {seed}"));
-    plant(Some("FollowerIgnored"));
-    assert!((0..20).any(|seed| run(seed).is_err()));
-    plant(None);
+    kit::check_seeds(kit::seeds(0..20), |seed| assert_eq!(run(seed), Ok(true)));
+    let found = kit::find_bug("FollowerIgnored", 0..20, |seed, bug| {
+        plant(bug);
+        run(seed).err()
+    });
+    assert_eq!(found, Ok(()));
 }
 
 /// A ring in its block would delay the election of each node that starts later.
 #[test]
 fn a_member_that_stops_leaves_no_ring_on_the_disk() {
-    for seed in 0..20 {
+    kit::check_seeds(kit::seeds(0..20), |seed| {
         let mut world = World::of(seed, 2);
         world.run_until(30 * SECOND).expect("no violation");
         let master = world.master().expect("a node has the votes");
         let block = world.stop(1 - master).expect("it has stopped");
-        assert_eq!(block.members.iter().count(), 0, "seed {seed}");
-    }
+        assert_eq!(block.members.iter().count(), 0);
+    });
 }

@@ -1,5 +1,5 @@
 use std::collections::BTreeSet;
-use std::panic::{catch_unwind, resume_unwind};
+use std::panic::resume_unwind;
 
 use common::planted::plant;
 use fastrand::Rng;
@@ -155,10 +155,11 @@ fn services_start_and_stop_in_order_despite_failures() {
 
 #[test]
 fn every_planted_bug_is_found() {
-    for bug in ["SpareCounts", "SpareLeftRunning", "StartAfterFailedStop", "GroundIsStopped"] {
-        plant(Some(bug));
-        let found = (0..3000).any(|seed| catch_unwind(|| world(seed)).is_err());
-        plant(None);
-        assert!(found, "{bug} was not found");
-    }
+    let bugs = ["SpareCounts", "SpareLeftRunning", "StartAfterFailedStop", "GroundIsStopped"];
+    kit::check_bugs(bugs, |bug| {
+        kit::find_bug(bug, 0..3000, |seed, bug| {
+            plant(bug);
+            kit::failure_of(|| world(seed))
+        })
+    });
 }
