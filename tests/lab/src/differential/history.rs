@@ -78,7 +78,8 @@ fn run(engines: &Engines, plan: &Plan) -> Result<Verdict, Failure> {
         was_quorate |= theirs.values().chain(ours.values()).any(View::is_quorate);
         if theirs != ours || outcomes[0] != outcomes[1] {
             let step = last.map(|(_, step)| step);
-            if !was_quorate && awaits_reload(step, &now, &clusters[1]) {
+            if !was_quorate && outcomes[0] == outcomes[1] && awaits_reload(step, &now, &clusters[1])
+            {
                 return Ok(Verdict::Intended(["edit-before-quorum"].into()));
             }
             let name = life::intended(step, [&theirs, &ours], &outcomes);
