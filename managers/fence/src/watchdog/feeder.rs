@@ -74,6 +74,10 @@ impl Feeder {
     /// this node is not in the quorate partition.
     pub fn step(&mut self, now: Duration, acts: bool, table: &Table) -> (bool, Option<Command>) {
         let entry = self.entry(table);
+        // Without settings, this node only withdraws the watchdog of an earlier daemon.
+        if let Some(node) = entry.filter(|_| self.name.is_empty()) {
+            self.name.clone_from(&node.name);
+        }
         let Some(timeout) = self.timeout else {
             let known = entry.map_or((0, ""), |node| (node.timeout, &*node.trouble));
             let is_pending = self.is_renewal_pending(table);
@@ -147,6 +151,17 @@ mod tests {
     use common::replica::Shared;
 
     use super::*;
+
+    #[test]
+    fn a_feeder_without_settings_keeps_the_name_in_the_table() {
+        let (mut feeder, mut table) = (Feeder::new(1, "boot".to_owned(), 7), Table::default());
+        let (name, boot) = ("node1".to_owned(), "boot".to_owned());
+        table.on_command(1, Command::Renew { name, boot, timeout: 10_000, number: 1 });
+        let (_, release) = feeder.step(Duration::ZERO, true, &table);
+        table.on_command(1, release.expect("the release is announced"));
+        assert!(feeder.is_released(&table));
+        assert_eq!(table.nodes()[&1].name, "node1");
+    }
 
     #[test]
     fn a_watchdog_is_not_released_while_a_renewal_may_arrive() {

@@ -144,7 +144,8 @@ struct Service {
     replica: Option<ReplicaHandle<Table>>,
     state: State<Table>,
     local: Local,
-    timers: Timers,
+    /// `None` until a configuration has had a watchdog.
+    timers: Option<Timers>,
     judge: Judge,
     clients: BTreeMap<u64, oneshot::Sender<Answer>>,
     questions: Vec<Question>,
@@ -163,7 +164,7 @@ impl Service {
         let first = u64::try_from(since.as_millis()).unwrap_or_default();
         Self {
             local: Local::new(paths.run_dir.clone(), Feeder::new(me, boot.clone(), first)),
-            timers: Timers::default(),
+            timers: None,
             paths,
             judge: Judge::new(me, first),
             boot,
@@ -226,7 +227,7 @@ impl Service {
             self.local.configure(settings);
         }
         if let Some(Settings { timers, .. }) = settings {
-            self.timers = *timers;
+            self.timers = Some(*timers);
             self.judge.set_token(timers.token);
             self.judge.set_grace(timers.grace);
         }
@@ -316,7 +317,8 @@ impl Service {
         for Question { node, answer, .. } in self.questions.extract_if(.., is_final) {
             let found = find(&node, table);
             let text = |(_, node): (u32, &Node)| {
-                let timeout = self.timers.device_timeout(node.timeout).as_millis();
+                let timers = self.timers.unwrap_or_default();
+                let timeout = timers.device_timeout(node.timeout).as_millis();
                 format!("resets {} after {timeout} ms", node.name)
             };
             // The client may have closed the connection.
@@ -340,6 +342,10 @@ impl Service {
                 return self.questions.push(Question { node, answer, until });
             }
             ControlRequest::Stop { .. } if !trusted => Err("only root may stop a node".to_owned()),
+            // The judge would wait without the token timeout.
+            ControlRequest::Stop { .. } if self.timers.is_none() => {
+                Err("no node has a watchdog in the configuration".to_owned())
+            }
             ControlRequest::Stop { node, boot } => {
                 self.requests += 1;
                 match self.judge.request(self.requests, &node, &boot, &self.state.shared) {
@@ -358,7 +364,17 @@ impl Service {
 
 #[cfg(test)]
 mod tests {
-    use super::{HostPaths, Watchdog, unannounced};
+    use super::*;
+
+    #[test]
+    fn no_reset_is_judged_without_the_timeouts_of_the_cluster() {
+        let mut service = Service::new(HostPaths::of_process(), 1, "boot".to_owned());
+        let ask = ControlRequest::Stop { node: "node2".to_owned(), boot: String::new() };
+        let (answer, mut answered) = oneshot::channel();
+        service.handle(PendingRequest { ask, trusted: true, answer });
+        let Ok(Answer::Refused(why)) = answered.try_recv() else { panic!("it was not refused") };
+        assert_eq!(why, "no node has a watchdog in the configuration");
+    }
 
     /// The configuration of a node without quorum can be older than that of the others.
     #[tokio::test]
