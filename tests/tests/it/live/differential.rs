@@ -191,6 +191,12 @@ mod histories {
     }
 
     #[test]
+    fn a_second_reload_completes_a_removal_that_has_cost_the_quorum() {
+        let steps = vec![Step::Expected(2, 4), Step::Remove { stops_first: false }];
+        assert_history(Conf { version: 5, ..Conf::new(3, "") }, steps);
+    }
+
+    #[test]
     fn a_read_only_directory_permits_reloads_and_restarts() {
         let debug = Change::Sections("logging {\ndebug: off\n}\n");
         let steps = vec![Step::Reload(0, Change::Token(1200)), Step::Restart(debug)];

@@ -126,6 +126,11 @@ impl Cluster<'_> {
         // Corosync has cut that node off, so the command may fail.
         self.site.run(0, &format!("corosync-cfgtool -k {}", host + 1))?;
         self.site.kill(host);
+        // With votes of runtime, that can cost the quorum. The manual then says to reload again.
+        let has_waited = !stops_first && !self.site.is_corosync;
+        if has_waited && now.had_runtime_votes && !self.quorum(0, now)?.is_quorate() {
+            self.succeed(0, RELOAD)?;
+        }
         Ok(())
     }
 
