@@ -190,10 +190,10 @@ fn obstacles(table: &Table, domain: &Domain) -> impl Iterator<Item = String> {
                  {confirm}"
             )
         } else {
-            format!(
-                "{name} was lost, and is not proven to have stopped: wait until it is fenced, or \
-                 {confirm}"
-            )
+            // A fenced node that has returned without a reboot, and has left, is not fenced again.
+            let is_awaited = domain.answers_for(id, &node.boot);
+            let remedy = if is_awaited { "wait until it is fenced" } else { "start it" };
+            format!("{name} was lost, and is not proven to have stopped: {remedy}, or {confirm}")
         }
     })
 }

@@ -3,7 +3,8 @@ use std::process::Command as Shell;
 use common::replica::Shared;
 
 use super::obstacles;
-use crate::domain::{self, Domain, Host, Report, Seen};
+use crate::domain::{self, Domain, Host, Proof, Report, Seen};
+use crate::locks::agent::is_stopped;
 use crate::locks::table::{self, Command, Table};
 
 /// The obstacle of node 2, which takes no part in the lock table.
@@ -30,6 +31,38 @@ fn nobody_is_advised_to_confirm_that_a_member_is_off() {
     assert!(obstacle("two", true, true).ends_with("older than release 0.3 and needs an upgrade"));
     assert!(obstacle("two", true, false).ends_with("on two: systemctl restart fenced"));
     assert!(obstacle("two", false, false).ends_with("off: fence_tool confirm two"));
+}
+
+#[test]
+fn nobody_is_advised_to_wait_for_a_fencing_that_is_over() {
+    let (mut table, mut domain) = (Table::default(), Domain::default());
+    table.on_view([(1, 1), (2, 1)].into_iter());
+    domain.on_rules(domain::RULES);
+    domain.on_view([(1, 1), (2, 1)]);
+    for id in [1, 2] {
+        let boot = id.to_string();
+        let report = table::Report { boot: boot.clone(), ..table::Report::default() };
+        table.on_command(id, Command::Report(report));
+        domain.on_command(id, domain::Command::Join(Host { name: boot.clone(), boot, at: 0 }));
+    }
+    table.on_view([(1, 1)].into_iter());
+    domain.on_view([(1, 1)]);
+    let seen = |member, left| {
+        let nodes = vec![Seen { id: 2, member, left, ..Seen::default() }];
+        domain::Command::Report(Report { nodes, ..Report::default() })
+    };
+    let confirm =
+        || domain::Command::Confirm { node: 2, how: Proof::Acknowledged, at: 0, incarnation: None };
+
+    domain.on_command(1, seen(false, false));
+    assert!(obstacles(&table, &domain).any(|it| it.contains("stopped: wait until it is fenced")));
+    for command in [confirm(), seen(true, false), seen(false, true)] {
+        domain.on_command(1, command);
+    }
+    assert!(!is_stopped(&domain, 2, "2", true) && domain.victims().next().is_none());
+    assert!(obstacles(&table, &domain).any(|it| it.contains("stopped: start it, or once you")));
+    domain.on_command(1, confirm());
+    assert!(is_stopped(&domain, 2, "2", true));
 }
 
 #[test]
