@@ -59,15 +59,15 @@ async fn users_of_a_busy_mount_are_reported() {
     fs::create_dir(&source).unwrap();
     fs::create_dir(&target).unwrap();
     let [from, to] = [&source, &target].map(|path| path.display().to_string());
+    let place = format!("name=\"b\" source=\"{from}\" mountpoint=\"{to}\"");
+    let service = lab.service(&format!("<bind-mount {place}/>")).await;
+    // Only the stop that must fail has a short limit, which a busy machine can exceed.
     let limit = "<action name=\"stop\" timeout=\"2\"/>";
-    let element = format!(
-        "<bind-mount name=\"b\" source=\"{from}\" mountpoint=\"{to}\">{limit}</bind-mount>"
-    );
-    let service = lab.service(&element).await;
+    let limited = lab.service(&format!("<bind-mount {place}>{limit}</bind-mount>")).await;
     assert_eq!(lab.runner.start(&service).await, Outcome::Done);
     let mut user = std::process::Command::new("sleep").arg("1000").current_dir(&target).spawn();
     let user = user.as_mut().unwrap();
-    let Outcome::Failed { resource, reason, .. } = lab.runner.stop(&service).await else {
+    let Outcome::Failed { resource, reason, .. } = lab.runner.stop(&limited).await else {
         panic!("the stop fails")
     };
     let expected = format!("{to} is in use by process {} (sleep of root)", user.id());
