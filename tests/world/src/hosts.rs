@@ -66,8 +66,8 @@ pub(crate) struct Host {
     pub(crate) closing: bool,
     /// The host was lost since it was last stopped, and may be fenced.
     pub(crate) suspect: bool,
-    /// The incarnation for a boot that the domain has learnt only after the loss of the host. It
-    /// may need a fencing of its own.
+    /// The incarnation that a request to guard the host starts after its fencing has begun. It may
+    /// need a fencing of its own.
     pub(crate) late_incarnation: Option<u64>,
     /// The cluster daemon has crashed, and the host has not been in a complete ring since.
     pub(crate) crashed: bool,

@@ -167,11 +167,16 @@ impl World {
 
     /// Sends the request of the manager on host `by` that the domain guards a node.
     fn guard(&mut self, by: u32, node: u32, boot: String) {
-        if let Some(known) = self.domain(by).and_then(|domain| domain.nodes().get(&node))
-            && !boot.is_empty()
-            && known.boot != boot
-            && (known.victim.is_some() || known.is_stopped())
-        {
+        // The two cases in which the manual announces a second fencing.
+        let is_late = |known: &&fence::domain::Node| {
+            if known.boot == boot {
+                known.work.is_some() && known.is_safe() && !known.is_stopped()
+            } else {
+                known.victim.is_some() || known.is_stopped()
+            }
+        };
+        let known = self.domain(by).and_then(|domain| domain.nodes().get(&node));
+        if let Some(known) = known.filter(|_| !boot.is_empty()).filter(is_late) {
             let next = known.incarnation + 1;
             self.hosts.get_mut(&node).expect("it exists").late_incarnation = Some(next);
         }

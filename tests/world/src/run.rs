@@ -86,6 +86,13 @@ fn a_boot_that_becomes_known_late_gets_a_fencing_of_its_own() {
     check_one(10_830);
 }
 
+/// A host hangs while it shuts down, and its fencing begins. It returns and leaves the domain, but
+/// the others have missed the stop of its service.
+#[test]
+fn a_host_that_leaves_during_its_fencing_may_be_fenced_twice() {
+    check_one(witness::FIRST_SEED + 11_073);
+}
+
 /// The fencing of a third host lets one service start, and the other one fail, in the same step.
 #[test]
 fn an_exclusive_service_avoids_a_host_with_a_failed_stop() {
