@@ -235,6 +235,13 @@ impl World {
         // ended.
         let counts =
             worked && connected && by_fenced && !self.fences.managers.contains_key(&victim);
+        if let Caller::Fenced(attempt) = caller
+            && counts
+            && act == Act::Reboot
+        {
+            // A late incarnation gets only one fencing of its own.
+            host.late_incarnation.take_if(|late| *late == attempt.incarnation);
+        }
         if by_manager {
             self.charge(victim);
         }
