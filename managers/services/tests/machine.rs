@@ -85,6 +85,28 @@ fn a_disabled_copy_with_a_failed_stop_is_not_probed_during_maintenance() {
 }
 
 #[test]
+fn only_the_node_with_the_failed_stop_probes_a_disabled_copy() {
+    let (mut services, mut policy) = three_managers();
+    policy.services.insert(SERVICE.to_owned(), Policy::default());
+    configure(&mut services, &mut policy);
+    for node in 1..=3 {
+        finish(&mut services, node, SERVICE, Outcome::Runs);
+    }
+    finish(&mut services, 2, SERVICE, Outcome::NotStopped("busy".to_owned()));
+    let (ticket, service) = (Ticket { node: 1, number: 1 }, SERVICE.to_owned());
+    let disable = Request { ticket, service: service.clone(), wish: Operation::Disable, at: 1 };
+    services.on_command(1, Command::Ask(disable));
+    finish(&mut services, 1, SERVICE, Outcome::Stopped);
+    // The stop on the owner causes one probe of each running copy.
+    finish(&mut services, 3, SERVICE, Outcome::Runs);
+
+    let generation = services.services()[SERVICE].generation;
+    services.on_command(1, Command::Again { service, generation, at: 2 });
+    let due = Vec::from_iter(jobs(&services).into_iter().map(|(node, _, job, _)| (node, job)));
+    assert_eq!(due, [(2, Job::Look)]);
+}
+
+#[test]
 fn a_report_of_changes_counts_only_if_all_managers_support_it() {
     for (rules, counts) in [(RULES - 1, false), (RULES, true)] {
         let mut replica = Replicated::default();
