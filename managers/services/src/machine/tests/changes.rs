@@ -2,8 +2,8 @@
 
 use super::WWW;
 use super::modes::{configure, maintain, new};
-use crate::machine::Services;
 use crate::machine::promotion::Message;
+use crate::machine::{RULES_3, Services};
 
 /// The owner has read the active configuration, and still has to change these services.
 fn report_changes(services: &mut Services, names: &[String]) {
@@ -24,4 +24,28 @@ fn a_change_is_pending_until_the_owner_has_applied_it() {
     assert_eq!(progress(&services), (false, false));
     maintain(&mut services, true);
     assert_eq!(progress(&services), (false, false), "no change is applied during maintenance");
+}
+
+#[test]
+fn a_report_is_due_only_if_it_is_new_and_all_managers_support_it() {
+    let is_due = |services: &Services| {
+        services.due_changes(1, services.policies().version, [].iter(), [].into()).is_some()
+    };
+    let mut services = new();
+    assert!(is_due(&services));
+    report_changes(&mut services, &[]);
+    assert!(!is_due(&services), "the state has this report");
+    services.on_rules(RULES_3);
+    assert!(!is_due(&services), "an older manager cannot read it");
+}
+
+#[test]
+fn only_the_owner_reports_the_missing_resources_of_a_service() {
+    let mut services = new();
+    for (node, expected) in [(2, None), (1, Some(format!("{WWW} runs without fs:a, ip:b")))] {
+        let missing = [(WWW.to_owned(), vec!["fs:a".to_owned(), "ip:b".to_owned()])].into();
+        let report = services.due_changes(node, services.policies().version, [].iter(), missing);
+        services.on_message(node, Message::Changes(report.expect("the report is new"), 4));
+        assert_eq!(services.missing_parts(WWW), expected);
+    }
 }
