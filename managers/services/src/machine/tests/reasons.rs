@@ -63,6 +63,14 @@ fn an_outage_keeps_its_start_through_retries() {
 }
 
 #[test]
+fn a_new_service_does_not_claim_to_have_been_configured_before() {
+    const APP: &str = "service:app";
+    let mut services = current();
+    configure(&mut services, |it| drop(it.services.insert(APP.to_owned(), Policy::default())));
+    assert_eq!(reason(&services, APP), "it starts by itself");
+}
+
+#[test]
 fn a_running_service_does_not_show_a_condition_that_has_ended() {
     const APP: &str = "service:app";
     let mut services = current();
