@@ -40,8 +40,10 @@ fn a_report_is_due_only_if_it_is_new_and_all_managers_support_it() {
 }
 
 #[test]
-fn only_the_owner_reports_the_missing_resources_of_a_service() {
+fn only_the_report_of_the_owner_counts_for_missing_resources() {
     let mut services = new();
+    // The next report of the owner differs from this one only in the missing resources.
+    report_changes(&mut services, &[]);
     for (node, expected) in [(2, None), (1, Some(format!("{WWW} runs without fs:a, ip:b")))] {
         let missing = [(WWW.to_owned(), vec!["fs:a".to_owned(), "ip:b".to_owned()])].into();
         let report = services.due_changes(node, services.policies().version, [].iter(), missing);
