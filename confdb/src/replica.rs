@@ -27,6 +27,7 @@ pub mod output;
 mod peers;
 mod proposal;
 mod report;
+mod transfer;
 pub mod version;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -37,6 +38,7 @@ pub use self::edition::{Digest, Edition, ReplicaState, VersionStatus};
 pub use self::message::{Message, MessageError, ProposalOptions};
 pub use self::output::{Event, Outcome, Output, ProposalError};
 use self::proposal::{Announcement, Incoming, Proposal};
+use self::transfer::Transfer;
 pub use crate::load::text::MAX_TEXT_LEN;
 #[doc(hidden)]
 pub use crate::renamed::replica::*;
@@ -72,16 +74,6 @@ pub struct Replica {
     number: u32,
     tickets: u64,
     outputs: VecDeque<Output>,
-}
-
-#[derive(Clone, Debug)]
-struct Transfer {
-    by: u32,
-    number: u32,
-    incoming: Incoming,
-    ticket: Option<Ticket>,
-    /// Why this node could not use the text so far.
-    failure: Option<String>,
 }
 
 impl Replica {
@@ -186,9 +178,7 @@ impl Replica {
         }
         // The proposal was sent on the old ring, but not delivered.
         self.end_own_proposal(Outcome::Interrupted);
-        if let Some(ticket) = self.transfer.take().and_then(|transfer| transfer.ticket) {
-            self.outputs.push_back(Output::Discard(ticket));
-        }
+        self.end_transfer();
         self.target = None;
     }
 
@@ -406,6 +396,7 @@ impl Replica {
         let tickets = self.tickets + 1;
         let proposal = self.proposal.as_mut();
         let proposal = proposal.filter(|it| it.matches(proposer, number) && it.is_voter(me));
+        let is_proposal = proposal.is_some();
         let (incoming, ticket, own_proposal) = match (proposal, &mut self.transfer) {
             (Some(proposal), _) => {
                 (&mut proposal.incoming, &mut proposal.ticket, !proposal.decided)
@@ -421,8 +412,12 @@ impl Replica {
         *ticket = Some(Ticket(tickets));
         self.tickets = tickets;
         let (edition, text) = (incoming.edition, incoming.text());
-        // A version that the cluster already uses cannot be refused.
-        if let Some(version) = self.conflicting_version(&edition).filter(|_| own_proposal) {
+        // A version that the cluster already uses cannot conflict.
+        let conflict = self.conflicting_version(&edition).filter(|_| own_proposal);
+        if is_proposal && !self.uses_target() {
+            let reason = "it is still fetching the version in use: try again".to_owned();
+            self.on_checked(Ticket(tickets), Err(reason));
+        } else if let Some(version) = conflict {
             let reason =
                 format!("version {version} was accepted here before and may already be active");
             self.on_checked(Ticket(tickets), Err(reason));
@@ -438,6 +433,8 @@ impl Replica {
     fn switch(&mut self, proposal: &Proposal) {
         let (edition, key_fingerprint) = (proposal.incoming.edition, proposal.key_fingerprint());
         self.target = Some(edition);
+        // If the new version is that of this node, no offer replaces the transfer of the old one.
+        self.end_transfer();
         self.kept_votes = ProposalOptions::decode(proposal.number).keeps_votes;
         for voter in &proposal.voters {
             if let Some(state) = self.ring.get_mut(voter) {
@@ -482,75 +479,6 @@ impl Replica {
     fn end_own_proposal(&mut self, outcome: Outcome) {
         if self.own_proposal.take().is_some() {
             self.outputs.push_back(Output::ProposalEnded(outcome));
-        }
-    }
-
-    // -- transfer -------------------------------------------------------------------------------
-
-    /// Sends the current version to nodes with an older one. Only the first node that has it does
-    /// so.
-    fn offer(&mut self) {
-        let Some(edition) = self.target else { return };
-        let holder = self.ring.iter().find(|(_, state)| state.edition == edition);
-        if holder.map(|(node, _)| *node) != Some(self.me) || self.state.edition != edition {
-            return;
-        }
-        let behind = self.behind(&edition);
-        if behind.iter().all(|node| self.offered.get(node) == Some(&edition)) {
-            return;
-        }
-        self.offered.extend(behind.into_iter().map(|node| (node, edition)));
-        let text = Arc::clone(&self.text);
-        let Some(size) = text_len(&text) else { return };
-        let number = self.next_number();
-        self.send(Message::Offer { number, edition, size }, false);
-        self.send_parts(number, &text);
-    }
-
-    /// Nodes with an older version.
-    fn behind(&self, edition: &Edition) -> Vec<u32> {
-        let is_behind = |state: &ReplicaState| {
-            VersionStatus::of(&state.edition, edition) == VersionStatus::Behind
-        };
-        let behind = self.ring.iter().filter(|(_, state)| is_behind(state));
-        behind.map(|(node, _)| *node).collect()
-    }
-
-    fn on_offer(&mut self, by: u32, sent: Announcement) {
-        if self.target != Some(sent.edition) {
-            return;
-        }
-        // If this node has to send versions later, these nodes do not need this one again.
-        let behind = self.behind(&sent.edition);
-        self.offered.extend(behind.into_iter().map(|node| (node, sent.edition)));
-        // Compare with the local version, since the last state message may not have been delivered
-        // yet.
-        let wanted = VersionStatus::of(&self.state.edition, &sent.edition) == VersionStatus::Behind;
-        let same = |transfer: &Transfer| transfer.incoming.edition == sent.edition;
-        if !wanted || self.transfer.as_ref().is_some_and(same) {
-            return;
-        }
-        let incoming = Incoming::new(sent.edition, sent.size);
-        let transfer = Transfer { by, number: sent.number, incoming, ticket: None, failure: None };
-        if let Some(old) = self.transfer.replace(transfer) {
-            self.outputs.extend(old.ticket.map(Output::Discard));
-        }
-    }
-
-    /// Uses a version of the cluster if this node can. Otherwise the next check may succeed.
-    fn finish_transfer(&mut self, ticket: Ticket, transfer: Transfer, result: Result<u64, String>) {
-        match result {
-            Ok(key_fingerprint) => {
-                self.adopt(ticket, &transfer.incoming, key_fingerprint, transfer.by);
-                self.outputs.push_back(Output::Announce);
-            }
-            Err(reason) => {
-                let version = transfer.incoming.edition.version;
-                if transfer.failure.as_ref() != Some(&reason) {
-                    self.report(Event::CatchUpFailed { version, reason: reason.clone() });
-                }
-                self.transfer = Some(Transfer { failure: Some(reason), ..transfer });
-            }
         }
     }
 

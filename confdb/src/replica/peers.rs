@@ -13,6 +13,13 @@ impl Replica {
         Some(VersionStatus::of(&held.edition, target))
     }
 
+    /// Whether this node uses the version of the cluster. [`Replica::status`] is still based on its
+    /// former version until its announcement is delivered.
+    pub(super) fn uses_target(&self) -> bool {
+        let status = self.target.map(|target| VersionStatus::of(&self.state.edition, &target));
+        status == Some(VersionStatus::Current)
+    }
+
     /// Lets a node whose `corosync.conf` is ahead of the cluster announce the lowest version, so
     /// that it receives the text in use and becomes a member. Does nothing on other nodes.
     pub fn defer_to_cluster(&mut self) {

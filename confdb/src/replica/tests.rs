@@ -3,6 +3,7 @@ use proptest::prelude::*;
 use super::*;
 
 mod decided;
+mod orders;
 
 /// Several replicas, and the total order of their messages.
 struct Cluster {
