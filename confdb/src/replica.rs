@@ -397,7 +397,7 @@ impl Replica {
         let proposal = self.proposal.as_mut();
         let proposal = proposal.filter(|it| it.matches(proposer, number) && it.is_voter(me));
         let is_proposal = proposal.is_some();
-        let (incoming, ticket, own_proposal) = match (proposal, &mut self.transfer) {
+        let (incoming, ticket, may_conflict) = match (proposal, &mut self.transfer) {
             (Some(proposal), _) => {
                 (&mut proposal.incoming, &mut proposal.ticket, !proposal.decided)
             }
@@ -413,8 +413,9 @@ impl Replica {
         self.tickets = tickets;
         let (edition, text) = (incoming.edition, incoming.text());
         // A version that the cluster already uses cannot conflict.
-        let conflict = self.conflicting_version(&edition).filter(|_| own_proposal);
+        let conflict = self.conflicting_version(&edition).filter(|_| may_conflict);
         if is_proposal && !self.uses_target() {
+            // The caller keeps only one checked text, so a node cannot accept while it fetches.
             let reason = "it is still fetching the version in use: try again".to_owned();
             self.on_checked(Ticket(tickets), Err(reason));
         } else if let Some(version) = conflict {
@@ -433,7 +434,7 @@ impl Replica {
     fn switch(&mut self, proposal: &Proposal) {
         let (edition, key_fingerprint) = (proposal.incoming.edition, proposal.key_fingerprint());
         self.target = Some(edition);
-        // If the new version is that of this node, no offer replaces the transfer of the old one.
+        // A node that already has the new version gets no offer that would end its transfer.
         self.end_transfer();
         self.kept_votes = ProposalOptions::decode(proposal.number).keeps_votes;
         for voter in &proposal.voters {

@@ -13,8 +13,8 @@ impl Replica {
         Some(VersionStatus::of(&held.edition, target))
     }
 
-    /// Whether this node uses the version of the cluster. [`Replica::status`] is still based on its
-    /// former version until its announcement is delivered.
+    /// Whether this node uses the version of the cluster. Until its announcement is delivered,
+    /// [`Replica::status`] compares the version that this node had before.
     pub(super) fn uses_target(&self) -> bool {
         let status = self.target.map(|target| VersionStatus::of(&self.state.edition, &target));
         status == Some(VersionStatus::Current)

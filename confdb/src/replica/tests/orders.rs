@@ -158,7 +158,7 @@ fn a_member_does_not_return_to_the_text_that_it_was_fetching() {
     ring.assert_all_become_members();
 }
 
-/// The others take node 3 for current until it announces their former text.
+/// The others consider node 3 current until it announces their former text.
 #[test]
 fn a_node_that_has_just_fetched_the_former_text_joins_despite_the_next_proposal() {
     let mut ring = switched_during_a_transfer();

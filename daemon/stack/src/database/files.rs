@@ -9,8 +9,8 @@
 //! Requests that meet another proposal are repeated after its end, since Proxmox VE reloads on all
 //! nodes at once. So a late request cannot restore an old file.
 //!
-//! A survey needs no timeout: the shell limits the time for reading a file, and the loss of a node
-//! ends the ring.
+//! A survey needs no timeout: the shell limits the time for reading a file, the loss of a node ends
+//! the ring, and a node that announces another version is skipped.
 
 mod message;
 mod postponed;
@@ -347,7 +347,15 @@ impl Database {
                 | FileMessage::Postpone { .. } => {}
             }
         }
+        self.skip_outdated_nodes(outbox);
         self.resume_postponed();
+    }
+
+    /// Stops waiting for nodes that have announced another version since the query. They ignore it.
+    fn skip_outdated_nodes(&mut self, outbox: &mut Outbox) {
+        let Some(survey) = &mut self.files.survey else { return };
+        survey.missing.retain(|node| self.replica.current().any(|id| id == node.get()));
+        self.decide(outbox);
     }
 
     /// Repeats requests that have waited for the end of a proposal. Call this after the output of

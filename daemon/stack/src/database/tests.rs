@@ -1,3 +1,4 @@
+use confdb::replica::version::revised;
 use proptest::prelude::*;
 use quorum::Votes;
 use totem::{Identity, Limits, Timing};
@@ -17,6 +18,13 @@ fn ring(seq: u64) -> RingId {
 }
 
 fn database() -> Database {
+    database_with(StoredConfiguration {
+        text: b"text".as_slice().into(),
+        ..StoredConfiguration::default()
+    })
+}
+
+fn database_with(held: StoredConfiguration) -> Database {
     let identity = Identity { me: node(1), boot: 1, weight: 1, seed: 1 };
     let limits = Limits::for_packet(1400);
     let votes = [(node(1), Votes::ONE)].into();
@@ -30,10 +38,7 @@ fn database() -> Database {
         voting: quorum::Config::new(node(1), votes, None, false).expect("valid"),
         disallowed: false,
         shutdown_timeout: std::time::Duration::from_secs(5),
-        held: StoredConfiguration {
-            text: b"text".as_slice().into(),
-            ..StoredConfiguration::default()
-        },
+        held,
         shown: Shown::default(),
     })
 }
@@ -61,6 +66,42 @@ fn an_introduction_contains_the_replica_state_and_the_hello() {
         Ok(Received::Nothing),
         "of a ring that ended"
     );
+}
+
+/// The members have switched to the file of node 2, which had just fetched their former text.
+#[test]
+fn a_reload_does_not_wait_for_a_node_that_announces_an_older_version() {
+    let text = "totem {\nversion: 2\ncluster_name: c\n}\n\
+                nodelist {\nnode {\nring0_addr: 192.168.10.11\nnodeid: 1\n}\n\
+                node {\nring0_addr: 192.168.10.12\nnodeid: 2\n}\n}\n\
+                quorum {\nprovider: corosync_votequorum\n}\n";
+    let mut database = database_with(StoredConfiguration {
+        text: text.as_bytes().into(),
+        revised: Some(revised(0, 1)),
+        ..StoredConfiguration::default()
+    });
+    database.on_ended(true, ring(8));
+    assert_eq!(database.step(&mut Outbox::default()), None);
+    database.set_quorate(true, false);
+    database.set_common(Features::OWN_FILES);
+    let current = database.replica.state();
+    database.replica.on_states([1, 2].map(|id| (id, current.clone())).into());
+
+    let (request, mut outbox) = (RequestId { session: SessionId(1), number: 1 }, Outbox::default());
+    let reply = |database: &mut Database, outbox: &mut Outbox| {
+        assert_eq!(database.step(outbox), None);
+        std::iter::from_fn(|| outbox.poll()).find_map(|effect| {
+            let Effect::Reply { reply, .. } = effect else { return None };
+            Some(reply)
+        })
+    };
+    database.reload(request, Wanted::default(), &mut outbox);
+    database.fetched(request, Ok(("corosync.conf".to_owned(), text.into())), &mut outbox);
+    assert_eq!(reply(&mut database, &mut outbox), None, "it waits for node 2");
+
+    let edition = Edition { version: revised(0, 0), digest: Digest::of(b"former") };
+    database.on_hellos(node(2), ReplicaState { edition, ..current });
+    assert_eq!(reply(&mut database, &mut outbox), Some(Reply::Reload(Err(NotReloaded::Unchanged))));
 }
 
 #[test]
