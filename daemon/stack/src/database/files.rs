@@ -225,7 +225,10 @@ impl Database {
         };
         let Survey { number: survey, author, wanted, before, own, mut answers, .. } = survey;
         // If the cluster has switched since the files were read, they may have been replaced.
-        if !self.is_idle() || self.edition().digest != before {
+        let has_switched = self.edition().digest != before;
+        let is_new = |node: NodeId| node != self.me && !answers.contains_key(&node);
+        let has_new_member = self.replica.current().filter_map(NodeId::new).any(is_new);
+        if !self.is_idle() || has_switched || self.reads_files && has_new_member {
             return self.files.waiting.push((author.request, wanted));
         }
         // Nodes that were not asked have unknown files.
@@ -351,7 +354,8 @@ impl Database {
         self.resume_postponed();
     }
 
-    /// Stops waiting for nodes that have announced another version since the query. They ignore it.
+    /// Stops waiting for nodes that have announced another version since the query. They may
+    /// have ignored it.
     fn skip_outdated_nodes(&mut self, outbox: &mut Outbox) {
         let Some(survey) = &mut self.files.survey else { return };
         survey.missing.retain(|node| self.replica.current().any(|id| id == node.get()));

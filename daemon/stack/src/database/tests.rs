@@ -1,4 +1,3 @@
-use confdb::replica::version::revised;
 use proptest::prelude::*;
 use quorum::Votes;
 use totem::{Identity, Limits, Timing};
@@ -8,6 +7,8 @@ use super::super::command::{NodeEntry, SessionId};
 use super::super::effect::Reply;
 use super::super::lookup::Shown;
 use super::*;
+
+mod surveys;
 
 fn node(id: u32) -> NodeId {
     NodeId::new(id).expect("not zero")
@@ -66,42 +67,6 @@ fn an_introduction_contains_the_replica_state_and_the_hello() {
         Ok(Received::Nothing),
         "of a ring that ended"
     );
-}
-
-/// The members have switched to the file of node 2, which had just fetched their former text.
-#[test]
-fn a_reload_does_not_wait_for_a_node_that_announces_an_older_version() {
-    let text = "totem {\nversion: 2\ncluster_name: c\n}\n\
-                nodelist {\nnode {\nring0_addr: 192.168.10.11\nnodeid: 1\n}\n\
-                node {\nring0_addr: 192.168.10.12\nnodeid: 2\n}\n}\n\
-                quorum {\nprovider: corosync_votequorum\n}\n";
-    let mut database = database_with(StoredConfiguration {
-        text: text.as_bytes().into(),
-        revised: Some(revised(0, 1)),
-        ..StoredConfiguration::default()
-    });
-    database.on_ended(true, ring(8));
-    assert_eq!(database.step(&mut Outbox::default()), None);
-    database.set_quorate(true, false);
-    database.set_common(Features::OWN_FILES);
-    let current = database.replica.state();
-    database.replica.on_states([1, 2].map(|id| (id, current.clone())).into());
-
-    let (request, mut outbox) = (RequestId { session: SessionId(1), number: 1 }, Outbox::default());
-    let reply = |database: &mut Database, outbox: &mut Outbox| {
-        assert_eq!(database.step(outbox), None);
-        std::iter::from_fn(|| outbox.poll()).find_map(|effect| {
-            let Effect::Reply { reply, .. } = effect else { return None };
-            Some(reply)
-        })
-    };
-    database.reload(request, Wanted::default(), &mut outbox);
-    database.fetched(request, Ok(("corosync.conf".to_owned(), text.into())), &mut outbox);
-    assert_eq!(reply(&mut database, &mut outbox), None, "it waits for node 2");
-
-    let edition = Edition { version: revised(0, 0), digest: Digest::of(b"former") };
-    database.on_hellos(node(2), ReplicaState { edition, ..current });
-    assert_eq!(reply(&mut database, &mut outbox), Some(Reply::Reload(Err(NotReloaded::Unchanged))));
 }
 
 #[test]
