@@ -12,7 +12,7 @@ use crate::internal::configuration::InUse;
 use crate::refusals::refusal_for_program;
 use crate::stack::command::{Command, NodeEntry, RequestId};
 use crate::stack::effect::{FileJob, NotReloaded};
-use crate::stack::internal::{has_witness, set_version_before_restore};
+use crate::stack::internal::{has_witness, note_newer_file, set_version_before_restore};
 use crate::stack::reconfigure::Reconfiguration;
 
 /// The first release that counts the vote of a witness.
@@ -169,7 +169,7 @@ impl Shell {
         let Some(evaluation) = self.sources.reload.activate(ticket, from) else { return };
         self.corosync.on_switch(&evaluation);
         if evaluation.has_newer_file {
-            return;
+            return note_newer_file(&mut self.stack);
         }
         let (first, ports) = (evaluation.first_link(), evaluation.node_ports().clone());
         self.sources.names.set_ports(&ports);

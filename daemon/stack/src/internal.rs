@@ -24,8 +24,14 @@ pub const fn set_version_before_restore(stack: &mut Stack, version: Option<u64>)
     stack.members.database.set_version_before_restore(version);
 }
 
+/// Stores that the `corosync.conf` of this node is newer than the text that it has just fetched.
+pub fn note_newer_file(stack: &mut Stack) {
+    stack.members.database.note_newer_file();
+}
+
 /// Requests a reload for the newer `corosync.conf` that this node was restarted with. Votes that
-/// the file adds are expected only when they are present.
+/// the file adds are expected only when they are present. If the cluster has replaced the text of
+/// [`note_newer_file`], the reply is `Unchanged`, unless the file has a higher `config_version`.
 pub fn reload_after_restart(stack: &mut Stack, now: Instant, request: RequestId) {
     stack.members.database.set_restart_request(request);
     stack.command(now, request, Command::Reload(Wanted::default()));

@@ -202,6 +202,9 @@ impl Database {
             Ok(text) => text,
             Err(why) => return self.refuse(&author, why, outbox),
         };
+        if self.is_obsolete_restart(request, &own) {
+            return author.refuse(NotReloaded::Unchanged, outbox);
+        }
         if !self.is_idle() {
             return self.files.waiting.push((author.request, wanted));
         }

@@ -6,8 +6,11 @@
 //!
 //! A postponed file resumes when nodes start, and those may be the new ones. It keeps the lower
 //! number only if they cannot become part of a second quorate partition.
+//!
+//! The request can wait for the reload of another node, and must not undo it.
 
-use confdb::replica::Ticket;
+use confdb::load::corosync::common_digest;
+use confdb::replica::{Digest, Ticket};
 use quorum::Votes;
 use totem::NodeId;
 
@@ -21,6 +24,8 @@ use crate::outbox::Outbox;
 pub(super) struct Restart {
     /// The request with which this node proposes the file that it was started with.
     request: Option<RequestId>,
+    /// The last text of the cluster that this file was found to be newer than.
+    base: Option<Digest>,
     /// No switch and no other reload has followed that request. Its file may be postponed.
     pub(super) is_pending: bool,
     /// The node that has made the last proposal.
@@ -53,6 +58,18 @@ impl Restart {
 impl Database {
     pub(crate) const fn set_restart_request(&mut self, request: RequestId) {
         self.files.restart.request = Some(request);
+    }
+
+    pub(crate) fn note_newer_file(&mut self) {
+        self.files.restart.base = Some(common_digest(self.text()));
+    }
+
+    /// Whether this is the request of a restart, and would undo a reload that has succeeded since.
+    /// Only a higher `config_version` shows that the file is newer than that text too.
+    pub(super) fn is_obsolete_restart(&self, request: RequestId, own: &[u8]) -> bool {
+        self.files.restart.request == Some(request)
+            && self.files.restart.base != Some(common_digest(self.text()))
+            && !self.is_newer(&self.summary(own))
     }
 
     /// Whether the last proposal of this node is due to its restart, and not to a client.

@@ -1,4 +1,4 @@
-//! Nodes that announce another version while node 1 asks for their files.
+//! Reloads on node 1 that overlap with a change of versions.
 
 use confdb::replica::version::revised;
 
@@ -12,8 +12,8 @@ const FILE: &str = "totem {\nversion: 2\ncluster_name: c\n}\n\
 
 const REQUEST: RequestId = RequestId { session: SessionId(1), number: 1 };
 
-/// Node 1 during a reload. It waits for the answers of nodes 2 and 3.
-fn asking() -> Database {
+/// Node 1 of three members.
+fn member() -> Database {
     let mut database = database_with(StoredConfiguration {
         text: FILE.as_bytes().into(),
         revised: Some(revised(0, 1)),
@@ -24,11 +24,26 @@ fn asking() -> Database {
     database.set_quorate(true, false);
     database.set_common(Features::OWN_FILES);
     database.replica.on_states([1, 2, 3].map(|id| (id, database.replica.state())).into());
-    let (file, mut outbox) = (("corosync.conf".to_owned(), FILE.into()), Outbox::default());
-    database.reload(REQUEST, Wanted::default(), &mut outbox);
-    database.fetched(REQUEST, Ok(file), &mut outbox);
+    database
+}
+
+/// Starts a reload with this file. Returns the reply, unless it waits for the other nodes.
+fn reload(database: &mut Database, file: &str) -> Option<Effect> {
+    database.reload(REQUEST, Wanted::default(), &mut Outbox::default());
+    let mut outbox = Outbox::default();
+    database.fetched(REQUEST, Ok(("corosync.conf".to_owned(), file.into())), &mut outbox);
+    outbox.poll()
+}
+
+fn asking() -> Database {
+    let mut database = member();
+    assert_eq!(reload(&mut database, FILE), None);
     assert_eq!(effects(&mut database), []);
     database
+}
+
+fn unchanged() -> Effect {
+    Effect::Reply { to: REQUEST, reply: Reply::Reload(Err(NotReloaded::Unchanged)) }
 }
 
 /// The effects of the next step, without those for the log.
@@ -51,8 +66,7 @@ fn former() -> Edition {
 fn a_reload_does_not_wait_for_nodes_that_have_fallen_behind() {
     let mut database = asking();
     assert_eq!(announce(&mut database, 2, former()), []);
-    let reply = Reply::Reload(Err(NotReloaded::Unchanged));
-    assert_eq!(announce(&mut database, 3, former()), [Effect::Reply { to: REQUEST, reply }]);
+    assert_eq!(announce(&mut database, 3, former()), [unchanged()]);
 }
 
 #[test]
@@ -62,4 +76,35 @@ fn a_reload_starts_again_if_a_node_has_become_a_member_without_an_answer() {
         assert_eq!(announce(&mut database, 2, edition), []);
     }
     assert_eq!(announce(&mut database, 3, former()), [Effect::File(FileJob::Fetch(REQUEST))]);
+}
+
+#[test]
+fn a_restart_undoes_a_later_reload_only_with_a_higher_number() {
+    let with = |line: &str| FILE.replace("version: 2", &format!("version: 2\n{line}"));
+    for (has_reloaded, line, reply) in [
+        (false, "token: 5000", None),
+        (true, "token: 5000", Some(unchanged())),
+        (true, "config_version: 1", None),
+    ] {
+        let mut database = member();
+        database.note_newer_file();
+        database.set_restart_request(REQUEST);
+        if has_reloaded {
+            switch(&mut database, with("token: 4000").as_bytes());
+        }
+        assert_eq!(reload(&mut database, &with(line)), reply, "{line}");
+    }
+}
+
+/// Lets all members activate a text of node 2.
+fn switch(database: &mut Database, text: &[u8]) {
+    let (base, replica) = (database.edition(), &mut database.replica);
+    let edition = Edition { version: revised(0, 2), digest: Digest::of(text) };
+    let size = u32::try_from(text.len()).expect("it is short");
+    replica.on_message(2, Message::Propose { number: 1, base, edition, size });
+    replica.on_message(2, Message::Part { number: 1, offset: 0, bytes: text.to_vec() });
+    for id in [1, 2, 3] {
+        replica.on_message(id, Message::Accept { proposer: 2, number: 1, key_fingerprint: 0 });
+    }
+    assert_eq!(database.edition(), edition);
 }
