@@ -10,6 +10,7 @@
 //! The request can wait for the reload of another node, and must not undo it.
 
 use confdb::load::corosync::common_digest;
+use confdb::replica::version::number;
 use confdb::replica::{Digest, Ticket};
 use quorum::Votes;
 use totem::NodeId;
@@ -65,11 +66,11 @@ impl Database {
     }
 
     /// Whether this is the request of a restart, and would undo a reload that has succeeded since.
-    /// Only a higher `config_version` shows that the file is newer than that text too.
+    /// As at a start, the file then needs a higher `config_version` than all texts so far.
     pub(super) fn is_obsolete_restart(&self, request: RequestId, own: &[u8]) -> bool {
         self.files.restart.request == Some(request)
             && self.files.restart.base != Some(common_digest(self.text()))
-            && !self.is_newer(&self.summary(own))
+            && u64::from(self.summary(own).number) <= number(self.edition().version)
     }
 
     /// Whether the last proposal of this node is due to its restart, and not to a client.

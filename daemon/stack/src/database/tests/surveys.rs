@@ -81,25 +81,28 @@ fn a_reload_starts_again_if_a_node_has_become_a_member_without_an_answer() {
 #[test]
 fn a_restart_undoes_a_later_reload_only_with_a_higher_number() {
     let with = |line: &str| FILE.replace("version: 2", &format!("version: 2\n{line}"));
-    for (has_reloaded, line, reply) in [
-        (false, "token: 5000", None),
-        (true, "token: 5000", Some(unchanged())),
-        (true, "config_version: 1", None),
+    let numbered = |number| (revised(number, 0), with(&format!("config_version: {number}")));
+    for (reloads, line, reply) in [
+        (vec![], "token: 5000", None),
+        (vec![(revised(0, 2), with("token: 4000"))], "token: 5000", Some(unchanged())),
+        (vec![numbered(5)], "config_version: 6", None),
+        // A return to a lower number is the next revision of the higher one.
+        (vec![numbered(5), (revised(5, 1), numbered(3).1)], "config_version: 5", Some(unchanged())),
     ] {
         let mut database = member();
         database.note_newer_file();
         database.set_restart_request(REQUEST);
-        if has_reloaded {
-            switch(&mut database, with("token: 4000").as_bytes());
+        for (version, text) in reloads {
+            switch(&mut database, version, text.as_bytes());
         }
         assert_eq!(reload(&mut database, &with(line)), reply, "{line}");
     }
 }
 
 /// Lets all members activate a text of node 2.
-fn switch(database: &mut Database, text: &[u8]) {
+fn switch(database: &mut Database, version: u64, text: &[u8]) {
     let (base, replica) = (database.edition(), &mut database.replica);
-    let edition = Edition { version: revised(0, 2), digest: Digest::of(text) };
+    let edition = Edition { version, digest: Digest::of(text) };
     let size = u32::try_from(text.len()).expect("it is short");
     replica.on_message(2, Message::Propose { number: 1, base, edition, size });
     replica.on_message(2, Message::Part { number: 1, offset: 0, bytes: text.to_vec() });
