@@ -249,13 +249,15 @@ impl Database {
         }
         let proposed = match selected {
             Ok(node) if node == self.me => self.propose_file(&own, wanted, outbox),
-            Ok(node) => {
+            Ok(node) if !self.needs_higher_number(author.request, &answers[&node]) => {
                 self.send_about_files(&FileMessage::Delegate { survey, node }, outbox);
                 self.files.delegate =
                     Some((node, survey, PendingChange { author, warnings: Vec::new() }));
                 return;
             }
-            Err(Objection::Conflict(node)) => Err(refused(node.get(), CONFLICT.to_owned())),
+            Ok(node) | Err(Objection::Conflict(node)) => {
+                Err(refused(node.get(), CONFLICT.to_owned()))
+            }
             Err(Objection::Older) => Err(refused(self.me.get(), OLDER.to_owned())),
         };
         match proposed {

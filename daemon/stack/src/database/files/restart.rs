@@ -18,6 +18,7 @@ use totem::NodeId;
 use super::super::Database;
 use super::message::FileMessage;
 use super::postponed::RESUMED;
+use super::selection::Summary;
 use crate::command::RequestId;
 use crate::outbox::Outbox;
 
@@ -65,12 +66,18 @@ impl Database {
         self.files.restart.base = Some(common_digest(self.text()));
     }
 
-    /// Whether this is the request of a restart, and would undo a reload that has succeeded since.
-    /// As at a start, the file then needs a higher `config_version` than all texts so far.
+    /// Whether this is the request of a restart, and its own file would undo a reload that has
+    /// succeeded since.
     pub(super) fn is_obsolete_restart(&self, request: RequestId, own: &[u8]) -> bool {
+        self.files.restart.base != Some(common_digest(self.text()))
+            && self.needs_higher_number(request, &self.summary(own))
+    }
+
+    /// Whether this is the request of a restart, and the `config_version` of a file is not higher
+    /// than that of all texts so far. It then does not show that the file is newer.
+    pub(super) fn needs_higher_number(&self, request: RequestId, file: &Summary) -> bool {
         self.files.restart.request == Some(request)
-            && self.files.restart.base != Some(common_digest(self.text()))
-            && u64::from(self.summary(own).number) <= number(self.edition().version)
+            && u64::from(file.number) <= number(self.edition().version)
     }
 
     /// Whether the last proposal of this node is due to its restart, and not to a client.

@@ -80,8 +80,6 @@ fn a_reload_starts_again_if_a_node_has_become_a_member_without_an_answer() {
 
 #[test]
 fn a_restart_undoes_a_later_reload_only_with_a_higher_number() {
-    let with = |line: &str| FILE.replace("version: 2", &format!("version: 2\n{line}"));
-    let numbered = |number| (revised(number, 0), with(&format!("config_version: {number}")));
     for (reloads, line, reply) in [
         (vec![], "token: 5000", None),
         (vec![(revised(0, 2), with("token: 4000"))], "token: 5000", Some(unchanged())),
@@ -97,6 +95,36 @@ fn a_restart_undoes_a_later_reload_only_with_a_higher_number() {
         }
         assert_eq!(reload(&mut database, &with(line)), reply, "{line}");
     }
+}
+
+#[test]
+fn only_a_client_selects_the_file_of_another_node_with_a_replaced_number() {
+    for (is_restart, number, is_refused) in [(true, 5, true), (true, 6, false), (false, 5, false)] {
+        let mut database = member();
+        switch(&mut database, revised(5, 1), numbered(3).1.as_bytes());
+        while database.replica.poll().is_some() {}
+        if is_restart {
+            database.note_newer_file();
+            database.set_restart_request(REQUEST);
+        }
+        assert_eq!(reload(&mut database, &numbered(4).1), None);
+        for id in [2, 3] {
+            // An answer to the first survey of node 1, about a changed file with this number.
+            let answer = [&[2][..], &[1, 1, number].map(u32::to_be_bytes).concat()].concat();
+            database.on_file(node(id), answer.into()).expect("it is valid");
+        }
+        let is_reply = |it: &Effect| matches!(it, Effect::Reply { .. });
+        assert_eq!(effects(&mut database).iter().any(is_reply), is_refused, "{number}");
+    }
+}
+
+fn with(line: &str) -> String {
+    FILE.replace("version: 2", &format!("version: 2\n{line}"))
+}
+
+/// The first version with this `config_version`, and its text.
+fn numbered(number: u32) -> (u64, String) {
+    (revised(number, 0), with(&format!("config_version: {number}")))
 }
 
 /// Lets all members activate a text of node 2.
