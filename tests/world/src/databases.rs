@@ -27,17 +27,23 @@ const PRIMARY: &str = "service:db";
 /// Time in which the managers recover from a fault, in milliseconds.
 const RECOVERY: u64 = 70_000;
 
+/// Longest write of the records to a disk, in milliseconds.
+const MAX_WRITE: u64 = 1500;
+
+/// Time in which a record reaches the disk of another host, where it can wait for a former write.
+const RECORD_DELAY: u64 = 2 * MAX_WRITE;
+
 /// The manual's limits, in milliseconds: the pause of a host that may go unnoticed, and the age of
 /// a copy of a disk that may, with the time for its record to reach another disk.
 const MAX_PAUSE: u64 = 15_000;
-const MAX_COPY_AGE: u64 = 5000 + 3000;
+const MAX_COPY_AGE: u64 = 5000 + RECORD_DELAY;
 
 /// The disk of a host.
 #[derive(Clone, Default)]
 struct Disk {
     /// Time of the last write that the instance has.
     data: u64,
-    /// Time when the manager last saw the primary and its manager.
+    /// Time when the manager last saw the primary and its manager, and could have stored a record.
     witnessed: u64,
     /// The disk is an older copy, and has received no write since.
     is_restored: bool,
@@ -54,6 +60,8 @@ pub(crate) struct Database {
     backups: BTreeMap<u32, Disk>,
     /// Records on their way to the disk: the boot of the manager, and the end of the write.
     writes: BTreeMap<u32, (u64, u64, Records)>,
+    /// Hosts whose manager sees a primary and its manager, and since when.
+    watchers: BTreeMap<u32, u64>,
     /// Hosts whose instance accepts writes.
     promoted: BTreeSet<u32>,
     /// Time of the last promotion, except for a restart of the primary under the same manager.
@@ -353,6 +361,7 @@ impl World {
                 None => drop(database.promoted.remove(id)),
             }
         }
+        let watchers = std::mem::take(&mut database.watchers);
         let is_awake =
             |id: &u32| !database.frozen.contains(id) || self.hosts[id].paused <= self.now;
         for primary in database.promoted.iter().filter(|id| is_awake(id)) {
@@ -379,7 +388,11 @@ impl World {
                         witness.notes(self.now, [*primary, *id], is_noted, has_manager);
                 }
                 if has_manager {
-                    disk.witnessed = self.now;
+                    let since = watchers.get(id).copied().unwrap_or(self.now);
+                    database.watchers.insert(*id, since);
+                    if id == primary || self.now >= since + RECORD_DELAY {
+                        disk.witnessed = self.now;
+                    }
                 }
             }
         }
@@ -403,7 +416,7 @@ impl World {
             return;
         };
         if let Some((database, records)) = self.database.as_mut().zip(promotions.unstored()) {
-            let write = (manager.starts, self.now + self.rng.u64(1..1500), records.clone());
+            let write = (manager.starts, self.now + self.rng.u64(1..MAX_WRITE), records.clone());
             database.writes.entry(id).or_insert(write);
         }
         if let Some(witness) = self.database.as_mut().and_then(|it| it.witness.as_mut()) {

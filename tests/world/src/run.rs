@@ -47,6 +47,12 @@ fn the_age_of_a_copy_does_not_include_the_time_without_a_primary() {
     check_one(FIRST_SEED + 9934);
 }
 
+/// The primary writes for 657 ms, and no other disk has stored its promotion when all hosts fail.
+#[test]
+fn a_restored_disk_is_unnoticed_until_another_one_has_stored_a_later_record() {
+    check_one(FIRST_SEED + 12_140);
+}
+
 #[test]
 fn no_instance_with_old_data_is_promoted_with_a_witness() {
     check(witness::FIRST_SEED, kit::seeds(0..3));
