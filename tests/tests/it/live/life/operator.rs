@@ -352,7 +352,8 @@ impl Operator {
         }
         // The manual asks for this if a copy of an erased host exists.
         if self.site.is_on(host) && self.model.has_snapshot(host) {
-            self.change_nodes(desk, &[], "cluster key revoke")?;
+            let force = if self.model.missing().is_empty() { "" } else { " --force" };
+            self.change_nodes(desk, &[], &format!("cluster key revoke{force}"))?;
         }
         Ok(())
     }

@@ -269,7 +269,7 @@ impl Model {
         }
         if step.begins_era() {
             let has_new_key = matches!(step, Step::RotateKey | Step::Replace(..) | Step::Wipe(_))
-                || matches!(step, Step::Remove(host, _) if !self.machines[*host].is_on);
+                || matches!(*step, Step::Remove(host, _) if self.is_locked_out(host));
             let key = self.era.key + u32::from(has_new_key);
             self.era = Era { number: self.era.number + 1, key, nodes: self.nodes().len() };
         }
@@ -283,6 +283,11 @@ impl Model {
                 machine.era = if machine.is_on { self.era } else { machine.era };
             }
         }
+    }
+
+    /// Whether the removal of a host changes the key: it is not erased, or a copy of it exists.
+    fn is_locked_out(&self, host: Host) -> bool {
+        !self.machines[host].is_on || self.has_snapshot(host)
     }
 
     fn join(&mut self, host: Host) {
