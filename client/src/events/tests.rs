@@ -8,6 +8,7 @@ use bytes::Bytes;
 use rustix::event::{PollFd, Timespec, poll};
 
 use super::*;
+use crate::connection::REPLY_TIMEOUT;
 use crate::frame::{Decoder, FrameError};
 
 const KEY: &[u8] = &[9; 16];
@@ -72,6 +73,8 @@ fn pair() -> (Connection, Events, ServerEnd, ServerEnd) {
     let daemon: JoinHandle<(ServerEnd, ServerEnd)> = thread::spawn(move || {
         let accept = || {
             let stream = listener.accept().unwrap().0;
+            stream.set_read_timeout(Some(REPLY_TIMEOUT)).unwrap();
+            stream.set_write_timeout(Some(REPLY_TIMEOUT)).unwrap();
             ServerEnd { stream, decoder: Decoder::new(MAX_REPLY_FRAME) }
         };
         let mut requests = accept();
@@ -184,6 +187,8 @@ fn notices_are_buffered_while_waiting_for_a_reply() {
     });
     connection.ping().unwrap();
     let (_requests, mut notices) = daemon.join().unwrap();
+    // The last notices before the reply may have filled the socket, and no other thread reads it.
+    assert!(events.take_in().unwrap(), "there is room");
     notices.send(notice(MANY));
     for present in 0..=MANY {
         assert!(readable(&events), "notice {present} is left");
