@@ -68,6 +68,8 @@ struct Mode {
     /// This node has the same rules as the members that it counts with. Otherwise it does not apply
     /// rules that lower the requirements.
     same_rules: bool,
+    /// A node of the ring has not announced the rules that came with release 0.5.
+    has_older_node: bool,
     /// `wait_for_all` applies, and not all nodes have been present together yet.
     waiting: bool,
     /// This node took its count over from a quorate partition.
@@ -114,6 +116,7 @@ impl Quorum {
                 two_node: config.two_node,
                 wait_for_all: config.rules.wait_for_all,
                 same_rules: true,
+                has_older_node: false,
                 waiting: config.rules.wait_for_all,
                 follows_quorate: false,
                 last_quorate: NodeSet::new(),
@@ -294,6 +297,7 @@ impl Quorum {
     /// into two and three, the two must not become quorate by shutting one of them down.
     pub fn on_departure(&mut self, now: Instant, gone: &Departure) {
         let has_resigned = self.interrupt_handover(&gone.left);
+        self.keep_expected();
         if self.verdict.quorate {
             self.lower_expected(gone);
         }
@@ -313,6 +317,17 @@ impl Quorum {
         // Corosync starts no window for members that only two-node mode keeps quorate.
         if !self.follows_corosync() || self.electorate.votes_present() >= needed {
             self.start_last_man_window(now);
+        }
+    }
+
+    /// With a tie-breaker, members that remain expect the highest number before the loss, and at
+    /// least the votes that were present. Otherwise one of three that still expects two votes would
+    /// take its own for half. The floor does not prevent that: it is the same for two and three.
+    fn keep_expected(&mut self) {
+        if self.tie_breaker().is_some() && !self.mode.has_older_node {
+            let count = self.electorate.count();
+            let votes = count.highest_expected.max(count.total);
+            self.electorate.force_expected(Votes::saturated(votes));
         }
     }
 
@@ -468,10 +483,8 @@ impl Quorum {
         if self.follows_corosync() {
             return self.keeps_tie(electorate);
         }
-        let rules = self.config.former_rules.as_ref().unwrap_or(&self.config.rules);
-        let in_force = rules.tie_breaker.as_ref().filter(|_| self.mode.same_rules);
         let last_quorate = self.mode.last_quorate_shared.then_some(&self.mode.last_quorate);
-        in_force.is_some_and(|tie_breaker: &TieBreaker| {
+        self.tie_breaker().is_some_and(|tie_breaker| {
             tie::is_on_this_side(
                 tie_breaker,
                 &electorate.configured_voters(),
@@ -479,6 +492,12 @@ impl Quorum {
                 last_quorate,
             )
         })
+    }
+
+    /// The tie-breaker in force, unless Corosync's rules decide ties.
+    fn tie_breaker(&self) -> Option<&TieBreaker> {
+        let rules = self.config.former_rules.as_ref().unwrap_or(&self.config.rules);
+        rules.tie_breaker.as_ref().filter(|_| self.mode.same_rules && !self.follows_corosync())
     }
 
     fn recount(&mut self, lowering: Lowering) {

@@ -31,8 +31,6 @@ use crate::votes::Votes;
 pub(super) struct Votequorum {
     /// A node runs a release without these rules.
     is_suspended: bool,
-    /// All members expect the votes of a configured device before it has voted.
-    pub(super) expects_silent_device: bool,
     /// Members and their votes at the last exchange of states. The tie-breaker node is selected
     /// among them.
     synced: (NodeSet, u64),
@@ -83,7 +81,7 @@ impl Quorum {
     /// that has not voted here could otherwise give a quorum to another partition. `None` if the
     /// expected votes are below those of the file, so that an operator can still lower them.
     fn votes_beyond_file(&self, electorate: &Electorate) -> Option<u64> {
-        let device = self.config.device.filter(|_| self.votequorum.expects_silent_device)?;
+        let device = self.config.device.filter(|_| !self.mode.has_older_node)?;
         let votes = electorate.votes_present() + device.to_u64();
         let in_file = self.config.expected_in_file?.to_u64();
         let is_lowered = electorate.expected().to_u64().max(electorate.count().total) < in_file;

@@ -31,8 +31,7 @@ pub(super) struct Handover {
 pub fn begin(quorum: &mut Quorum, is_required: bool) {
     let confirmed = quorum.selected().filter(|_| quorum.is_handed_over());
     quorum.handover = Handover { is_required, confirmed, selections: Some(BTreeMap::new()) };
-    // Both rules need release 0.5 on all members.
-    quorum.votequorum.expects_silent_device = is_required;
+    quorum.mode.has_older_node = !is_required;
 }
 
 /// The tie-breaker node that this member has to confirm.

@@ -13,6 +13,7 @@ mod handover;
 mod merge;
 mod reconfigure;
 mod rules;
+mod ties;
 mod what_if;
 
 const NOW: Instant = Instant::ORIGIN;

@@ -63,6 +63,7 @@ mod shutdown_objections;
 mod status_advice;
 mod systemd;
 mod takeovers;
+mod tie_breaker;
 mod transcripts;
 mod tutorial;
 mod units;
