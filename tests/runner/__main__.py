@@ -1,8 +1,9 @@
 """Runs the suites of tests/suites.toml, and records their results in tests/passed.tsv.
 
 Without arguments it runs the lints and tests that every commit must pass. As root, it installs
-missing packages into a container tree. The exit status is 0 if all selected suites have passed, 1
-if one has not, 2 after an error, and 130 after a signal.
+missing packages into a container tree. The exit status is 0 if no selected suite has failed, 1 if
+one has, 2 after an error, and 130 after a signal. A skip is a failure only in CI and with --all.
+With --status and --all, it is 0 only if all required suites are current.
 """
 
 import argparse
@@ -14,7 +15,7 @@ from pathlib import Path
 
 from . import record, release, table
 from .execution import Commands, Runner, Stopped
-from .inputs import Inputs
+from .inputs import Inputs, git
 from .packages import Installation, installer
 
 
@@ -82,6 +83,7 @@ def run_all(root: Path, revision: str) -> bool:
         runner = Runner(root, checkout, suites, is_strict=True, wait_for_packages=lambda: None)
         install(root, due, runner.commands).wait()
         release.run(runner, due)
+        print(f"\n== all suites on {git(checkout, 'rev-parse', 'HEAD')[:8]}", flush=True)
         return status(root, checkout)
 
 

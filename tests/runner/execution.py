@@ -163,7 +163,8 @@ class Runner:
     def run(self, suite: Suite, output: BinaryIO) -> bool:
         """Returns whether the suite has passed."""
         job = Job(self.checkout, self._environment(suite), output)
-        inputs = Inputs(self.checkout).hash(suite)
+        files = Inputs(self.checkout)
+        times, inputs = files.times(suite), files.hash(suite)
         commit = git(self.checkout, "describe", "--always", "--abbrev=8", "--exclude=*")
         start = time.monotonic()
         has_passed = not suite.build or self._shell(suite, suite.build, job, BUILD_TIMEOUT)
@@ -184,7 +185,7 @@ class Runner:
         if unlisted := sorted(it for it in job.crates if not suite.names(it)):
             job.on_line(f"{suite.name} has failed: add {unlisted[0]} to its crates\n".encode())
             has_passed = False
-        if reason := self._why_not_recorded(suite, job, inputs, has_passed):
+        if reason := self._why_not_recorded(suite, job, inputs, times, has_passed):
             job.on_line(f"{suite.name} is not recorded: {reason}\n".encode())
         else:
             ended = time.strftime("%Y-%m-%dT%H:%MZ", time.gmtime())
@@ -194,14 +195,18 @@ class Runner:
         return has_passed
 
     def _why_not_recorded(
-        self, suite: Suite, job: Job, inputs: str, has_passed: bool
+        self, suite: Suite, job: Job, inputs: str, times: list[int], has_passed: bool
     ) -> str | None:
         if has_passed and job.skips:
             return f"{job.skips} checks did not run"
         if suite.batch and self.seeds:
             return "SEEDS is set"
-        if Inputs(self.checkout).hash(suite) != inputs:
+        files = Inputs(self.checkout)
+        if files.hash(suite) != inputs:
             return "its inputs have changed during the run"
+        # The suites with mutants, which are not required, change and restore their inputs.
+        if has_passed and suite.is_required and files.times(suite) != times:
+            return "an input was written during the run"
         last = record.read(self.root).get(suite.name)
         if last and not last.has_passed and self._is_older_than(last.commit):
             return f"it has failed on the later commit {last.commit}"

@@ -200,6 +200,10 @@ class Inputs:
                 raise Refused(f"{TABLE}: {suite.name}: there is no file {prefix}")
         return sorted(found | self._files.intersection(COMMON))
 
+    def times(self, suite: Suite) -> list[int]:
+        """When each input was last written. Unlike the hash, this shows an edit that was undone."""
+        return [(self._root / path).stat().st_mtime_ns for path in self.files(suite)]
+
     def _digest(self, path: str) -> bytes:
         if path not in self._digests:
             file = self._root / path

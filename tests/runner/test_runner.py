@@ -134,6 +134,7 @@ class Runs(unittest.TestCase):
         self.commit(row("a", "test ! -s low/lib.rs"))
         self.write("low/lib.rs", "broken")
         self.expect(0, "--all")
+        self.assertIn(f"== all suites on {git(self.root, 'rev-parse', 'HEAD')[:8]}\n", self.output)
         self.expect(1, "--status")
         self.expect(1, "a")
 
@@ -179,6 +180,20 @@ class Runs(unittest.TestCase):
         self.commit(row("a", "echo more >>low/lib.rs"))
         self.expect(0, "a")
         self.assertEqual(record.read(self.root), {})
+
+    def test_an_edit_that_is_undone_during_the_run_voids_a_pass_but_no_failure(self) -> None:
+        undone = "echo more >low/lib.rs; : >low/lib.rs; exit $STATUS"
+        self.commit(row("a", undone))
+        self.expect(0, "a", STATUS="0")
+        self.assertEqual(record.read(self.root), {})
+        self.expect(1, "a", STATUS="1")
+        self.assertFalse(record.read(self.root)["a"].has_passed)
+
+    def test_a_suite_for_figures_may_change_and_restore_its_inputs(self) -> None:
+        more = 'crates = ["top"]\ntier = "figures"'
+        self.commit(row("a", "echo mutant >low/lib.rs; : >low/lib.rs", more))
+        self.expect(0, "a")
+        self.assertTrue(record.read(self.root)["a"].has_passed)
 
     def test_an_edited_record_counts_as_missing(self) -> None:
         self.commit(row("a", "false"))
