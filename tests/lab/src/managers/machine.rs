@@ -120,15 +120,18 @@ impl VirtualHost {
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .process_group(0);
-        // Errors during a crash are expected.
-        command.stderr(Stdio::null());
+        // Errors during a crash are expected, so they are shown only if the boot fails.
+        let log = self.host.dir.join("boot.log");
+        let file = fs::File::create(&log).map_err(|error| format!("{}: {error}", log.display()))?;
+        command.stderr(file);
         let booted = self.host.boot(&mut command, |process| {
             let pipe = process.take_stdout().ok_or("the script has no output")?;
             let mut line = String::new();
             BufReader::new(pipe).read_line(&mut line).map_err(|error| error.to_string())?;
             line.trim().parse().map_err(|_| format!("unexpected output {line:?}"))
         });
-        booted.map_err(|why| format!("{} does not boot: {why}", self.name()))?;
+        let errors = || fs::read_to_string(&log).unwrap_or_else(|error| error.to_string());
+        booted.map_err(|why| format!("{} does not boot: {why}\n{}", self.name(), errors()))?;
         // Installed libraries are found without `LD_LIBRARY_PATH`.
         self.libraries = setup.libraries.is_some() && !setup.package;
         Ok(())
