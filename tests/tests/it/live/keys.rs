@@ -166,6 +166,23 @@ fn with_lost_node() -> Option<Lab> {
 }
 
 #[test]
+fn a_revocation_is_refused_until_a_lost_node_has_started() {
+    let Some(mut lab) = with_lost_node() else { return };
+    let first = common_key(&lab, &[0, 1, 2]);
+    let down = lab.home(2).dir().join("down");
+    fs::write(&down, "").unwrap();
+    let refused = cluster(&lab, "key revoke", u32::MAX);
+    assert!(refused.code == Some(3) && refused.stdout.contains("--force"), "{refused:?}");
+    assert_eq!(common_key(&lab, &[0, 1, 2]), first);
+
+    fs::remove_file(down).unwrap();
+    lab.start(2, &[]);
+    lab.agree(&[0, 1, 2]);
+    succeed(&lab, "key revoke");
+    assert_ne!(common_key(&lab, &[0, 1, 2]), first);
+}
+
+#[test]
 fn remove_locks_out_a_former_node_whose_name_a_blank_machine_has() {
     let Some(lab) = with_lost_node() else { return };
     let first = common_key(&lab, &[0, 1]);
