@@ -17,6 +17,11 @@ pub mod handover {
     pub use crate::quorum::handover::{begin, on_selection, selection};
 }
 
+/// Nodes that are lost while they join.
+pub mod losses {
+    pub use crate::quorum::losses::on_uncounted;
+}
+
 /// Expected votes for a `corosync.conf` that a member was restarted with.
 pub mod restart {
     pub use crate::quorum::restart::{expected, majorities_overlap, reconfigure, replay};

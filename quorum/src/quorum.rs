@@ -10,6 +10,7 @@ mod deferred;
 mod device;
 pub(crate) mod handover;
 mod last_man;
+pub(crate) mod losses;
 mod merge;
 mod requests;
 pub(crate) mod restart;
@@ -320,17 +321,6 @@ impl Quorum {
         }
     }
 
-    /// With a tie-breaker, members that remain expect the highest number before the loss, and at
-    /// least the votes that were present. Otherwise one of three that still expects two votes would
-    /// take its own for half. The floor does not prevent that: it is the same for two and three.
-    fn keep_expected(&mut self) {
-        if self.tie_breaker().is_some() && !self.mode.has_older_node {
-            let count = self.electorate.count();
-            let votes = count.highest_expected.max(count.total);
-            self.electorate.force_expected(Votes::saturated(votes));
-        }
-    }
-
     /// Lowers the expected votes of quorate members. After a leave with `remove`, no absent node is
     /// expected any more, as in CMAN. With `allow_downscale`, a clean leave subtracts the votes of
     /// the leaving node. With a witness nothing is lowered: its record still lists that node,
@@ -483,8 +473,10 @@ impl Quorum {
         if self.follows_corosync() {
             return self.keeps_tie(electorate);
         }
+        let rules = self.config.former_rules.as_ref().unwrap_or(&self.config.rules);
+        let in_force = rules.tie_breaker.as_ref().filter(|_| self.mode.same_rules);
         let last_quorate = self.mode.last_quorate_shared.then_some(&self.mode.last_quorate);
-        self.tie_breaker().is_some_and(|tie_breaker| {
+        in_force.is_some_and(|tie_breaker: &TieBreaker| {
             tie::is_on_this_side(
                 tie_breaker,
                 &electorate.configured_voters(),
@@ -492,12 +484,6 @@ impl Quorum {
                 last_quorate,
             )
         })
-    }
-
-    /// The tie-breaker in force, unless Corosync's rules decide ties.
-    fn tie_breaker(&self) -> Option<&TieBreaker> {
-        let rules = self.config.former_rules.as_ref().unwrap_or(&self.config.rules);
-        rules.tie_breaker.as_ref().filter(|_| self.mode.same_rules && !self.follows_corosync())
     }
 
     fn recount(&mut self, lowering: Lowering) {

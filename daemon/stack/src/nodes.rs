@@ -165,6 +165,13 @@ impl Nodes {
         &self.survivors
     }
 
+    /// Nodes of the old ring that are lost before this node has admitted them. Call it between two
+    /// rings.
+    pub(crate) fn lost_while_joining(&self) -> NodeSet {
+        let joining = self.entries.iter().filter(|(_, entry)| entry.state == NodeState::Joining);
+        joining.map(|(&id, _)| id).filter(|id| !self.survivors.contains(id)).collect()
+    }
+
     /// Members that are lost if only `survivors` continue.
     pub(crate) fn departing(&self, survivors: &NodeSet) -> Departed {
         let mut departed = Departed::default();

@@ -128,7 +128,9 @@ impl Voting {
 
     /// Pieces of the state for the exchange on a new ring, for rules that older releases lack.
     pub(crate) fn release_state(&self) -> Vec<Vec<u8>> {
-        if self.quorum.config().is_corosync() || self.quorum.rules().tie_breaker.is_some() {
+        let rules = self.quorum.rules();
+        let lowers = rules.last_man_standing.is_some() || rules.allow_downscale;
+        if self.quorum.config().is_corosync() || rules.tie_breaker.is_some() || lowers {
             vec![self.older.encode(), handover::SUPPORT.to_vec()]
         } else {
             Vec::new()
@@ -203,6 +205,12 @@ impl Voting {
     /// verdict must not outlive the members that it is based on.
     pub(crate) fn on_departed(&mut self, now: Instant, departed: Departed, outbox: &mut Outbox) {
         self.on_lost(now, Lost { departed, ..Lost::default() }, outbox);
+    }
+
+    /// Expects the votes of lost nodes that the other side of a split may have counted. The verdict
+    /// is published with the new ring.
+    pub(crate) fn on_uncounted(&mut self, nodes: &NodeSet) {
+        quorum::internal::losses::on_uncounted(&mut self.quorum, nodes);
     }
 
     /// Removes the votes of lost members, and applies the votes of quorum devices. Publishes the

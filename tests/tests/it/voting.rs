@@ -7,6 +7,7 @@
 use simulator::campaign::run;
 use simulator::plan::Plan;
 use simulator::plan::draw::votes::{beyond, configured, mismatched, operated, witnessed};
+use simulator::script::replay;
 use simulator::trace::Detail;
 
 type Draw = fn(u64) -> Plan;
@@ -55,6 +56,31 @@ fn additional_quorum_rules_never_allow_two_quorate_partitions() {
 #[test]
 fn a_witness_allows_one_quorate_partition_and_costs_no_quorum() {
     check(witnessed);
+}
+
+/// Nodes return to members that have lowered their expected votes. The network splits at each
+/// moment of the return, so that sometimes only the other side has counted them.
+#[test]
+fn a_split_during_a_return_leaves_one_quorate_partition() {
+    let five = "nodes 1 2 3 4 5; set rules wait window 500ms; run 1s; crash 4; crash 5; run 3s";
+    let two = format!("{five}; crash 3; run 3s");
+    let tie = "nodes 1 2 3; set rules wait tie lowest downscale; run 1s; leave 3; run 1s";
+    let returns = [
+        (format!("{tie}; start 3"), "1"),
+        (format!("{tie}; reload 1; run 1s; start 3"), "1"),
+        (format!("{five}; start 4; start 5"), "1 2"),
+        (format!("{two}; start 3; start 4; start 5"), "1 2"),
+        (format!("{two}; reload 1; run 1s; start 3; start 4; start 5"), "1 2"),
+    ];
+    let mut failures = Vec::new();
+    for (before, side) in returns {
+        for delay in 20..100 {
+            let steps = format!("{before}; run {delay}ms; split {side}; run 3s");
+            let outcome = replay(&format!("{}\n----\n", steps.replace("; ", "\n")));
+            failures.extend(outcome.err().map(|why| format!("{steps}\n{why}")));
+        }
+    }
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
 
 #[cfg(feature = "planted")]

@@ -83,6 +83,9 @@ impl Members {
         outbox: &mut Outbox,
     ) -> NodeSet {
         self.touch();
+        if configuration.kind == Kind::Regular {
+            self.voting.on_uncounted(&self.nodes.lost_while_joining());
+        }
         let departed = self.nodes.on_configuration(configuration);
         let gone = departed.gone.clone();
         let shrunk = configuration.kind == Kind::Regular && self.take_member_lost();

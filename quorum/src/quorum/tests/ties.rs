@@ -3,6 +3,7 @@
 use super::cluster::Cluster;
 use super::*;
 use crate::internal::handover::begin;
+use crate::internal::losses::on_uncounted;
 
 fn lowest() -> Rules {
     Rules { tie_breaker: Some(TieBreaker::Lowest), ..Rules::default() }
@@ -59,6 +60,19 @@ fn a_node_that_missed_a_downscale_ends_the_tie_of_members_without_quorum() {
         cluster.divide(&parts, &NodeSet::new());
     }
     assert_eq!(cluster.quorate_parts(), [1].into());
+}
+
+#[test]
+fn a_node_that_is_lost_while_it_joins_is_expected_unless_a_member_is_older() {
+    for (are_upgraded, expected) in [(true, (4, 2, 2, true)), (false, (2, 2, 2, true))] {
+        let first = &mut lowered(5).counters[0];
+        begin(first, are_upgraded);
+        // Node 9 is not configured, so it has no vote on either side.
+        on_uncounted(first, &nodes(&[3, 4, 9]));
+        assert_eq!(shown(first), expected);
+        on_uncounted(first, &nodes(&[3, 4, 5]));
+        assert_eq!(first.verdict().quorate, !are_upgraded);
+    }
 }
 
 proptest! {

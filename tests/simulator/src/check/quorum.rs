@@ -45,7 +45,8 @@ pub enum Counting {
     /// Operators change votes during the run. Members of one ring must still have the same count.
     Alike,
     /// Expected votes follow the membership, or ties are broken. Of two quorate memberships without
-    /// a common node, one must be a successor of the other.
+    /// a common node, one must be a successor of the other. A loss of joining nodes can cost the
+    /// quorum.
     Dynamic,
     /// Operators and quorum devices change votes. Nothing is required.
     Operated,
@@ -64,6 +65,8 @@ pub struct Quorum {
     /// Some nodes run release 0.1.0.
     has_old_nodes: bool,
     judged: Vec<Option<Judged>>,
+    /// Nodes of its ring that each node has lost without counting them, since its last exchange.
+    uncounted: Vec<NodeIndexSet>,
     /// Configuration version of each node at its last verdict.
     versions: Vec<Option<u64>>,
 }
@@ -83,6 +86,7 @@ impl Quorum {
         let (judged, versions) = (vec![None; votes.len()], vec![None; votes.len()]);
         let (chain, alike) = (QuorateHistory::new(votes.len()), Alike::new(votes.len()));
         Self {
+            uncounted: vec![NodeIndexSet::EMPTY; votes.len()],
             votes,
             two_node,
             counting: Counting::default(),
@@ -160,6 +164,11 @@ impl Quorum {
         judged.filter(|it| it.quorate).any(|it| !it.voters.within(voters))
     }
 
+    /// Whether this node has lost so many joining nodes that they may be quorate elsewhere.
+    fn is_outvoted(&self, node: usize, voters: NodeIndexSet) -> bool {
+        self.counting == Counting::Dynamic && self.count(self.uncounted[node]) >= self.count(voters)
+    }
+
     /// Checks one event at a node that uses this configuration version.
     ///
     /// # Errors
@@ -172,6 +181,11 @@ impl Quorum {
     ) -> Result<(), (&'static str, Breach)> {
         if let What::Synced(view) = &seen.what {
             self.founding.meet(history, view);
+            self.uncounted[seen.node] = NodeIndexSet::EMPTY;
+        }
+        if let What::Transitional(change) = &seen.what {
+            let lost = change.left.without(history.processes[seen.node].voters);
+            lost.iter().for_each(|node| self.uncounted[seen.node].insert(node));
         }
         if self.counting == Counting::Alike {
             self.alike.judge(history, seen).map_err(|breach| (NAME, breach))?;
@@ -186,12 +200,16 @@ impl Quorum {
         let now = Judged { boot, voters, quorate };
         let before = self.judged[node].replace(now);
         let other_file = std::mem::replace(&mut self.versions[node], version) != version;
+        // The same members may stay quorate on a new ring, beside others that have become so.
+        if self.counting == Counting::Dynamic {
+            self.followed(history, node, now).map_err(|breach| (NAME, breach))?;
+        }
         if before == Some(now) {
             return Ok(());
         }
         // Nodes of release 0.1.0 activate a version even if votes have changed since the other
         // nodes checked it.
-        let may_lose = other_file && self.has_old_nodes;
+        let may_lose = other_file && self.has_old_nodes || self.is_outvoted(node, voters);
         let loses = before.is_some_and(|it| it.loses_by_join(now)) && !may_lose;
         if self.counting != Counting::Operated && loses {
             let detail = format!("{voters:?} lost the quorum, nobody of them went");
@@ -216,9 +234,7 @@ impl Quorum {
                 let begins = self.founding.judge(history, node, quorate, votes);
                 begins.and_then(|()| self.agreed(history, node))
             }
-            Counting::Dynamic => {
-                self.agreed(history, node).and_then(|()| self.followed(history, node, now))
-            }
+            Counting::Dynamic => self.agreed(history, node),
             Counting::Alike | Counting::Operated => Ok(()),
         };
         finding.map_err(|breach| (NAME, breach))
@@ -240,14 +256,15 @@ impl Quorum {
     }
 
     /// Checks that nodes agree on the verdict if they have synchronized on the same ring, have the
-    /// same remaining voters and use the same configuration version.
+    /// lost the same nodes and use the same configuration version.
     fn agreed(&self, history: &History, node: usize) -> CheckResult {
         let here = &history.processes[node];
         let ring = |process: &Process| process.view.map(|view| view.ring);
         let with = history.alive().iter().find(|&other| {
             let there = &history.processes[other];
             let settled = Judged::of(there).is_some_and(|now| self.judged[other] == Some(now));
-            let alike = self.versions[other] == self.versions[node];
+            let alike = self.versions[other] == self.versions[node]
+                && self.uncounted[other] == self.uncounted[node];
             let same = alike && ring(here) == ring(there) && here.voters == there.voters;
             settled && same && here.quorate != there.quorate
         });

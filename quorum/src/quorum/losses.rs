@@ -1,0 +1,48 @@
+//! Expected votes after a loss, for the rules of a `cluster.conf` that let a minority of all nodes
+//! be quorate.
+//!
+//! The remaining members compare their votes with all that the other side of a split may count:
+//!
+//! - Members can expect different numbers after a merge. One of three that fell back to its own
+//!   number, two, would take its vote for half. The floor is the same for two votes and for three.
+//! - Nodes do not count a joining node at the same instant. If the network splits in between, the
+//!   side that has counted it can have a majority of the higher number.
+
+use totem::NodeSet;
+
+use super::{Lowering, Quorum};
+use crate::votes::Votes;
+
+/// Expects the votes of nodes that were lost from the ring before this node has counted them. Call
+/// it before [`Quorum::on_departure`] for the members that were lost with them.
+pub fn on_uncounted(quorum: &mut Quorum, nodes: &NodeSet) {
+    let votes = Votes::sum(nodes.iter().map(|&node| quorum.electorate.voter(node).votes));
+    if votes > 0 && quorum.keeps_expected() && quorum.check_member().is_ok() {
+        quorum.expect_beyond_present(votes);
+        quorum.recount(Lowering::Forbidden);
+    }
+}
+
+impl Quorum {
+    /// Lets all members expect the highest number among them, and at least the votes present. Call
+    /// it before members depart.
+    pub(super) fn keep_expected(&mut self) {
+        if self.keeps_expected() {
+            self.expect_beyond_present(0);
+        }
+    }
+
+    fn keeps_expected(&self) -> bool {
+        let rules = &self.config.rules;
+        let allows_minority = rules.tie_breaker.is_some() || rules.lowers_expected();
+        let is_shared = self.mode.same_rules && !self.mode.has_older_node;
+        allows_minority && is_shared && !self.config.is_corosync()
+    }
+
+    /// Raises the expected votes of all members to the votes present and these further ones.
+    fn expect_beyond_present(&mut self, votes: u64) {
+        let count = self.electorate.count();
+        let expected = count.highest_expected.max(count.total.saturating_add(votes));
+        self.electorate.force_expected(Votes::saturated(expected));
+    }
+}
