@@ -95,6 +95,8 @@ pub struct Quorum {
     announced: (Votes, bool),
     /// Number of times that members were lost.
     losses: u32,
+    /// Nodes that have failed since the last exchange of states, counted or not.
+    lost: NodeSet,
     /// End of the `last_man_standing` window. A membership change restarts it.
     last_man_deadline: Option<Instant>,
     /// An operator cancelled `wait_for_all` on this node, but the votes present do not suffice yet.
@@ -129,6 +131,7 @@ impl Quorum {
             device: Device::default(),
             announced: (Votes::ZERO, false),
             losses: 0,
+            lost: NodeSet::new(),
             last_man_deadline: None,
             cancels_wait: false,
             lost_by_reconfiguration: false,
@@ -298,7 +301,7 @@ impl Quorum {
     /// into two and three, the two must not become quorate by shutting one of them down.
     pub fn on_departure(&mut self, now: Instant, gone: &Departure) {
         let has_resigned = self.interrupt_handover(&gone.left);
-        self.keep_expected();
+        self.keep_expected(gone);
         if self.verdict.quorate {
             self.lower_expected(gone);
         }

@@ -165,10 +165,11 @@ impl Nodes {
         &self.survivors
     }
 
-    /// Nodes of the old ring that are lost before this node has admitted them. Call it between two
-    /// rings.
+    /// Nodes of the old ring that are lost before this node has admitted them, and have not left
+    /// cleanly. Call it between two rings.
     pub(crate) fn lost_while_joining(&self) -> NodeSet {
-        let joining = self.entries.iter().filter(|(_, entry)| entry.state == NodeState::Joining);
+        let is_joining = |entry: &Entry| entry.state == NodeState::Joining && entry.leave.is_none();
+        let joining = self.entries.iter().filter(|(_, entry)| is_joining(entry));
         joining.map(|(&id, _)| id).filter(|id| !self.survivors.contains(id)).collect()
     }
 

@@ -6,18 +6,21 @@
 //! - Members can expect different numbers after a merge. One of three that fell back to its own
 //!   number, two, would take its vote for half. The floor is the same for two votes and for three.
 //! - Nodes do not count a joining node at the same instant. If the network splits in between, the
-//!   side that has counted it can have a majority of the higher number.
+//!   side that has counted it can have a majority of the higher number. Until the next exchange of
+//!   states, all lost nodes may be on that side together. Joining nodes that remain do not help:
+//!   the other side may not have counted them.
 
 use totem::NodeSet;
 
-use super::{Lowering, Quorum};
+use super::{Departure, Lowering, Quorum};
 use crate::votes::Votes;
 
 /// Expects the votes of nodes that were lost from the ring before this node has counted them. Call
 /// it before [`Quorum::on_departure`] for the members that were lost with them.
 pub fn on_uncounted(quorum: &mut Quorum, nodes: &NodeSet) {
-    let votes = Votes::sum(nodes.iter().map(|&node| quorum.electorate.voter(node).votes));
-    if votes > 0 && quorum.keeps_expected() && quorum.check_member().is_ok() {
+    if !nodes.is_empty() && quorum.keeps_expected() && quorum.check_member().is_ok() {
+        quorum.lost.extend(nodes);
+        let votes = Votes::sum(quorum.lost.iter().map(|&node| quorum.electorate.voter(node).votes));
         quorum.expect_beyond_present(votes);
         quorum.recount(Lowering::Forbidden);
     }
@@ -25,9 +28,10 @@ pub fn on_uncounted(quorum: &mut Quorum, nodes: &NodeSet) {
 
 impl Quorum {
     /// Lets all members expect the highest number among them, and at least the votes present. Call
-    /// it before members depart.
-    pub(super) fn keep_expected(&mut self) {
+    /// it before these members depart.
+    pub(super) fn keep_expected(&mut self, gone: &Departure) {
         if self.keeps_expected() {
+            self.lost.extend(gone.all.difference(&gone.left));
             self.expect_beyond_present(0);
         }
     }

@@ -72,6 +72,7 @@ impl Quorum {
 
     /// Counts the votes after a merge of these states.
     pub(super) fn count_merged(&mut self, now: Instant, states: &BTreeMap<NodeId, State>) {
+        self.lost.clear();
         self.recount(Lowering::Forbidden);
         self.review_handover(states);
         self.review_last_man_window(now);

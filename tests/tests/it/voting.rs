@@ -58,6 +58,12 @@ fn a_witness_allows_one_quorate_partition_and_costs_no_quorum() {
     check(witnessed);
 }
 
+/// Runs the commands of a scenario, which `;` separates. Returns the trace.
+fn play(steps: &str) -> Result<String, String> {
+    let script = format!("{}\n----\n", steps.replace("; ", "\n"));
+    replay(&script).map_err(|why| format!("{steps}\n{why}"))
+}
+
 /// Nodes return to members that have lowered their expected votes. The network splits at each
 /// moment of the return, so that sometimes only the other side has counted them.
 #[test]
@@ -76,11 +82,39 @@ fn a_split_during_a_return_leaves_one_quorate_partition() {
     for (before, side) in returns {
         for delay in 20..100 {
             let steps = format!("{before}; run {delay}ms; split {side}; run 3s");
-            let outcome = replay(&format!("{}\n----\n", steps.replace("; ", "\n")));
-            failures.extend(outcome.err().map(|why| format!("{steps}\n{why}")));
+            failures.extend(play(&steps).err());
         }
     }
     assert!(failures.is_empty(), "{}", failures.join("\n"));
+}
+
+/// Node 3 seems to stay with the first two, but goes with the nodes that they have lost before.
+#[test]
+fn nodes_that_are_lost_in_two_steps_of_a_return_are_all_expected() {
+    let start = "nodes 1 2 3 4 5; set rules wait tie lowest window 500ms; run 1s; crash 4; crash 5";
+    for (lowering, returns) in
+        [("run 3s; crash 3; run 3s", "start 3; start 4; start 5"), ("run 3s", "start 4; start 5")]
+    {
+        for delay in 35..48 {
+            for (stays, first, second) in [(3, 4, 5), (4, 3, 5), (5, 3, 4)] {
+                let steps = format!(
+                    "{start}; {lowering}; {returns}; run {delay}ms; split 1 2 {stays}; \
+                     pause {first} 1200ms; pause {second} 1200ms; split 1 2 when 1 installing; \
+                     run until sprung; join; split 1 2; run 6s"
+                );
+                play(&steps).unwrap_or_else(|why| panic!("{why}"));
+            }
+        }
+    }
+}
+
+#[test]
+fn the_clean_stop_of_a_node_that_was_never_admitted_costs_no_quorum() {
+    let alone = "nodes 1 2; down 2; version 2 7; set rules wait downscale; set operated; run 1s";
+    let steps = format!("{alone}; expected 1 1; run 1s; start 2; run 5s; leave 2; run 5s");
+    let trace = play(&steps).unwrap_or_else(|why| panic!("{why}"));
+    let last = trace.lines().rfind(|line| line.contains("quorate: "));
+    assert!(last.is_some_and(|line| line.contains("  quorate: 1 of 1 votes")), "{trace}");
 }
 
 #[cfg(feature = "planted")]

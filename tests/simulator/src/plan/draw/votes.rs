@@ -164,6 +164,8 @@ pub fn beyond(seed: u64) -> Plan {
             });
         }
         plan.faults.extend(removals);
+        // As the manual demands, a removed node returns only when it can reach all members.
+        plan.dead.clear();
     }
     plan
 }
