@@ -19,6 +19,7 @@ use crate::votes::Votes;
 /// it before [`Quorum::on_departure`] for the members that were lost with them.
 pub fn on_uncounted(quorum: &mut Quorum, nodes: &NodeSet) {
     if !nodes.is_empty() && quorum.keeps_expected() && quorum.check_member().is_ok() {
+        quorum.interrupt_handover(&NodeSet::new());
         quorum.lost.extend(nodes);
         let votes = Votes::sum(quorum.lost.iter().map(|&node| quorum.electorate.voter(node).votes));
         quorum.expect_beyond_present(votes);

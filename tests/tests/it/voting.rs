@@ -22,7 +22,8 @@ const SEEDS: u64 = 60;
 /// - 428, 1545: a node returns with a newer version, and joins after the remedy in the log.
 /// - 711: two nodes with different expected votes wait for a new version.
 /// - 961: a node without a vote restarts, and has no new count to announce.
-const REGRESSIONS: [u64; 6] = [281, 428, 634, 711, 961, 1545];
+/// - 11559: a single member loses a node that is joining, and with it the quorum.
+const REGRESSIONS: [u64; 7] = [281, 428, 634, 711, 961, 1545, 11559];
 
 /// Runs the worlds of the selected seeds. A failed one runs again, with a trace.
 fn check(draw: Draw) {
@@ -105,6 +106,20 @@ fn nodes_that_are_lost_in_two_steps_of_a_return_are_all_expected() {
                 play(&steps).unwrap_or_else(|why| panic!("{why}"));
             }
         }
+    }
+}
+
+/// Node 1 has inherited the role from node 4, and node 3 is lost before it has confirmed that.
+#[test]
+fn the_loss_of_a_joining_node_interrupts_the_handover_of_the_tie_breaker() {
+    let four = "nodes 1 2 3 4 5; set rules wait tie 4,1 downscale; run 1s; leave 5; run 1s";
+    for delay in 35..48 {
+        let steps = format!(
+            "{four}; leave 3; run 1s; start 3; run {delay}ms; split 1 2 3; pause 4 1200ms; \
+             split 1 2 when 1 installing; run until sprung; join; split 1 2 5; run 500ms; \
+             start 5; run 4s"
+        );
+        play(&steps).unwrap_or_else(|why| panic!("{why}"));
     }
 }
 

@@ -65,8 +65,8 @@ pub struct Quorum {
     /// Some nodes run release 0.1.0.
     has_old_nodes: bool,
     judged: Vec<Option<Judged>>,
-    /// Nodes of its ring that each node has lost without counting them, since its last exchange.
-    uncounted: Vec<NodeIndexSet>,
+    /// Nodes of its ring that each node has lost since its last exchange, counted or not.
+    lost: Vec<NodeIndexSet>,
     /// Configuration version of each node at its last verdict.
     versions: Vec<Option<u64>>,
 }
@@ -86,7 +86,7 @@ impl Quorum {
         let (judged, versions) = (vec![None; votes.len()], vec![None; votes.len()]);
         let (chain, alike) = (QuorateHistory::new(votes.len()), Alike::new(votes.len()));
         Self {
-            uncounted: vec![NodeIndexSet::EMPTY; votes.len()],
+            lost: vec![NodeIndexSet::EMPTY; votes.len()],
             votes,
             two_node,
             counting: Counting::default(),
@@ -164,9 +164,18 @@ impl Quorum {
         judged.filter(|it| it.quorate).any(|it| !it.voters.within(voters))
     }
 
-    /// Whether this node has lost so many joining nodes that they may be quorate elsewhere.
+    /// Whether this node has lost so many nodes that they may be quorate elsewhere.
     fn is_outvoted(&self, node: usize, voters: NodeIndexSet) -> bool {
-        self.counting == Counting::Dynamic && self.count(self.uncounted[node]) >= self.count(voters)
+        self.counting == Counting::Dynamic && self.count(self.lost[node]) >= self.count(voters)
+    }
+
+    fn note_membership(&mut self, history: &History, seen: &Seen<'_>) {
+        if let What::Synced(view) = &seen.what {
+            self.founding.meet(history, view);
+        }
+        if let What::Transitional(change) = &seen.what {
+            change.left.iter().for_each(|node| self.lost[seen.node].insert(node));
+        }
     }
 
     /// Checks one event at a node that uses this configuration version.
@@ -179,14 +188,7 @@ impl Quorum {
         version: Option<u64>,
         seen: &Seen<'_>,
     ) -> Result<(), (&'static str, Breach)> {
-        if let What::Synced(view) = &seen.what {
-            self.founding.meet(history, view);
-            self.uncounted[seen.node] = NodeIndexSet::EMPTY;
-        }
-        if let What::Transitional(change) = &seen.what {
-            let lost = change.left.without(history.processes[seen.node].voters);
-            lost.iter().for_each(|node| self.uncounted[seen.node].insert(node));
-        }
+        self.note_membership(history, seen);
         if self.counting == Counting::Alike {
             self.alike.judge(history, seen).map_err(|breach| (NAME, breach))?;
         }
@@ -200,6 +202,11 @@ impl Quorum {
         let now = Judged { boot, voters, quorate };
         let before = self.judged[node].replace(now);
         let other_file = std::mem::replace(&mut self.versions[node], version) != version;
+        let is_outvoted = self.is_outvoted(node, voters);
+        // A single node completes its exchange at the instant of the loss, so this comes later.
+        if process.view.map(|it| it.ring) == history.local_ring(node).map(|it| it.ring) {
+            self.lost[node] = NodeIndexSet::EMPTY;
+        }
         // The same members may stay quorate on a new ring, beside others that have become so.
         if self.counting == Counting::Dynamic {
             self.followed(history, node, now).map_err(|breach| (NAME, breach))?;
@@ -209,7 +216,7 @@ impl Quorum {
         }
         // Nodes of release 0.1.0 activate a version even if votes have changed since the other
         // nodes checked it.
-        let may_lose = other_file && self.has_old_nodes || self.is_outvoted(node, voters);
+        let may_lose = other_file && self.has_old_nodes || is_outvoted;
         let loses = before.is_some_and(|it| it.loses_by_join(now)) && !may_lose;
         if self.counting != Counting::Operated && loses {
             let detail = format!("{voters:?} lost the quorum, nobody of them went");
@@ -263,8 +270,8 @@ impl Quorum {
         let with = history.alive().iter().find(|&other| {
             let there = &history.processes[other];
             let settled = Judged::of(there).is_some_and(|now| self.judged[other] == Some(now));
-            let alike = self.versions[other] == self.versions[node]
-                && self.uncounted[other] == self.uncounted[node];
+            let alike =
+                self.versions[other] == self.versions[node] && self.lost[other] == self.lost[node];
             let same = alike && ring(here) == ring(there) && here.voters == there.voters;
             settled && same && here.quorate != there.quorate
         });
