@@ -18,7 +18,12 @@ use crate::votes::Votes;
 /// Expects the votes of nodes that were lost from the ring before this node has counted them. Call
 /// it before [`Quorum::on_departure`] for the members that were lost with them.
 pub fn on_uncounted(quorum: &mut Quorum, nodes: &NodeSet) {
-    if !nodes.is_empty() && quorum.keeps_expected() && quorum.check_member().is_ok() {
+    if nodes.is_empty() || quorum.check_member().is_err() {
+        return;
+    }
+    // They may be quorate by the new configuration, so a return to the former one is not safe.
+    quorum.lost_by_reconfiguration = false;
+    if quorum.keeps_expected() {
         quorum.interrupt_handover(&NodeSet::new());
         quorum.lost.extend(nodes);
         let votes = Votes::sum(quorum.lost.iter().map(|&node| quorum.electorate.voter(node).votes));
