@@ -201,8 +201,8 @@ class Inputs:
         return sorted(found | self._files.intersection(COMMON))
 
     def times(self, suite: Suite) -> list[int]:
-        """When each input was last written. Unlike the hash, this shows an edit that was undone."""
-        return [(self._root / path).stat().st_mtime_ns for path in self.files(suite)]
+        """When each input last changed. Unlike the hash, this shows an edit that was undone."""
+        return [(self._root / path).stat().st_ctime_ns for path in self.files(suite)]
 
     def _digest(self, path: str) -> bytes:
         if path not in self._digests:

@@ -182,7 +182,7 @@ class Runs(unittest.TestCase):
         self.assertEqual(record.read(self.root), {})
 
     def test_an_edit_that_is_undone_during_the_run_voids_a_pass_but_no_failure(self) -> None:
-        undone = "echo more >low/lib.rs; : >low/lib.rs; exit $STATUS"
+        undone = "mv low/lib.rs kept; echo more >low/lib.rs; mv kept low/lib.rs; exit $STATUS"
         self.commit(row("a", undone))
         self.expect(0, "a", STATUS="0")
         self.assertEqual(record.read(self.root), {})
