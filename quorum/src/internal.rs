@@ -19,7 +19,7 @@ pub mod handover {
 
 /// Nodes that are lost while they join.
 pub mod losses {
-    pub use crate::quorum::losses::on_uncounted;
+    pub use crate::quorum::losses::{forbid_revert, on_uncounted};
 }
 
 /// Expected votes for a `corosync.conf` that a member was restarted with.

@@ -12,6 +12,7 @@ mod restart;
 
 use std::collections::BTreeMap;
 
+use quorum::internal::losses;
 use quorum::{Departure, DeviceRefused, Message, Output, Quorum, State, Votes};
 use totem::{Instant, Lane, NodeId, NodeSet, RingId};
 
@@ -41,6 +42,8 @@ pub(crate) struct Voting {
     muted: bool,
     /// Ring that the members use.
     ring: Option<RingId>,
+    /// The change to the next ring loses a node, a member of the cluster or not.
+    has_shrunk: bool,
     older: OlderNodes,
     /// `None` until the states of the ring are exchanged.
     confirmations: Option<Confirmations>,
@@ -81,6 +84,7 @@ impl Voting {
             is_leased: false,
             muted: false,
             ring: None,
+            has_shrunk: false,
             older: OlderNodes::default(),
             confirmations: None,
         }
@@ -123,6 +127,9 @@ impl Voting {
             outbox.reply(request, Reply::Refused(Refusal::TryAgain));
         }
         self.quorum.end_deferral();
+        if std::mem::take(&mut self.has_shrunk) {
+            losses::forbid_revert(&mut self.quorum);
+        }
         self.publish(outbox);
     }
 
@@ -210,12 +217,13 @@ impl Voting {
     /// Expects the votes of lost nodes that the other side of a split may have counted. The verdict
     /// is published with the new ring.
     pub(crate) fn on_uncounted(&mut self, nodes: &NodeSet) {
-        quorum::internal::losses::on_uncounted(&mut self.quorum, nodes);
+        losses::on_uncounted(&mut self.quorum, nodes);
     }
 
     /// Removes the votes of lost members, and applies the votes of quorum devices. Publishes the
     /// outputs that were held back while waiting for the devices.
     pub(crate) fn on_lost(&mut self, now: Instant, lost: Lost, outbox: &mut Outbox) {
+        self.has_shrunk |= lost.shrunk;
         if self.concerns(&lost) {
             self.quorum.on_departure(now, &lost.into());
             self.unmute(outbox);

@@ -18,18 +18,20 @@ use crate::votes::Votes;
 /// Expects the votes of nodes that were lost from the ring before this node has counted them. Call
 /// it before [`Quorum::on_departure`] for the members that were lost with them.
 pub fn on_uncounted(quorum: &mut Quorum, nodes: &NodeSet) {
-    if nodes.is_empty() || quorum.check_member().is_err() {
-        return;
-    }
-    // They may be quorate by the new configuration, so a return to the former one is not safe.
-    quorum.lost_by_reconfiguration = false;
-    if quorum.keeps_expected() {
+    if !nodes.is_empty() && quorum.keeps_expected() && quorum.check_member().is_ok() {
         quorum.interrupt_handover(&NodeSet::new());
         quorum.lost.extend(nodes);
         let votes = Votes::sum(quorum.lost.iter().map(|&node| quorum.electorate.voter(node).votes));
         quorum.expect_beyond_present(votes);
         quorum.recount(Lowering::Forbidden);
     }
+}
+
+/// Ends [`Quorum::lost_by_reconfiguration`], because the ring has lost nodes. Even if they were no
+/// members here, they may be quorate by the new configuration. Call it after
+/// [`Quorum::end_deferral`], which can cost the quorum.
+pub const fn forbid_revert(quorum: &mut Quorum) {
+    quorum.lost_by_reconfiguration = false;
 }
 
 impl Quorum {

@@ -61,6 +61,27 @@ fn watchers_get_every_verdict_and_the_log_only_quorum_changes() {
     assert_eq!(take_effects(&mut outbox), [Effect::Report(Report::Quorum(lost)), published(lost)]);
 }
 
+/// The other two nodes wait for a version that adds them. They may be quorate if they are lost.
+#[test]
+fn a_version_that_has_cost_the_quorum_can_be_reverted_unless_the_ring_has_shrunk() {
+    for (waiting, shrunk) in [(0, false), (0, true), (2, false), (2, true)] {
+        let mut outbox = Outbox::default();
+        let three = voting().quorum().config().clone();
+        let alone = quorum::Config::new(node(1), [(node(1), Votes::ONE)].into(), None, false);
+        let mut voting = Voting::new(&alone.expect("valid"));
+        voting.on_synced(NOW, &[(node(1), voting.quorum().state())].into(), &mut outbox);
+        let able = (2..).take(waiting).map(node).collect();
+        voting.reconfigure(&three, false, &able, &mut outbox);
+        assert_eq!(voting.quorum().verdict().quorate, waiting > 0);
+
+        voting.on_lost(NOW, Lost { shrunk, ..Lost::default() }, &mut outbox);
+        let ring = RingId { seq: totem::RingSeq::new(8), representative: node(1) };
+        voting.on_ring(ring, &mut outbox);
+        assert!(!voting.quorum().verdict().quorate);
+        assert_eq!(voting.quorum().lost_by_reconfiguration(), !shrunk, "{waiting} nodes wait");
+    }
+}
+
 #[test]
 fn expected_votes_change_when_the_message_is_delivered() {
     let mut outbox = Outbox::default();

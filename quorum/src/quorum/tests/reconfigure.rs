@@ -1,7 +1,6 @@
 //! New configurations that cost a partition its quorum, and the way back.
 
 use super::*;
-use crate::internal::losses::on_uncounted;
 
 /// A configuration of node 1 with these ids and votes.
 fn file(votes: &[(u32, u32)], expected: Option<u32>, two_node: bool) -> Config {
@@ -147,11 +146,7 @@ fn quorum_lost_by_a_reconfiguration_is_restored_by_the_next() {
         assert_eq!(shown(&joined), (3, 2, 2, true));
         // After another loss, a different partition may be quorate.
         joined.reconfigure(&with(file(&ones(1..=5), None, false)));
-        on_uncounted(&mut joined, &NodeSet::new());
         assert!(joined.lost_by_reconfiguration());
-        let mut lost_joining = joined.clone();
-        on_uncounted(&mut lost_joining, &nodes(&[4]));
-        assert!(!lost_joining.lost_by_reconfiguration());
         joined.on_departure(NOW, &gone(&[3]));
         assert!(!joined.lost_by_reconfiguration());
     }
