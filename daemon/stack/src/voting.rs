@@ -42,7 +42,7 @@ pub(crate) struct Voting {
     muted: bool,
     /// Ring that the members use.
     ring: Option<RingId>,
-    /// The change to the next ring loses a node, a member of the cluster or not.
+    /// The ring has lost a node, a member of the cluster or not, and no exchange has followed yet.
     has_shrunk: bool,
     older: OlderNodes,
     /// `None` until the states of the ring are exchanged.
@@ -127,9 +127,6 @@ impl Voting {
             outbox.reply(request, Reply::Refused(Refusal::TryAgain));
         }
         self.quorum.end_deferral();
-        if std::mem::take(&mut self.has_shrunk) {
-            losses::forbid_revert(&mut self.quorum);
-        }
         self.publish(outbox);
     }
 
@@ -146,6 +143,7 @@ impl Voting {
 
     /// Selects the rules that all nodes support. Call this before the votes of a ring are counted.
     pub(crate) fn select_rules(&mut self, states: &States) {
+        self.has_shrunk = false;
         let config = self.quorum.config();
         let is_supported = self.older.merge(states, |node| config.has(node));
         self.quorum.set_corosync_rules_supported(is_supported);
@@ -473,7 +471,12 @@ impl Voting {
         }
     }
 
+    /// Completes every change of the vote counter, and passes its outputs on.
     fn publish(&mut self, outbox: &mut Outbox) {
+        // A version of the old ring can still take effect, also among the lost nodes.
+        if self.has_shrunk {
+            losses::forbid_revert(&mut self.quorum);
+        }
         if self.muted {
             return;
         }

@@ -27,9 +27,8 @@ pub fn on_uncounted(quorum: &mut Quorum, nodes: &NodeSet) {
     }
 }
 
-/// Ends [`Quorum::lost_by_reconfiguration`], because the ring has lost nodes. Even if they were no
-/// members here, they may be quorate by the new configuration. Call it after
-/// [`Quorum::end_deferral`], which can cost the quorum.
+/// Ends [`Quorum::lost_by_reconfiguration`], because the ring has lost nodes. Even if they were not
+/// members here, they may be quorate by the new configuration.
 pub const fn forbid_revert(quorum: &mut Quorum) {
     quorum.lost_by_reconfiguration = false;
 }

@@ -61,24 +61,48 @@ fn watchers_get_every_verdict_and_the_log_only_quorum_changes() {
     assert_eq!(take_effects(&mut outbox), [Effect::Report(Report::Quorum(lost)), published(lost)]);
 }
 
-/// The other two nodes wait for a version that adds them. They may be quorate if they are lost.
-#[test]
-fn a_version_that_has_cost_the_quorum_can_be_reverted_unless_the_ring_has_shrunk() {
-    for (waiting, shrunk) in [(0, false), (0, true), (2, false), (2, true)] {
-        let mut outbox = Outbox::default();
-        let three = voting().quorum().config().clone();
-        let alone = quorum::Config::new(node(1), [(node(1), Votes::ONE)].into(), None, false);
-        let mut voting = Voting::new(&alone.expect("valid"));
-        voting.on_synced(NOW, &[(node(1), voting.quorum().state())].into(), &mut outbox);
-        let able = (2..).take(waiting).map(node).collect();
-        voting.reconfigure(&three, false, &able, &mut outbox);
-        assert_eq!(voting.quorum().verdict().quorate, waiting > 0);
+/// When a version that adds two nodes takes effect, relative to a ring change.
+#[derive(Clone, Copy, PartialEq, Debug)]
+enum Switch {
+    Before,
+    /// Its votes wait for the new nodes, until the ring ends.
+    Deferred,
+    /// Its last acceptance arrives while the ring breaks.
+    WithTheRing,
+    AfterTheExchange,
+}
 
-        voting.on_lost(NOW, Lost { shrunk, ..Lost::default() }, &mut outbox);
-        let ring = RingId { seq: totem::RingSeq::new(8), representative: node(1) };
-        voting.on_ring(ring, &mut outbox);
+#[test]
+fn a_version_that_has_cost_the_quorum_can_be_reverted_unless_the_ring_has_shrunk_since() {
+    let all = [Switch::Before, Switch::Deferred, Switch::WithTheRing, Switch::AfterTheExchange];
+    for (moment, shrunk) in all.into_iter().flat_map(|it| [(it, false), (it, true)]) {
+        let outbox = &mut Outbox::default();
+        let three = voting().quorum().config().clone();
+        let switch = |voting: &mut Voting, now, able: &[u32], outbox: &mut Outbox| {
+            if now == moment {
+                voting.reconfigure(
+                    &three,
+                    false,
+                    &able.iter().copied().map(node).collect(),
+                    outbox,
+                );
+            }
+        };
+        let alone = quorum::Config::new(node(1), [(node(1), Votes::ONE)].into(), None, false);
+        let voting = &mut Voting::new(&alone.expect("valid"));
+        voting.on_synced(NOW, &[(node(1), voting.quorum().state())].into(), outbox);
+
+        switch(voting, Switch::Before, &[], outbox);
+        switch(voting, Switch::Deferred, &[2, 3], outbox);
+        voting.on_lost(NOW, Lost { shrunk, ..Lost::default() }, outbox);
+        voting.on_ring(RingId { seq: totem::RingSeq::new(8), representative: node(1) }, outbox);
+        switch(voting, Switch::WithTheRing, &[], outbox);
+        voting.select_rules(&States::default());
+        switch(voting, Switch::AfterTheExchange, &[], outbox);
+
         assert!(!voting.quorum().verdict().quorate);
-        assert_eq!(voting.quorum().lost_by_reconfiguration(), !shrunk, "{waiting} nodes wait");
+        let may_revert = !shrunk || moment == Switch::AfterTheExchange;
+        assert_eq!(voting.quorum().lost_by_reconfiguration(), may_revert, "{moment:?}");
     }
 }
 
