@@ -3,6 +3,7 @@
 
 mod history;
 mod restart;
+mod shared_file;
 
 use super::{Cluster, PCS_THREE, RELOADED};
 
@@ -38,14 +39,6 @@ fn listing(ids: &[u32], hosts: usize) -> Option<Cluster> {
 }
 
 impl Cluster {
-    /// Stops a node, once it has stored that the cluster shares a file with it.
-    fn stop(&mut self, host: usize) {
-        let base = self.lab.home(host).dir().join("lib/corosync.base");
-        self.lab.written(host, &base, |digest| !digest.is_empty());
-        self.lab.terminate(host);
-        assert!(self.lab.ended(host).success());
-    }
-
     /// Waits until all hosts have this file, and use its token timeout.
     fn all_use(&self, text: &str, token: u32) {
         (0..3).for_each(|host| drop(self.lab.written(host, self.file(host), |it| it == text)));
@@ -72,7 +65,7 @@ impl Cluster {
 #[test]
 fn an_edit_survives_the_reload_of_another_one() {
     let Some(mut cluster) = three(0) else { return };
-    cluster.lab.start_all();
+    cluster.start_all();
     let [one, other] = [900, 800].map(|token| changed(&cluster.text(0), token));
     assert_eq!(cluster.reports_unused(1), [false; 2]);
     cluster.edit(1, &other);
@@ -93,7 +86,7 @@ fn an_edit_survives_the_reload_of_another_one() {
 #[test]
 fn the_replacement_of_a_running_node_is_refused() {
     let Some(mut cluster) = three(0) else { return };
-    cluster.lab.start_all();
+    cluster.start_all();
     let new = cluster.text(0).replace("node3", "node4").replace("nodeid: 3", "nodeid: 4");
     let new = new.replace("168.10.13", "168.10.14").replace("168.11.13", "168.11.14");
     (0..3).for_each(|host| cluster.edit(host, &new));
@@ -104,7 +97,7 @@ fn the_replacement_of_a_running_node_is_refused() {
 #[test]
 fn a_reload_is_refused_if_a_member_cannot_write_its_file() {
     let Some(mut cluster) = three(5) else { return };
-    cluster.lab.start_all();
+    cluster.start_all();
     let obstacle = format!("{}.6.0.new", cluster.file(1).display());
     std::fs::create_dir(&obstacle).expect("the directory is ours");
     let new = changed(&cluster.text(0), 900);
@@ -186,7 +179,7 @@ fn a_reload_is_refused_if_only_other_members_have_a_new_key() {
 #[test]
 fn a_refused_reload_changes_no_setting() {
     let Some(mut cluster) = three(0) else { return };
-    cluster.lab.start_all();
+    cluster.start_all();
     let text = cluster.text(0);
     let token = || cluster.key(0, "totem.token");
     cluster.output(0, "corosync-cmapctl -s totem.token u32 2000");
@@ -212,7 +205,7 @@ fn a_refused_reload_changes_no_setting() {
 #[test]
 fn a_lower_version_applies_only_if_all_members_have_it() {
     let Some(mut cluster) = three(5) else { return };
-    cluster.lab.start_all();
+    cluster.start_all();
     let (old, new) = (cluster.text(0), changed(&cluster.text(0), 900));
     cluster.edit(0, &new);
     cluster.output(0, RELOAD);
@@ -238,7 +231,7 @@ mod long {
     fn a_reload_stays_when_a_quorum_starts_with_the_older_file() {
         for version in [0, 5] {
             let Some(mut cluster) = three(version) else { return };
-            cluster.lab.start_all();
+            cluster.start_all();
             (1..3).for_each(|host| cluster.stop(host));
             cluster.lab.agree(&[0]);
             let new = changed(&cluster.text(0), 900);
@@ -287,7 +280,7 @@ mod long {
     #[test]
     fn the_tools_report_each_input_until_the_reload() {
         let Some(mut cluster) = three(0) else { return };
-        cluster.lab.start_all();
+        cluster.start_all();
         cluster.lab.shows(&[0, 1, 2], "all", |it| it.quorum.quorate && it.releases.len() == 3);
         let reload = |name: &str| {
             assert_eq!(cluster.reports(0, &format!("in use: {name}")), [true; 2], "{name}");
@@ -335,7 +328,7 @@ mod long {
     #[test]
     fn a_reload_in_a_partition_without_quorum_stays_after_the_merge() {
         let Some(mut cluster) = three(5) else { return };
-        cluster.lab.start_all();
+        cluster.start_all();
         cluster.lab.plug(0, 1, false);
         cluster.lab.cut(0);
         cluster.lab.agree(&[0]);
@@ -350,7 +343,7 @@ mod long {
     #[test]
     fn a_node_that_was_down_keeps_its_edit_and_joins() {
         let Some(mut cluster) = three(0) else { return };
-        cluster.lab.start_all();
+        cluster.start_all();
         cluster.stop(2);
         let [one, other] = [900, 800].map(|token| changed(&cluster.text(0), token));
         cluster.edit(0, &one);
@@ -369,7 +362,7 @@ mod long {
     #[test]
     fn the_members_remember_the_removal_of_the_node_that_was_asked() {
         let Some(mut cluster) = three(0) else { return };
-        cluster.lab.start_all();
+        cluster.start_all();
         let old = cluster.text(0);
         let start = old.rfind("    node {").expect("it has nodes");
         let end = start + old[start..].find("}\n").expect("the node ends") + 2;
@@ -403,7 +396,7 @@ mod long {
     #[test]
     fn a_removal_keeps_waiting_in_a_partition_without_quorum() {
         let Some(mut cluster) = listing(&[1, 2, 3, 4, 5], 5) else { return };
-        cluster.lab.start_all();
+        cluster.start_all();
         let new = with_nodes(&cluster.text(0), &[1, 2, 3]);
         (0..3).for_each(|host| cluster.edit(host, &new));
         assert_eq!(cluster.output(0, RELOAD), RELOADED);
@@ -423,7 +416,7 @@ mod long {
     fn a_restored_file_withdraws_a_waiting_removal() {
         for restored in [&[0, 1, 2][..], &[1]] {
             let Some(mut cluster) = listing(&[1, 2, 3], 3) else { return };
-            cluster.lab.start_all();
+            cluster.start_all();
             cluster.lab.shows(&[0, 1, 2], "the releases of all", |it| it.releases.len() == 3);
             let old = cluster.text(0);
             (0..3).for_each(|host| cluster.edit(host, &with_nodes(&old, &[1, 2])));
@@ -443,7 +436,7 @@ mod long {
     #[test]
     fn a_member_that_was_cut_off_learns_of_a_withdrawal() {
         let Some(mut cluster) = listing(&[1, 2, 3, 4], 4) else { return };
-        cluster.lab.start_all();
+        cluster.start_all();
         cluster.lab.shows(&[0, 1, 2, 3], "the releases of all", |it| it.releases.len() == 4);
         let old = cluster.text(0);
         (0..3).for_each(|host| cluster.edit(host, &with_nodes(&old, &[1, 2, 3])));
@@ -465,7 +458,7 @@ mod long {
     #[test]
     fn a_failed_write_is_repeated() {
         let Some(mut cluster) = three(5) else { return };
-        cluster.lab.start_all();
+        cluster.start_all();
         cluster.stop(1);
         cluster.lab.agree(&[0, 2]);
         let obstacle = format!("{}.6.0.new", cluster.file(1).display());
@@ -484,7 +477,7 @@ mod long {
     fn beside_the_last_release_only_the_tools_report_the_edit_of_another_member() {
         let (Some(mut cluster), Some(last)) = (three(0), former()) else { return };
         cluster.lab.install(2, &last.programs);
-        cluster.lab.start_all();
+        cluster.start_all();
         let edited = changed(&cluster.text(1), 900);
         cluster.edit(1, &edited);
         assert_eq!(cluster.output(0, RELOAD), RELOADED);
@@ -498,7 +491,7 @@ mod long {
     fn the_refusal_of_an_lms_witness_names_its_votes() {
         // With `wait_for_all`, the stopped node could not be quorate, and the reload is accepted.
         let Some(mut cluster) = listing(&[1, 2, 3], 3) else { return };
-        cluster.lab.start_all();
+        cluster.start_all();
         cluster.stop(2);
         cluster.lab.agree(&[0, 1]);
         let device = "device {\nmodel: net\nnet {\nhost: 192.168.10.13\nalgorithm: lms\n}\n}";
@@ -510,7 +503,7 @@ mod long {
     #[test]
     fn a_token_timeout_in_the_map_keeps_a_paused_node() {
         let Some(mut cluster) = three(0) else { return };
-        cluster.lab.start_all();
+        cluster.start_all();
         cluster.lab.shows(&[0, 1, 2], "the releases of all", |status| status.releases.len() == 3);
         for host in 0..3 {
             cluster.output(host, "corosync-cmapctl -s totem.token u32 20000");
@@ -527,7 +520,7 @@ mod long {
     #[test]
     fn a_node_with_an_old_file_that_joins_and_ends_leaves_no_member_in_a_group() {
         let Some(mut cluster) = three(5) else { return };
-        cluster.lab.start_all();
+        cluster.start_all();
         let (old, new) = (cluster.text(0), changed(&cluster.text(0), 900));
         cluster.edit(0, &new);
         cluster.output(0, RELOAD);
@@ -574,7 +567,7 @@ mod long {
     fn nodes_of_the_last_release_follow_and_are_upgraded() {
         let (Some(mut cluster), Some(last)) = (three(0), former()) else { return };
         (1..3).for_each(|host| cluster.lab.install(host, &last.programs));
-        cluster.lab.start_all();
+        cluster.start_all();
         let first = cluster.text(0);
         for (host, token) in [(0, 900), (1, 800), (2, 700)] {
             // Release 0.4 records the new file after it has written it, and a stop does not wait.

@@ -39,7 +39,7 @@ mod long {
             }
         };
         link("v1.conf", &old);
-        cluster.lab.start_all();
+        cluster.start_all();
         link("v2.conf", &new);
         assert_eq!(cluster.reports_unused(0), [true; 2]);
         assert_eq!(cluster.output(0, RELOAD), RELOADED);
@@ -56,7 +56,7 @@ mod long {
     #[test]
     fn an_edit_does_not_apply_if_the_cluster_has_changed_and_gone_back() {
         let Some(mut cluster) = three(0) else { return };
-        cluster.lab.start_all();
+        cluster.start_all();
         let (old, new) = (cluster.text(0), changed(&cluster.text(0), 900));
         reload(&cluster, &[2, 0, 1], &new);
         cluster.stop(2);
@@ -69,7 +69,7 @@ mod long {
     #[test]
     fn more_reloads_in_the_past_do_not_replace_the_text_of_the_members() {
         let Some(mut cluster) = listing(&[1, 2, 3], 3) else { return };
-        cluster.lab.start_all();
+        cluster.start_all();
         let old = cluster.text(0);
         (0..2).for_each(|host| cluster.stop(host));
         cluster.lab.agree(&[2]);
@@ -87,7 +87,7 @@ mod long {
     fn a_reload_after_a_restore_outranks_the_versions_before() {
         for is_cold_start in [false, true] {
             let Some(mut cluster) = three(5) else { return };
-            cluster.lab.start_all();
+            cluster.start_all();
             let old = cluster.text(0);
             reload(&cluster, &[0, 1, 2], &changed(&old, 900));
             reload(&cluster, &[0, 1, 2], &old);
@@ -118,7 +118,7 @@ mod long {
     fn a_waiting_removal_does_not_replace_a_restored_file() {
         for restarts in [true, false] {
             let Some(mut cluster) = three(5) else { return };
-            cluster.lab.start_all();
+            cluster.start_all();
             cluster.lab.shows(&[0, 1, 2], "all", |it| it.quorum.quorate && it.releases.len() == 3);
             let old = cluster.text(0);
             // The second reload follows the message that makes the members remember the first.
@@ -147,7 +147,7 @@ mod long {
     #[test]
     fn a_removal_fails_if_only_the_removed_node_has_the_file() {
         let Some(mut cluster) = three(5) else { return };
-        cluster.lab.start_all();
+        cluster.start_all();
         cluster.lab.shows(&[0, 1, 2], "all", |it| it.quorum.quorate && it.releases.len() == 3);
         cluster.edit(2, &with_nodes(&changed(&cluster.text(2), 900), &[1, 2]));
         for host in [0, 2] {
@@ -166,7 +166,7 @@ mod long {
     #[test]
     fn the_tools_report_votes_that_were_set_at_run_time() {
         let Some(mut cluster) = three(0) else { return };
-        cluster.lab.start_all();
+        cluster.start_all();
         cluster.lab.shows(&[0, 1, 2], "all", |it| it.quorum.quorate && it.releases.len() == 3);
         let is_clean = || cluster.reports(0, "the votes differ") == [false; 2];
         assert!(is_clean());

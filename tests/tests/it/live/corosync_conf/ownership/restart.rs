@@ -32,7 +32,7 @@ fn restart_and_stop(cluster: &mut Cluster) -> BTreeSet<u32> {
 #[test]
 fn the_next_node_can_stop_at_once() {
     let Some(mut cluster) = three(0) else { return };
-    cluster.lab.start_all();
+    cluster.start_all();
     assert_eq!(restart_and_stop(&mut cluster), [3].into());
     cluster.lab.shows(&[0, 2], "quorum", |it| it.quorum.quorate && it.quorum.present == 2);
 }
@@ -43,7 +43,7 @@ fn the_votes_of_a_device_do_not_raise_the_number() {
     let Some(mut cluster) = listing(&[1, 2, 3, 4, 5], 5) else { return };
     let device = "quorum {\ndevice {\nvotes: 1\nmodel: net\nnet {\nhost: 192.168.10.13\n}\n}";
     (0..5).for_each(|host| cluster.edit(host, &cluster.text(host).replace("quorum {", device)));
-    cluster.lab.start_all();
+    cluster.start_all();
     cluster.lab.shows(&[0, 1, 2], "the device", |it| it.quorum.expected == 6);
     assert_eq!(restart_and_stop(&mut cluster), [6].into());
 }
@@ -51,7 +51,7 @@ fn the_votes_of_a_device_do_not_raise_the_number() {
 #[test]
 fn a_later_reload_expects_all_votes() {
     let Some(mut cluster) = listing(&[1, 2, 3], 3) else { return };
-    cluster.lab.start_all();
+    cluster.start_all();
     restart_and_stop(&mut cluster);
     cluster.lab.start(1, &[]);
     cluster.all_use(&cluster.text(0), 1000);
@@ -70,7 +70,7 @@ fn a_file_that_has_waited_for_a_stopped_node_keeps_the_number() {
         (0..4).for_each(|host| cluster.edit(host, &text));
     };
     edit_all(&cluster, &[1, 2, 3, 4]);
-    cluster.lab.start_all();
+    cluster.start_all();
     (0..2).for_each(|host| cluster.stop(host));
     edit_all(&cluster, &[1, 2, 3, 4, 5]);
     cluster.lab.start(0, &[]);
