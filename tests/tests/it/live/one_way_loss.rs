@@ -80,9 +80,20 @@ fn reloading_firewall_rules_excludes_no_node() {
     let Some(mut lab) = Lab::new(&Setup::new(THREE, 3)) else { return };
     lab.start_all();
     let mut watch = lab.watch(0);
-    let refuse = rule("udp dport { 5404, 5405 }", "reject");
+    done(
+        &lab,
+        2,
+        "nft 'add table inet faults; add counter inet faults refused; \
+         add set inet faults closed { type inet_service; flags timeout; }'",
+    );
+    done(&lab, 2, &rule("udp dport @closed counter name refused", "reject"));
+    // The kernel ends each refusal. If a second `nft` did, its start would prolong the refusal.
+    let close = "nft 'add element inet faults closed { 5404 timeout 100ms, 5405 timeout 100ms }'";
     for _ in 0..5 {
-        done(&lab, 2, &format!("{refuse} && sleep 0.1 && nft delete table inet faults"));
+        done(&lab, 2, close);
+        assert!(watch.is_quiet(Duration::from_millis(200)), "{}", lab.log(0));
     }
+    let counter = lab.run(2, "nft list counter inet faults refused").stdout;
+    assert!(counter.contains("packets ") && !counter.contains("packets 0 "), "{counter}");
     assert!(watch.is_quiet(Duration::from_secs(1)), "{}", lab.log(0));
 }
