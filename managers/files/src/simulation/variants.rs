@@ -138,3 +138,9 @@ fn a_file_is_installed_if_its_disk_is_unmounted_during_the_rename() {
     let Some(directory) = private_mounts() else { return };
     run(Variant::Xfs, 1341, directory.path()).unwrap_or_else(|trace| panic!("{trace}"));
 }
+
+#[test]
+fn a_push_ends_if_a_joining_node_knows_a_version_that_is_lost() {
+    let Some(directory) = private_mounts() else { return };
+    run(Variant::Witness, 2006, directory.path()).unwrap_or_else(|trace| panic!("{trace}"));
+}

@@ -2,8 +2,9 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::time::Instant;
 
-use lab::programs;
+use lab::{TIMEOUT, programs};
 
 use super::Hosts;
 
@@ -305,5 +306,41 @@ mod long {
         hosts.write(0, "new", "2\n");
         hosts.ok(0, &format!("cluster-files push {}", hosts.path(0, "new")));
         hosts.has_everywhere(&[("a", "1\n"), ("new", "2\n")]);
+    }
+
+    #[test]
+    fn a_push_ends_when_a_joining_node_reports_a_version_that_no_node_has() {
+        let group = "name=\"web\" nodes=\"iscsi1 iscsi2\"";
+        let other = format!("name=\"other\"><include path=\"%root%/none\"/></group><group {group}");
+        let Some(mut hosts) = Hosts::start_with(|it| it.replace("name=\"web\"", &other)) else {
+            return;
+        };
+        let programs = programs().expect("they are there");
+        (1..=3).for_each(|version| hosts.change(0, &format!("echo {version} >a")));
+        hosts.stop_all();
+        (0..2).for_each(|host| hosts.wipe(host));
+        hosts.start_alone(0, &programs);
+        hosts.change(0, "echo 4 >b");
+        // The second node is still catching up when the push begins, and when the third one joins.
+        hosts.ok(
+            1,
+            "nft 'add table inet slow; add chain inet slow out { type filter hook output \
+             priority 0; }; add rule inet slow out tcp dport 5405 drop'",
+        );
+        hosts.spawn_daemon(1, &programs);
+        hosts.until(1, "ss -tn state syn-sent", |ran| ran.stdout.contains(":5405"));
+        hosts.write(0, "b", "5\n");
+        let (mut push, errors) = hosts.begin(0, "push");
+        hosts.until(0, "true", |_| hosts.has_prepared(0));
+        hosts.spawn_daemon(2, &programs);
+        let agreed = format!("cat {}/agreed*", hosts.state(1).display());
+        hosts.until(1, &agreed, |ran| ran.stdout.contains("\"number\":3"));
+        hosts.ok(1, "nft delete table inet slow");
+        let status = push.wait(Some(Instant::now() + TIMEOUT)).expect("the test owns it");
+        let errors = fs::read_to_string(errors).expect("the file is ours");
+        assert!(status.is_some_and(|it| !it.success()), "{status:?}: {errors}\n{}", hosts.logs());
+        assert!(errors.contains("version 3, which no present node has"), "{errors}");
+        hosts.ok(0, "cluster-files push");
+        assert_eq!(hosts.contents("b")[..2], ["5\n"; 2]);
     }
 }
