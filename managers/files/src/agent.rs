@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use common::planted;
 
-use crate::table::{Change, Replaces, Report, Table, Version};
+use crate::table::{Change, Refusal, Replaces, Report, Table, Version};
 
 /// State of a group on this node.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -124,6 +124,22 @@ pub(crate) fn next_among(nodes: &[u32], table: &Table, name: &str, me: u32, loca
 /// The agreed version if this node waits for it, for its note.
 pub(crate) fn awaited(table: &Table, name: &str, me: u32, local: &Local) -> Option<Version> {
     if let Next::WaitFor(version) = next(table, name, me, local) { Some(version) } else { None }
+}
+
+/// The id of the change that this node has to refuse instead of taking the step `next`, and why.
+///
+/// The proposer had the agreed version. If no node has it now, a joining node has reported a newer
+/// one. The change would wait for this node, and keep the others from giving up that version.
+pub(crate) fn refusal(
+    table: &Table,
+    name: &str,
+    me: u32,
+    next: &Next,
+) -> Option<(String, Refusal)> {
+    let Next::WaitFor(version) = next else { return None };
+    let change = table.group(name)?.change.as_ref().filter(|it| it.waiting.contains(&me))?;
+    let why = format!("it lacks version {}, which no present node has", version.number);
+    Some((change.id.clone(), Refusal { why, ..Refusal::default() }))
 }
 
 /// Orders versions without their terms. A successor is ahead of all its ancestors.

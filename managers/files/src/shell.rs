@@ -343,21 +343,18 @@ impl Manager {
         let next = agent::next_among(&nodes, table, &name, self.me, &group.local);
         // A node that cannot follow must not let the others wait.
         let failure = match &next {
-            Next::WaitFor(version) => {
-                Some(format!("it lacks version {}, which no present node has", version.number))
-            }
-            Next::Prepare { .. } | Next::Confirm(_) | Next::Nothing => None,
+            Next::Prepare { .. } | Next::Confirm(_) | Next::WaitFor(_) | Next::Nothing => None,
             Next::Commit | Next::Discard | Next::Update { .. } => {
                 note.failure.clone().filter(|_| now < group.retry_at)
             }
         };
-        let is_coming =
-            table.members(&name).any(|it| it != self.me) && matches!(next, Next::WaitFor(_));
-        let failure = self.record_failure.clone().or(failure.filter(|_| !is_coming));
+        let failure = self.record_failure.clone().or(failure);
         if let Some((change, why)) = change.filter(|it| it.waiting.contains(&self.me)).zip(failure)
         {
             group.refused.get_or_insert((change.id.clone(), Refusal { why, ..Refusal::default() }));
         }
+        group.refused =
+            group.refused.take().or_else(|| agent::refusal(table, &name, self.me, &next));
         if let Some((id, refusal)) = group.refused.clone() {
             return Some(Command::Refuse { group: name, id, refusal });
         }

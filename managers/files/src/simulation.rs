@@ -30,7 +30,7 @@ use self::host::{Host, Mix, USERS};
 use self::users::{Expected, Running, Users};
 use self::variants::Variant;
 use crate::accounts::Class;
-use crate::agent::{Next, awaited, next_among, to_record};
+use crate::agent::{Next, awaited, next_among, refusal, to_record};
 use crate::backup::Backups;
 use crate::disk::{call_after, interrupt_after, is_interrupted};
 use crate::entry::{Entry, Kind};
@@ -336,7 +336,11 @@ impl World {
         table.on_command(node, Message::Notes([(GROUP.to_owned(), note.clone())].into()));
         match next_among(&[0, 1, 2], &table.0, GROUP, node, &local) {
             Next::Confirm(id) => self.send(node, Command::Prepared { group: GROUP.to_owned(), id }),
-            Next::WaitFor(_) => {}
+            step @ Next::WaitFor(_) => {
+                if let Some((id, refusal)) = refusal(&table.0, GROUP, node, &step) {
+                    self.send(node, Command::Refuse { group: GROUP.to_owned(), id, refusal });
+                }
+            }
             Next::Nothing
                 if local.prepared.is_some()
                     || (note.pending.is_none() && note.failure.is_none()) => {}

@@ -222,7 +222,10 @@ impl World {
         for node in self.nodes() {
             let Some(decision) = self.decide(node, cache) else { continue };
             let source = match &decision.1 {
-                Next::Nothing | Next::WaitFor(_) => None,
+                Next::Nothing => None,
+                step @ Next::WaitFor(_) => {
+                    self.table(node).and_then(|it| refusal(it, GROUP, node, step)).map(|_| 0)
+                }
                 // The report of a source may be out of date.
                 Next::Update { version, sources } if !sources.is_empty() => {
                     self.source(version, sources).map(|it| it.0)
@@ -359,7 +362,11 @@ impl World {
                 let source = self.source(&version, &sources).map(|it| Rc::clone(&it.1));
                 self.change_host(node, |host| host.update(version.number, source.as_deref()))?;
             }
-            Next::Nothing | Next::WaitFor(_) => unreachable!(),
+            step @ Next::WaitFor(_) => {
+                let (id, refusal) = refusal(self.table(node).unwrap(), GROUP, node, &step).unwrap();
+                self.send(node, [Message::Command(Command::Refuse { group, id, refusal })]);
+            }
+            Next::Nothing => unreachable!(),
         }
         let is_endless = self.host(node).local().installed.number > MAX_NUMBER;
         if is_endless { Err(Violation::Livelock) } else { Ok(()) }

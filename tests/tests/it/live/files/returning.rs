@@ -2,9 +2,8 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::time::Instant;
 
-use lab::{TIMEOUT, programs};
+use lab::programs;
 
 use super::Hosts;
 
@@ -330,16 +329,17 @@ mod long {
         hosts.spawn_daemon(1, &programs);
         hosts.until(1, "ss -tn state syn-sent", |ran| ran.stdout.contains(":5405"));
         hosts.write(0, "b", "5\n");
-        let (mut push, errors) = hosts.begin(0, "push");
+        let output = hosts.files.path().join("push.out").display().to_string();
+        hosts.ok(0, &format!("(cluster-files push; echo status $?) >{output} 2>&1 &"));
         hosts.until(0, "true", |_| hosts.has_prepared(0));
         hosts.spawn_daemon(2, &programs);
-        let agreed = format!("cat {}/agreed*", hosts.state(1).display());
+        let agreed = format!("cat {}/agreed.json", hosts.state(1).display());
         hosts.until(1, &agreed, |ran| ran.stdout.contains("\"number\":3"));
         hosts.ok(1, "nft delete table inet slow");
-        let status = push.wait(Some(Instant::now() + TIMEOUT)).expect("the test owns it");
-        let errors = fs::read_to_string(errors).expect("the file is ours");
-        assert!(status.is_some_and(|it| !it.success()), "{status:?}: {errors}\n{}", hosts.logs());
-        assert!(errors.contains("version 3, which no present node has"), "{errors}");
+        hosts.until(0, &format!("cat {output}"), |ran| ran.stdout.contains("status "));
+        let refusal = "it lacks version 3, which no present node has\nstatus 3";
+        hosts.expect(0, &format!("cat {output}"), 0, refusal);
+        hosts.until(1, "cluster-files log", |ran| ran.stdout.contains("web version 4"));
         hosts.ok(0, "cluster-files push");
         assert_eq!(hosts.contents("b")[..2], ["5\n"; 2]);
     }
