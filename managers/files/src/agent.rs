@@ -126,20 +126,27 @@ pub(crate) fn awaited(table: &Table, name: &str, me: u32, local: &Local) -> Opti
     if let Next::WaitFor(version) = next(table, name, me, local) { Some(version) } else { None }
 }
 
-/// The id of the change that this node has to refuse instead of taking the step `next`, and why.
+/// The id of the change that this node has to refuse, and why.
 ///
-/// The proposer had the agreed version. If no node has it now, a joining node has reported a newer
-/// one. The change would wait for this node, and keep the others from giving up that version.
+/// The proposer had the agreed version. If no node has it now, a joining node has reported another
+/// one. Nodes that wait for it never prepare the change, and nodes that have prepared the change
+/// never give it up. The proposer refuses too, because nodes of older releases do not.
 pub(crate) fn refusal(
     table: &Table,
     name: &str,
     me: u32,
-    next: &Next,
+    local: &Local,
 ) -> Option<(String, Refusal)> {
-    let Next::WaitFor(version) = next else { return None };
-    let change = table.group(name)?.change.as_ref().filter(|it| it.waiting.contains(&me))?;
-    let why = format!("it lacks version {}, which no present node has", version.number);
-    Some((change.id.clone(), Refusal { why, ..Refusal::default() }))
+    let is_involved = |change: &&Change| change.proposer == me || change.waiting.contains(&me);
+    let id = &table.group(name)?.change.as_ref().filter(is_involved)?.id;
+    let prepared = local.prepared.clone().filter(|it| it.id != *id);
+    let version = awaited(table, name, me, &Local { prepared, ..local.clone() })?;
+    Some((id.clone(), Refusal { why: format!("it {}", lacks(&version)), ..Refusal::default() }))
+}
+
+/// Says that a node waits for a version.
+pub(crate) fn lacks(version: &Version) -> String {
+    format!("lacks version {}, which no present node offers: try again", version.number)
 }
 
 /// Orders versions without their terms. A successor is ahead of all its ancestors.

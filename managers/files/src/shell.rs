@@ -354,7 +354,7 @@ impl Manager {
             group.refused.get_or_insert((change.id.clone(), Refusal { why, ..Refusal::default() }));
         }
         group.refused =
-            group.refused.take().or_else(|| agent::refusal(table, &name, self.me, &next));
+            group.refused.take().or_else(|| agent::refusal(table, &name, self.me, &group.local));
         if let Some((id, refusal)) = group.refused.clone() {
             return Some(Command::Refuse { group: name, id, refusal });
         }

@@ -334,13 +334,13 @@ impl World {
         note.awaited = awaited(&table.0, GROUP, node, &local);
         note.ballot = self.witness.as_mut().map(|it| it.step(&table.0, node, &mut self.random));
         table.on_command(node, Message::Notes([(GROUP.to_owned(), note.clone())].into()));
+        if let Some((id, refusal)) = refusal(&table.0, GROUP, node, &local) {
+            let command = Command::Refuse { group: GROUP.to_owned(), id, refusal };
+            table.on_command(node, Message::Command(command));
+        }
         match next_among(&[0, 1, 2], &table.0, GROUP, node, &local) {
             Next::Confirm(id) => self.send(node, Command::Prepared { group: GROUP.to_owned(), id }),
-            step @ Next::WaitFor(_) => {
-                if let Some((id, refusal)) = refusal(&table.0, GROUP, node, &step) {
-                    self.send(node, Command::Refuse { group: GROUP.to_owned(), id, refusal });
-                }
-            }
+            Next::WaitFor(_) => {}
             Next::Nothing
                 if local.prepared.is_some()
                     || (note.pending.is_none() && note.failure.is_none()) => {}

@@ -45,6 +45,7 @@ enum Violation {
 enum Move {
     Push(u32, Write),
     Report(u32),
+    Refuse(u32),
     /// With the hash of the source of an update.
     Work(u32, u64),
     /// The node starts, or leaves its partition, without the others.
@@ -210,6 +211,11 @@ impl World {
         next_among(&Vec::from_iter(self.nodes()), table, GROUP, node, self.host(node).local())
     }
 
+    fn refusal(&self, node: u32) -> Option<Message> {
+        let (id, refusal) = refusal(self.table(node)?, GROUP, node, self.host(node).local())?;
+        Some(Message::Command(Command::Refuse { group: GROUP.to_owned(), id, refusal }))
+    }
+
     fn decide(&self, node: u32, cache: &mut Cache) -> Option<Rc<(bool, Next)>> {
         let table = self.table(node)?;
         let decide = || Rc::new((self.news(node, table).is_some(), self.next(node, table)));
@@ -222,10 +228,7 @@ impl World {
         for node in self.nodes() {
             let Some(decision) = self.decide(node, cache) else { continue };
             let source = match &decision.1 {
-                Next::Nothing => None,
-                step @ Next::WaitFor(_) => {
-                    self.table(node).and_then(|it| refusal(it, GROUP, node, step)).map(|_| 0)
-                }
+                Next::Nothing | Next::WaitFor(_) => None,
                 // The report of a source may be out of date.
                 Next::Update { version, sources } if !sources.is_empty() => {
                     self.source(version, sources).map(|it| it.0)
@@ -237,6 +240,7 @@ impl World {
                 | Next::Discard => Some(0),
             };
             steps.extend(decision.0.then_some(Move::Report(node)));
+            steps.extend(self.refusal(node).map(|_| Move::Refuse(node)));
             steps.extend(source.map(|source| Move::Work(node, source)));
         }
         steps
@@ -289,6 +293,7 @@ impl World {
                 self.send(node, [Message::Command(self.host(node).propose(node, write))]);
             }
             Move::Report(node) => self.remember(node, 1, cache, Self::report)?,
+            Move::Refuse(node) => self.send(node, [self.refusal(node).unwrap()]),
             Move::Work(node, source) => self.remember(node, source, cache, Self::work)?,
             Move::Isolate(node) => {
                 self.leave(node, cache);
@@ -362,11 +367,7 @@ impl World {
                 let source = self.source(&version, &sources).map(|it| Rc::clone(&it.1));
                 self.change_host(node, |host| host.update(version.number, source.as_deref()))?;
             }
-            step @ Next::WaitFor(_) => {
-                let (id, refusal) = refusal(self.table(node).unwrap(), GROUP, node, &step).unwrap();
-                self.send(node, [Message::Command(Command::Refuse { group, id, refusal })]);
-            }
-            Next::Nothing => unreachable!(),
+            Next::Nothing | Next::WaitFor(_) => unreachable!(),
         }
         let is_endless = self.host(node).local().installed.number > MAX_NUMBER;
         if is_endless { Err(Violation::Livelock) } else { Ok(()) }

@@ -8,6 +8,7 @@ use tokio::time::Instant;
 use tracing::info;
 
 use super::{READY_TIMEOUT, TICK};
+use crate::agent::lacks;
 use crate::member::Plan;
 use crate::notes::Progress;
 use crate::requests::Pushed;
@@ -141,6 +142,20 @@ fn blocker(table: &Table, group: &str, number: u64) -> Option<u32> {
     table.present().find(|it| is_behind(*it) && has_failed(*it))
 }
 
+/// The version that a node waits for instead of `version`, because a joining node has reported it.
+/// The proposer `me` would have prepared that of a later push, so it has to wait too.
+fn replacement<'t>(
+    table: &'t Table,
+    group: &str,
+    version: &Version,
+    [me, node]: [u32; 2],
+) -> Option<&'t Version> {
+    let awaited = |node| table.note(node, group)?.awaited.as_ref();
+    let (installed, other) =
+        (table.report(node)?.installed.get(group)?, awaited(me).and(awaited(node))?);
+    [installed, other].iter().all(|it| !it.has_same_files(version)).then_some(other)
+}
+
 /// Waits until all present nodes have installed a version and run their actions, or have failed.
 /// Then waits for the witness, if a node lacks the version.
 pub(super) async fn finish(
@@ -169,6 +184,7 @@ pub(super) async fn finish(
         let is_dropped = is_slow && shared.0.group(name).is_none_or(|it| it.agreed.number < number);
         working.retain(|node| {
             let limit = if shared.0.is_older(*node) { OLDER_TIMEOUT } else { CHANGE_TIMEOUT };
+            let awaited = replacement(&shared.0, name, version, [me, *node]);
             let problems = match (shared.0.progress(*node, name, version, me), &probed) {
                 (Progress::Done, _) => Vec::new(),
                 (Progress::Failed(problems), _) => problems,
@@ -180,6 +196,7 @@ pub(super) async fn finish(
                     Vec::new()
                 }
                 _ if is_dropped => vec!["has returned to an older version: try again".to_owned()],
+                _ if is_slow && awaited.is_some() => awaited.into_iter().map(lacks).collect(),
                 _ if blocker.is_some() => {
                     vec![format!("waits for {}", context.list(blocker.as_slice()))]
                 }

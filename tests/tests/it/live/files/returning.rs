@@ -4,6 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use lab::programs;
+use rustix::process::Signal;
 
 use super::Hosts;
 
@@ -307,19 +308,33 @@ mod long {
         hosts.has_everywhere(&[("a", "1\n"), ("new", "2\n")]);
     }
 
-    #[test]
-    fn a_push_ends_when_a_joining_node_reports_a_version_that_no_node_has() {
+    /// The group has the first two nodes. They were wiped, and only the first one runs, with a new
+    /// version 1. The third node remembers version 3.
+    fn with_lost_version() -> Option<(Hosts, PathBuf)> {
         let group = "name=\"web\" nodes=\"iscsi1 iscsi2\"";
         let other = format!("name=\"other\"><include path=\"%root%/none\"/></group><group {group}");
-        let Some(mut hosts) = Hosts::start_with(|it| it.replace("name=\"web\"", &other)) else {
-            return;
-        };
-        let programs = programs().expect("they are there");
+        let mut hosts = Hosts::start_with(|it| it.replace("name=\"web\"", &other))?;
+        let programs = programs()?;
         (1..=3).for_each(|version| hosts.change(0, &format!("echo {version} >a")));
         hosts.stop_all();
         (0..2).for_each(|host| hosts.wipe(host));
         hosts.start_alone(0, &programs);
         hosts.change(0, "echo 4 >b");
+        Some((hosts, programs))
+    }
+
+    /// Begins a push that the first node prepares. Returns a command that prints its output so far.
+    fn begin_push(hosts: &Hosts) -> String {
+        hosts.write(0, "b", "5\n");
+        let output = hosts.files.path().join("push.out").display().to_string();
+        hosts.ok(0, &format!("(cluster-files push; echo status $?) >{output} 2>&1 &"));
+        hosts.until(0, "true", |_| hosts.has_prepared(0));
+        format!("cat {output}")
+    }
+
+    #[test]
+    fn a_push_ends_when_a_joining_node_reports_a_version_that_no_node_has() {
+        let Some((mut hosts, programs)) = with_lost_version() else { return };
         // The second node is still catching up when the push begins, and when the third one joins.
         hosts.ok(
             1,
@@ -328,19 +343,32 @@ mod long {
         );
         hosts.spawn_daemon(1, &programs);
         hosts.until(1, "ss -tn state syn-sent", |ran| ran.stdout.contains(":5405"));
-        hosts.write(0, "b", "5\n");
-        let output = hosts.files.path().join("push.out").display().to_string();
-        hosts.ok(0, &format!("(cluster-files push; echo status $?) >{output} 2>&1 &"));
-        hosts.until(0, "true", |_| hosts.has_prepared(0));
+        let output = begin_push(&hosts);
         hosts.spawn_daemon(2, &programs);
-        let agreed = format!("cat {}/agreed.json", hosts.state(1).display());
-        hosts.until(1, &agreed, |ran| ran.stdout.contains("\"number\":3"));
+        hosts.until(0, &output, |ran| ran.stdout.contains("status "));
+        hosts.expect(0, &output, 0, "it lacks version 3, which no present node offers: try again");
+        hosts.expect(0, &output, 0, "status 3");
         hosts.ok(1, "nft delete table inet slow");
-        hosts.until(0, &format!("cat {output}"), |ran| ran.stdout.contains("status "));
-        let refusal = "it lacks version 3, which no present node has\nstatus 3";
-        hosts.expect(0, &format!("cat {output}"), 0, refusal);
         hosts.until(1, "cluster-files log", |ran| ran.stdout.contains("web version 4"));
         hosts.ok(0, "cluster-files push");
+        assert_eq!(hosts.contents("b")[..2], ["5\n"; 2]);
+    }
+
+    #[test]
+    fn a_push_begins_again_if_such_a_version_replaces_the_agreed_one() {
+        let Some((mut hosts, programs)) = with_lost_version() else { return };
+        hosts.launch(1, &programs);
+        hosts.until(1, "true", |_| hosts.contents("b")[1] == "4\n");
+        hosts.signal(1, Signal::STOP);
+        let output = begin_push(&hosts);
+        hosts.spawn_daemon(2, &programs);
+        hosts.lab.until_logged(0, "cluster-files.log", "on node 2, which does not respond");
+        // The change is agreed without this node, before the third one can report.
+        hosts.daemons[1] = None;
+        hosts.until(0, &output, |ran| ran.stdout.contains("Waiting for the newest version"));
+        hosts.launch(1, &programs);
+        hosts.until(0, &output, |ran| ran.stdout.contains("status "));
+        hosts.expect(0, &output, 0, "status 0");
         assert_eq!(hosts.contents("b")[..2], ["5\n"; 2]);
     }
 }
