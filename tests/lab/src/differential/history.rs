@@ -82,6 +82,9 @@ fn run(engines: &Engines, plan: &Plan) -> Result<Verdict, Failure> {
             {
                 return Ok(Verdict::Intended(["edit-before-quorum"].into()));
             }
+            if outcomes[0] == outcomes[1] && counts_only_voters(&now, [&theirs, &ours]) {
+                return Ok(Verdict::Intended(["two-node-voters"].into()));
+            }
             let name = life::intended(step, [&theirs, &ours], &outcomes);
             return match name.or_else(|| intended(step, &now, [&theirs, &ours], &outcomes)) {
                 Some(name) => Ok(Verdict::Intended([name].into())),
@@ -200,6 +203,20 @@ fn is_limit_of_tie(step: Option<&Step>, [theirs, ours]: [&Views; 2], outcomes: &
     let Some(Step::Votes(host, _) | Step::Expected(host, _)) = step else { return false };
     let has_tie = |it: &View| it.is_quorate() && it.number("Total votes") < it.number("Quorum");
     theirs == ours && outcomes[1].get("exit") == "Some(0)" && ours.get(host).is_some_and(has_tie)
+}
+
+/// Whether only members without votes end the two-node mode of Corosync, as `docs/votes.md` says.
+fn counts_only_voters(now: &Situation, [theirs, ours]: [&Views; 2]) -> bool {
+    let is_explained = |(theirs, ours): (&View, &View)| {
+        let votes = ours.get("members").split(' ').map(|id| ours.number(&format!("votes of {id}")));
+        let verdict = ["Quorum", "Quorate", "Flags", "status"];
+        votes.clone().count() > 2
+            && votes.filter(|it| *it > 0).count() <= 2
+            && ours.number("Quorum") == 1
+            && theirs.differing(ours).iter().all(|it| verdict.contains(it))
+    };
+    let mut differing = theirs.values().zip(ours.values()).filter(|(one, other)| one != other);
+    now.conf.options.contains("two_node: 1") && differing.all(is_explained)
 }
 
 /// The entry of the table that explains a difference.
