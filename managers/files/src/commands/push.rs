@@ -112,7 +112,9 @@ impl Session<'_> {
         let changed: Vec<_> =
             pushed.files.iter().filter(|it| !pushed.removed.contains(it)).collect();
         let would = if push.base.dry_run { "would be " } else { "" };
-        if pushed.files.is_empty() && pushed.replaced_count + pushed.excluded_count == 0 {
+        let is_empty =
+            pushed.files.is_empty() && pushed.replaced_count + pushed.excluded_count == 0;
+        if is_empty && pushed.stopped.is_none() {
             let text = if push.revert.is_some() && !pushed.problems.is_empty() {
                 "The newest version has these files already."
             } else if push.revert.is_some() {
@@ -128,11 +130,8 @@ impl Session<'_> {
         ] {
             let count = count.max(files.len());
             if count > 0 {
-                writeln!(
-                    self.out,
-                    "{count} file{} {would}{done}:",
-                    if count == 1 { "" } else { "s" }
-                )?;
+                let noun = if count == 1 { "file" } else { "files" };
+                writeln!(self.out, "{count} {noun} {would}{done}:")?;
             }
             files
                 .iter()

@@ -20,7 +20,7 @@ use crate::entry::{display, parse};
 use crate::history::Record;
 use crate::member::{Plan, Request};
 use crate::requests::{Push, Pushed, Reply};
-use crate::table::{Table, Version};
+use crate::table::{Refusal, Table, Version};
 use crate::transfer::Details;
 use crate::transfer::export::Export;
 use crate::witness::{Need, Selection};
@@ -39,6 +39,9 @@ const MAX_MESSAGE: usize = 4096;
 
 /// Groups with more files use the digest that needs no pass over all of them.
 const MIN_FOR_SUM: usize = 5000;
+
+const SUPERSEDED: &str =
+    "has dropped the version of this push for that of a joining node. Other nodes may have it";
 
 /// The dry run of a push for one group.
 struct Planned {
@@ -64,10 +67,12 @@ pub(super) async fn push(context: &mut Context, push: &Push) -> Result<Pushed, R
         pushed.large_removal = Some(why);
     }
     for planned in planned {
-        let name = planned.group.name.clone();
+        let (name, problems) = (planned.group.name.clone(), pushed.problems.len());
         match carry_out(context, push, planned, &mut pushed).await {
             Ok(()) => {}
-            Err(refusal) if pushed.versions.is_empty() => return Err(refusal),
+            Err(refusal) if pushed.versions.is_empty() && pushed.problems.len() == problems => {
+                return Err(refusal);
+            }
             Err(refusal) => {
                 pushed.stopped = Some((name, Box::new(refusal)));
                 break;
@@ -315,7 +320,8 @@ async fn ready(context: &mut Context, settings: &files::Group) -> Result<(), Str
 }
 
 /// Distributes files of a group, and returns them. A file that a program writes all the time is
-/// left out, and so is a conflict of an automatic push.
+/// left out, and so is a conflict of an automatic push. After an error, `pushed` has a new problem
+/// if nodes may have installed an earlier attempt.
 pub(super) async fn push_group(
     context: &mut Context,
     group: &files::Group,
@@ -325,6 +331,7 @@ pub(super) async fn push_group(
     let name = &group.name[..];
     let refused = |why: String| Reply::Refused(format!("group {name}: {why}"));
     let (mut last, need) = (None, Need::of(Selection::Named, request.force, false));
+    let problems = pushed.problems.len();
     for _ in 0..MAX_ATTEMPTS {
         ready(context, group).await.map_err(Reply::Refused)?;
         let (shared, export) = (context.shared(), context.export(name));
@@ -339,7 +346,7 @@ pub(super) async fn push_group(
         if let Some(why) = plan.large_removal {
             return Err(refused(why));
         } else if plan.proposal.entries.is_empty() {
-            return last.map_or(Ok(plan), Err);
+            return last.map_or(Ok(plan), Err).inspect(|_| pushed.problems.truncate(problems));
         }
         let obstacle = witness::admit(context, group, need).await.err();
         let cancelled =
@@ -354,10 +361,11 @@ pub(super) async fn push_group(
         context.worker.give(Job::EndProposal(name.to_owned()));
         let (node, mut refusal) = match outcome.map_err(refused)? {
             Outcome::Agreed => {
-                let problems = pushed.problems.len();
+                pushed.problems.truncate(problems);
                 finish(context, group, &plan.result, need, pushed).await;
                 if is_superseded(context, name, &plan) {
                     pushed.problems.truncate(problems);
+                    pushed.problems.push((context.name(context.me), SUPERSEDED.to_owned()));
                     continue;
                 }
                 pushed.versions.insert(name.to_owned(), plan.result.number);
@@ -366,20 +374,32 @@ pub(super) async fn push_group(
             Outcome::Overtaken => continue,
             Outcome::Refused(node, refusal) => (context.name(node), refusal),
         };
-        let conflicts = refusal.conflicts.iter().filter(|_| request.details.is_automatic);
-        let unavailable = refusal.unavailable.keys().filter(|_| request.version.is_none());
-        let before = request.without.len();
-        request.without.extend(conflicts.chain(unavailable).map(|path| parse(path)));
-        pushed.unreadable.extend(
-            refusal.unavailable.iter().map(|(it, why)| (context.local(name, it), why.clone())),
-        );
-        refusal.conflicts.iter_mut().for_each(|path| *path = context.local(name, path));
-        if request.without.len() == before {
+        if !leave_out(context, name, &mut request, &mut refusal, pushed) {
             return Err(Reply::Conflict { node, refusal });
         }
         last = Some(Reply::Refused(refusal.why));
     }
     Err(last.unwrap_or_else(|| refused("other changes were faster: try again".to_owned())))
+}
+
+/// Leaves the files of a refusal out of `request`, if the push can do without them. Returns whether
+/// there are any. The conflicts of `refusal` get their local paths.
+fn leave_out(
+    context: &Context,
+    name: &str,
+    request: &mut Request,
+    refusal: &mut Refusal,
+    pushed: &mut Pushed,
+) -> bool {
+    let conflicts = refusal.conflicts.iter().filter(|_| request.details.is_automatic);
+    let unavailable = refusal.unavailable.keys().filter(|_| request.version.is_none());
+    let before = request.without.len();
+    request.without.extend(conflicts.chain(unavailable).map(|path| parse(path)));
+    pushed
+        .unreadable
+        .extend(refusal.unavailable.iter().map(|(it, why)| (context.local(name, it), why.clone())));
+    refusal.conflicts.iter_mut().for_each(|path| *path = context.local(name, path));
+    request.without.len() > before
 }
 
 /// Whether the version of a joining node has replaced an agreed one before its installation.

@@ -142,17 +142,16 @@ fn blocker(table: &Table, group: &str, number: u64) -> Option<u32> {
     table.present().find(|it| is_behind(*it) && has_failed(*it))
 }
 
-/// The version that a node waits for instead of `version`, because a joining node has reported it.
-/// The proposer `me` would have prepared that of a later push, so it has to wait too.
+/// The version that `node` needs instead of `version`, because a joining node has reported it. Only
+/// then does the proposer `me` wait for one. Nodes of older releases do not say that they wait.
 fn replacement<'t>(
     table: &'t Table,
     group: &str,
     version: &Version,
     [me, node]: [u32; 2],
 ) -> Option<&'t Version> {
-    let awaited = |node| table.note(node, group)?.awaited.as_ref();
-    let (installed, other) =
-        (table.report(node)?.installed.get(group)?, awaited(me).and(awaited(node))?);
+    let installed = table.report(node)?.installed.get(group)?;
+    let other = table.note(me, group)?.awaited.as_ref()?;
     [installed, other].iter().all(|it| !it.has_same_files(version)).then_some(other)
 }
 

@@ -354,21 +354,37 @@ mod long {
         assert_eq!(hosts.contents("b")[..2], ["5\n"; 2]);
     }
 
-    #[test]
-    fn a_push_begins_again_if_such_a_version_replaces_the_agreed_one() {
-        let Some((mut hosts, programs)) = with_lost_version() else { return };
-        hosts.launch(1, &programs);
+    /// Replaces the version of a push after it was agreed. Returns the result of [`begin_push`].
+    fn replace_agreed_version(hosts: &mut Hosts, programs: &Path) -> String {
+        hosts.launch(1, programs);
         hosts.until(1, "true", |_| hosts.contents("b")[1] == "4\n");
         hosts.signal(1, Signal::STOP);
-        let output = begin_push(&hosts);
-        hosts.spawn_daemon(2, &programs);
+        let output = begin_push(hosts);
+        hosts.spawn_daemon(2, programs);
         hosts.lab.until_logged(0, "cluster-files.log", "on node 2, which does not respond");
         // The change is agreed without this node, before the third one can report.
         hosts.daemons[1] = None;
         hosts.until(0, &output, |ran| ran.stdout.contains("Waiting for the newest version"));
+        output
+    }
+
+    #[test]
+    fn a_push_begins_again_if_such_a_version_replaces_the_agreed_one() {
+        let Some((mut hosts, programs)) = with_lost_version() else { return };
+        let output = replace_agreed_version(&mut hosts, &programs);
         hosts.launch(1, &programs);
         hosts.until(0, &output, |ran| ran.stdout.contains("status "));
         hosts.expect(0, &output, 0, "status 0");
         assert_eq!(hosts.contents("b")[..2], ["5\n"; 2]);
+    }
+
+    #[test]
+    fn a_push_that_cannot_begin_again_does_not_claim_that_nothing_was_changed() {
+        let Some((mut hosts, programs)) = with_lost_version() else { return };
+        let output = replace_agreed_version(&mut hosts, &programs);
+        (1..3).for_each(|host| _ = hosts.lab.terminate(host));
+        hosts.until(0, &output, |ran| ran.stdout.contains("status "));
+        hosts.expect(0, &output, 0, "Other nodes may have it");
+        hosts.expect(0, &output, 0, "status 1");
     }
 }
