@@ -346,7 +346,12 @@ pub(super) async fn push_group(
         if let Some(why) = plan.large_removal {
             return Err(refused(why));
         } else if plan.proposal.entries.is_empty() {
-            return last.map_or(Ok(plan), Err).inspect(|_| pushed.problems.truncate(problems));
+            if last.is_none() && pushed.problems.len() > problems {
+                // A merge has distributed the files of the superseded attempt.
+                pushed.problems.truncate(problems);
+                pushed.versions.insert(name.to_owned(), plan.base.number);
+            }
+            return last.map_or(Ok(plan), Err);
         }
         let obstacle = witness::admit(context, group, need).await.err();
         let cancelled =
