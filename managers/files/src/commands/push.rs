@@ -160,11 +160,12 @@ impl Session<'_> {
             writeln!(self.out, "Incomplete: {node} {}", printable(why))
         })?;
         if let Some((group, refusal)) = pushed.stopped.clone() {
-            self.print_refusal(
-                &format!("The group {group} and later ones were not distributed"),
-                *refusal,
-                push,
-            )?;
+            let result = if pushed.versions.is_empty() {
+                format!("The push has ended in the group {group}")
+            } else {
+                format!("The group {group} and later ones were not distributed")
+            };
+            self.print_refusal(&result, *refusal, push)?;
         }
         Ok(if pushed.problems.is_empty() && pushed.stopped.is_none() { 0 } else { EXIT_DIFFERENT })
     }

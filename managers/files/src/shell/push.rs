@@ -40,6 +40,8 @@ const MAX_MESSAGE: usize = 4096;
 /// Groups with more files use the digest that needs no pass over all of them.
 const MIN_FOR_SUM: usize = 5000;
 
+const UNKNOWN: &str = "does not know the result of this push";
+
 const SUPERSEDED: &str =
     "has dropped the version of this push for that of a joining node. Other nodes may have it";
 
@@ -321,17 +323,16 @@ async fn ready(context: &mut Context, settings: &files::Group) -> Result<(), Str
 
 /// Distributes files of a group, and returns them. A file that a program writes all the time is
 /// left out, and so is a conflict of an automatic push. After an error, `pushed` has a new problem
-/// if nodes may have installed an earlier attempt.
+/// if nodes may have installed one of the attempts.
 pub(super) async fn push_group(
     context: &mut Context,
     group: &files::Group,
     mut request: Request,
     pushed: &mut Pushed,
 ) -> Result<Plan, Reply> {
-    let name = &group.name[..];
+    let (name, problems) = (&group.name[..], pushed.problems.len());
     let refused = |why: String| Reply::Refused(format!("group {name}: {why}"));
     let (mut last, need) = (None, Need::of(Selection::Named, request.force, false));
-    let problems = pushed.problems.len();
     for _ in 0..MAX_ATTEMPTS {
         ready(context, group).await.map_err(Reply::Refused)?;
         let (shared, export) = (context.shared(), context.export(name));
@@ -347,7 +348,7 @@ pub(super) async fn push_group(
             return Err(refused(why));
         } else if plan.proposal.entries.is_empty() {
             if last.is_none() && pushed.problems.len() > problems {
-                // A merge has distributed the files of the superseded attempt.
+                // The superseded attempt has left nothing to push, usually because of a merge.
                 pushed.problems.truncate(problems);
                 pushed.versions.insert(name.to_owned(), plan.base.number);
             }
@@ -377,6 +378,10 @@ pub(super) async fn push_group(
                 return Ok(plan);
             }
             Outcome::Overtaken => continue,
+            Outcome::Unknown(why) => {
+                pushed.problems.push((context.name(context.me), UNKNOWN.to_owned()));
+                return Err(refused(why));
+            }
             Outcome::Refused(node, refusal) => (context.name(node), refusal),
         };
         if !leave_out(context, name, &mut request, &mut refusal, pushed) {

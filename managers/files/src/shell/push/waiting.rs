@@ -32,6 +32,8 @@ pub(super) enum Outcome {
     Refused(u32, Refusal),
     /// Another change was faster.
     Overtaken,
+    /// The wait has ended for this reason, and the other nodes may have agreed on the change.
+    Unknown(String),
 }
 
 fn outcome(table: &Table, group: &str, id: &str, base: &Version) -> Option<Outcome> {
@@ -101,9 +103,9 @@ pub(super) async fn agree(
         }
         (Some(Outcome::Agreed), _) => Ok(Outcome::Agreed),
         (Some(found), None) => Ok(found),
-        (None, Some(why)) if !context.is_quorate() => {
-            Err(format!("{why}; cluster files log shows later whether the others have the version"))
-        }
+        (None, Some(why)) => Ok(Outcome::Unknown(format!(
+            "{why}; cluster files log shows later whether the others have the version"
+        ))),
         (_, why) => Err(why.unwrap_or_default()),
     }
 }

@@ -254,4 +254,19 @@ mod long {
         hosts.until(0, "true", |_| hosts.contents("other") == ["2\n"; 3]);
         assert_eq!(hosts.contents("disk/data"), ["2\n", "1\n", "1\n"]);
     }
+
+    #[test]
+    fn a_push_that_is_cut_off_before_the_agreement_has_an_unknown_result() {
+        let Some(hosts) = Hosts::start() else { return };
+        hosts.push_first();
+        hosts.write(0, "a", "2\n");
+        hosts.signal(2, Signal::STOP);
+        let (mut push, _) = hosts.begin(0, "push");
+        hosts.until(0, "true", |_| hosts.has_prepared(0));
+        hosts.lab.cut(0);
+        hosts.signal(2, Signal::CONT);
+        // The push waits a minute for the quorum.
+        let status = push.wait(Some(Instant::now() + 2 * TIMEOUT)).expect("the test owns it");
+        assert_eq!(status.and_then(|it| it.code()), Some(1), "{}", hosts.logs());
+    }
 }
