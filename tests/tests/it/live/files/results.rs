@@ -265,7 +265,7 @@ mod long {
         hosts.until(0, "true", |_| hosts.has_prepared(0));
         hosts.lab.cut(0);
         hosts.signal(2, Signal::CONT);
-        // The push waits a minute for the quorum.
+        // The push may wait up to a minute for the quorum.
         let status = push.wait(Some(Instant::now() + 2 * TIMEOUT)).expect("the test owns it");
         assert_eq!(status.and_then(|it| it.code()), Some(1), "{}", hosts.logs());
     }
