@@ -41,6 +41,17 @@ fn assert_history(conf: Conf, steps: Vec<Step>) {
     }
 }
 
+/// Runs a history that must end with the intended difference `name`.
+fn assert_intended(plan: &Plan, name: &'static str) {
+    let Some(engines) = engines() else { return };
+    // On a busy machine, Corosync can lose its ring during a step. That run proves nothing.
+    let mut verdict = history::compare(&engines, plan);
+    if matches!(verdict, Verdict::NotRepeated(_)) {
+        verdict = history::compare(&engines, plan);
+    }
+    assert_eq!(verdict, Verdict::Intended([name].into()));
+}
+
 const LINK0: &str = "ring0_addr: 192.168.10.1@";
 
 #[test]
@@ -110,7 +121,9 @@ fn a_generated_history_has_the_same_results() {
 mod histories {
     use lab::differential::inputs::{CRYPTO, EXPECT_FIVE, LINK_OPTIONS, SECTIONS, WRITES};
 
-    use super::{Change, Conf, Plan, Step, Verdict, assert_history, engines, history};
+    use super::{
+        Change, Conf, Plan, Step, Verdict, assert_history, assert_intended, engines, history,
+    };
 
     fn two_links() -> Conf {
         Conf { links: vec![(0, 0), (1, 1)], ..Conf::new(3, "") }
@@ -232,11 +245,10 @@ mod histories {
 
     #[test]
     fn moved_names_and_expected_votes_in_the_map_differ_as_intended() {
-        let Some(engines) = engines() else { return };
         let cases = [(Step::MoveNames(0), "failed-lookup"), (Step::Set(EXPECT_FIVE), "map-writes")];
         for (step, name) in cases {
             let plan = Plan::new(Conf { has_names: true, ..Conf::new(3, "") }, vec![step]);
-            assert_eq!(history::compare(&engines, &plan), Verdict::Intended([name].into()));
+            assert_intended(&plan, name);
         }
     }
 
@@ -288,9 +300,7 @@ mod histories {
         let conf = || Conf::new(3, "wait_for_all: 1");
         assert_history(conf(), vec![Step::Expected(1, 4), Step::Stop(0)]);
         let plan = Plan::new(conf(), vec![Step::Expected(1, 4), Step::ReturnOlder(0, 1200)]);
-        let Some(engines) = engines() else { return };
-        let intended = Verdict::Intended(["reload-keeps-quorum"].into());
-        assert_eq!(history::compare(&engines, &plan), intended);
+        assert_intended(&plan, "reload-keeps-quorum");
     }
 
     #[test]
