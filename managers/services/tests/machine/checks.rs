@@ -1,0 +1,77 @@
+//! Recovery after failed health checks.
+
+use common::replica::Shared;
+use services::internal::{
+    CheckStatus, HealthReport, Message, Verdict, check_verdict, recent_restarts,
+};
+use services::machine::{Operation, Phase};
+use services::policy::Policy;
+
+use crate::cluster::{Cluster, ENABLE, RULES, SERVICE, busy};
+
+/// A current result, with which the gateway is reachable.
+fn status(cluster: &Cluster, server: Option<Verdict>) -> CheckStatus {
+    let server = server.map(|it| (cluster.services()[SERVICE].generation, it));
+    CheckStatus { version: cluster.policies().version, gateway: Verdict::Passes, server }
+}
+
+fn report(cluster: &mut Cluster, node: u32, status: CheckStatus) {
+    let report = HealthReport::Checks(Some(status));
+    cluster.replica.on_command(node, Message::Health(SERVICE.to_owned(), report, cluster.now));
+}
+
+/// The check on node 1 passes and then fails, while node 2 could take over.
+fn fail(cluster: &mut Cluster) {
+    let fails = Verdict::Fails(busy());
+    for (node, server) in [(2, None), (1, Some(Verdict::Passes)), (1, Some(fails))] {
+        let status = status(cluster, server);
+        report(cluster, node, status);
+    }
+    cluster.work();
+}
+
+#[test]
+fn failed_checks_restart_a_service_only_up_to_its_limit() {
+    for (restart_expire, seconds, owner) in [(10, 9, 2), (10, 10, 1), (0, 1000, 2)] {
+        let policy = Policy { max_restarts: 1, restart_expire, ..Policy::default() };
+        let mut cluster = Cluster::running(RULES, policy);
+        cluster.now = 100;
+        fail(&mut cluster);
+        assert_eq!(cluster.place(SERVICE), (Phase::Started, Some(1)));
+        cluster.now += seconds;
+        fail(&mut cluster);
+        assert_eq!(cluster.place(SERVICE), (Phase::Started, Some(owner)), "{seconds} s");
+    }
+}
+
+#[test]
+fn restarts_without_a_limit_are_counted_but_not_listed() {
+    let mut cluster = Cluster::running(RULES, Policy::default());
+    fail(&mut cluster);
+    let service = &cluster.services()[SERVICE];
+    assert_eq!((service.count, service.restarts.len()), (1, 0));
+}
+
+#[test]
+fn a_check_of_an_older_start_or_configuration_has_no_result() {
+    for (starts_ago, versions_ago) in [(1, 0), (0, 1)] {
+        let mut cluster = Cluster::running(RULES, Policy::default());
+        let mut status = status(&cluster, None);
+        let generation = cluster.services()[SERVICE].generation - starts_ago;
+        status.server = Some((generation, Verdict::Passes));
+        status.version -= versions_ago;
+        report(&mut cluster, 1, status);
+        assert_eq!(check_verdict(&cluster, SERVICE), Some(Verdict::Pending));
+    }
+}
+
+#[test]
+fn a_refused_start_or_a_move_keeps_the_record_of_restarts() {
+    let relocate = Operation::Relocate { target: None };
+    for (wish, is_kept) in [(ENABLE, true), (relocate, true), (Operation::Restart, false)] {
+        let mut cluster = Cluster::running(RULES, Policy::default());
+        fail(&mut cluster);
+        cluster.ask(SERVICE, wish);
+        assert_eq!(recent_restarts(&cluster, SERVICE, 1).is_some(), is_kept, "{wish:?}");
+    }
+}
