@@ -11,7 +11,6 @@ use crate::error::Error;
 use crate::ports::port;
 use crate::proto::{self, reply, request};
 use crate::quorum::Verdict;
-pub use crate::renamed::cman::*;
 
 /// Status of this node and of the cluster.
 #[derive(Clone, PartialEq, Eq, Debug)]

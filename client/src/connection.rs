@@ -140,17 +140,6 @@ impl Connection {
         self.reply_timeout
     }
 
-    /// Older name of [`Connection::set_reply_timeout`].
-    pub fn set_patience(&mut self, timeout: Option<Duration>) {
-        self.set_reply_timeout(timeout);
-    }
-
-    /// Older name of [`Connection::reply_timeout`].
-    #[must_use]
-    pub const fn patience(&self) -> Option<Duration> {
-        self.reply_timeout()
-    }
-
     /// Sends a request and waits for the reply. The modules of this crate have a method for each
     /// request.
     ///

@@ -76,9 +76,6 @@ pub mod history;
 #[cfg(feature = "connection")]
 mod inbox;
 #[cfg(feature = "connection")]
-#[doc(hidden)]
-pub mod internal;
-#[cfg(feature = "connection")]
 pub mod links;
 #[cfg(feature = "connection")]
 pub mod manager;
@@ -91,14 +88,10 @@ pub mod ports;
 #[cfg(feature = "connection")]
 pub mod quorum;
 #[cfg(feature = "connection")]
-mod renamed;
-#[cfg(feature = "connection")]
 pub mod strict;
 #[cfg(feature = "tokio")]
 pub mod tasks;
 
-#[cfg(feature = "connection")]
-pub use self::renamed::cman::*;
 #[cfg(feature = "connection")]
 pub use self::{
     cman::{Link, Node, NodeState, Origin, PeerPath, Shutdown, StateChange, Status},

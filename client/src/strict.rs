@@ -57,8 +57,10 @@
 //! merge, and lose a node before they have installed a view. The same holds if quorum ends and
 //! returns while that member waits for a snapshot.
 
-pub(crate) mod core;
-pub(crate) mod fuzz;
+#[doc(hidden)]
+pub mod core;
+#[doc(hidden)]
+pub mod fuzz;
 mod losses;
 mod message;
 
@@ -162,6 +164,13 @@ impl Strict {
     /// As [`Connection::join_group`].
     pub fn join(connection: Connection, group: &[u8], pid: u32) -> Result<Self, Error> {
         Self::join_with(connection, group, pid, Options::default())
+    }
+
+    /// Whether the last event has others that belong to it. A view follows its late messages this
+    /// way.
+    #[must_use]
+    pub fn has_queued_events(&self) -> bool {
+        !self.events.is_empty()
     }
 
     /// Like [`Strict::join`], with other options than the defaults.

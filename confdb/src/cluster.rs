@@ -51,10 +51,6 @@ pub use self::references::service_names;
 use self::ring::{Ring, Transport};
 use self::voting::Voting;
 use crate::error::{Fault, Problem};
-#[doc(hidden)]
-pub use crate::renamed::cluster_following as following;
-#[doc(hidden)]
-pub use crate::renamed::cluster_here as here;
 use crate::tree::{Handle, Tree};
 
 /// A valid configuration.

@@ -12,15 +12,13 @@ use core::fmt;
 use core::num::NonZeroU32;
 
 use serde::Serialize;
-use text::internal::secrets::redact;
+use text::secrets::redact;
 
 use self::effect::Context;
 pub use self::effect::changes_address;
 use crate::error::{Problem, Severity, quoted};
 use crate::load::Configuration;
 use crate::path::Path;
-#[doc(hidden)]
-pub use crate::renamed::diff::*;
 use crate::tree::{Handle, Key, Tree};
 
 /// Maximum number of changes in the list. Further ones are only counted, except those that need a
@@ -345,7 +343,7 @@ fn tag(tree: &Tree, object: Handle) -> String {
 /// webhook. The settings of the ring whose names contain `token` do not.
 #[must_use]
 pub fn is_secret(key: &str) -> bool {
-    text::internal::secrets::has_secret(key, "1")
+    text::secrets::has_secret(key, "1")
 }
 
 #[cfg(test)]

@@ -22,8 +22,6 @@ pub mod schema;
 pub mod write;
 
 use self::dn::Dn;
-#[doc(hidden)]
-pub use crate::renamed::directory::*;
 
 /// Attribute with the number of an object among its siblings, from 1. CMAN's schema does not have
 /// it.

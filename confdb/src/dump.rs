@@ -6,7 +6,7 @@
 
 use core::fmt::Write;
 
-use text::internal::secrets::redact;
+use text::secrets::redact;
 
 use crate::error::TreeError;
 use crate::markup::{escape, is_xml_character, is_xml_name};

@@ -23,8 +23,6 @@ use crate::load::text::decode;
 use crate::load::xml;
 pub use crate::markup::escaped;
 use crate::markup::is_xml_name;
-#[doc(hidden)]
-pub use crate::renamed::edit_steps as steps;
 use crate::tree::{Handle, Tree};
 
 /// Optional byte order mark (BOM) at the start of a file.

@@ -9,8 +9,6 @@ use core::fmt;
 use serde::Serialize;
 
 use crate::position::Position;
-#[doc(hidden)]
-pub use crate::renamed::error::*;
 pub use crate::tree::error::TreeError;
 
 /// Maximum number of problems per severity. Further ones are only counted.

@@ -27,8 +27,6 @@
 //!      \"two\" is not a number from 1 to 4294967295"
 //! );
 //! ```
-#![warn(missing_docs)]
-
 pub mod boolean;
 pub mod cluster;
 pub mod diff;
@@ -37,8 +35,6 @@ pub mod directory;
 pub mod dump;
 pub mod edit;
 pub mod error;
-#[doc(hidden)]
-pub mod internal;
 pub mod ldif;
 pub mod link_overlap;
 pub mod load;
@@ -46,7 +42,6 @@ mod markup;
 pub mod overlay;
 pub mod path;
 mod position;
-mod renamed;
 pub mod replica;
 pub mod resources;
 pub mod spelling;
@@ -54,12 +49,9 @@ pub mod tree;
 mod validate;
 pub mod value;
 pub mod watch;
+pub mod witness;
 pub mod xpath;
 
-#[doc(hidden)]
-pub use crate::renamed::query;
-#[doc(hidden)]
-pub use crate::renamed::words;
 pub use cluster::{Cluster, Reading};
 pub use error::{Problem, Severity, TreeError};
 pub use load::Configuration;

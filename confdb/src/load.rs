@@ -13,8 +13,6 @@ pub mod xml;
 
 use crate::cluster::Cluster;
 use crate::error::Problem;
-#[doc(hidden)]
-pub use crate::renamed::load_plain as plain;
 use crate::tree::Tree;
 pub use crate::validate::{configuration, with_overlay};
 

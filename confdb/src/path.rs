@@ -12,8 +12,6 @@ use core::str::FromStr;
 use thiserror::Error;
 
 use crate::error::{MAX_NAME_LEN, quoted};
-#[doc(hidden)]
-pub use crate::renamed::path::*;
 
 /// Maximum number of segments in a path.
 pub const MAX_SEGMENTS: usize = 64;

@@ -40,8 +40,6 @@ pub use self::output::{Event, Outcome, Output, ProposalError};
 use self::proposal::{Announcement, Incoming, Proposal};
 use self::transfer::Transfer;
 pub use crate::load::text::MAX_TEXT_LEN;
-#[doc(hidden)]
-pub use crate::renamed::replica::*;
 
 /// Identifies a text that is being checked on this node.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]

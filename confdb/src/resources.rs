@@ -8,7 +8,7 @@
 //! The attributes and their order are those of rgmanager's agents. Each one has an [`Effect`]. If
 //! an attribute is ignored, a warning explains the alternative.
 
-pub(crate) mod checks;
+pub mod checks;
 pub mod clones;
 mod databases;
 pub mod debian;

@@ -19,8 +19,6 @@ use self::error::TreeError;
 use crate::error::MAX_VALUE_LEN;
 use crate::path::{MAX_SEGMENTS, Path, is_name};
 pub use crate::position::Position;
-#[doc(hidden)]
-pub use crate::renamed::tree::*;
 use crate::value::Value;
 
 /// Maximum number of objects in a tree.

@@ -6,8 +6,6 @@
 use std::collections::BTreeMap;
 
 use crate::error::TreeError;
-#[doc(hidden)]
-pub use crate::renamed::watch::*;
 use crate::tree::{Change, ChangeKind, Handle};
 
 /// Maximum number of watches.

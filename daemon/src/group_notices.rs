@@ -5,13 +5,13 @@ use bytes::Bytes;
 use client::proto::{self, GroupPart, notice};
 use totem::{Guarantee, NodeId, NodeSet, RingId};
 
-use crate::stack::effect::{Address, GroupNotice, GroupReason, Part, RingView, View};
+use crate::stack::effect::{Address, GroupNotice, GroupReason, GroupView, Part, RingView};
 
 /// A notice of a group as a client receives it.
 #[must_use]
 pub fn notice(notice: &GroupNotice) -> notice::What {
     match notice {
-        GroupNotice::View(View { group, members, joined, left, ring }) => {
+        GroupNotice::View(GroupView { group, members, joined, left, ring }) => {
             let (generation, representative) = ring.map_or((0, 0), identity);
             notice::What::GroupView(proto::GroupView {
                 group: group.clone(),

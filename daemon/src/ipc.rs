@@ -19,7 +19,8 @@
 pub mod connection_limits;
 pub mod credentials;
 pub mod flow;
-pub(crate) mod fuzz;
+#[doc(hidden)]
+pub mod fuzz;
 pub mod listener;
 mod log_limit;
 mod naming;

@@ -8,13 +8,14 @@
 //! The shell needs Linux. Other systems get only the parts that the test kit of the library uses.
 #![cfg_attr(not(target_os = "linux"), expect(dead_code, reason = "only the shell uses it"))]
 
+pub mod configuration;
 #[cfg(feature = "program")]
 pub mod demo;
 #[cfg(target_os = "linux")]
 pub mod directory;
+#[cfg(target_os = "linux")]
+pub mod embedded;
 mod group_notices;
-#[doc(hidden)]
-pub mod internal;
 #[cfg(target_os = "linux")]
 pub mod ipc;
 #[cfg(feature = "program")]
@@ -31,4 +32,7 @@ pub mod settings;
 pub mod shell;
 mod transport;
 
+pub use self::group_notices::notice as group_notice;
+pub use self::refusals::refusal_for_program;
+pub use self::settings::addresses::split_port;
 pub use stack;

@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use bytes::{Bytes, BytesMut};
 use clap::Parser;
 use client::{Connection, Delivery, Error, Guarantee};
-use host::internal::process::{Process, own_executable};
+use os::process::{Process, own_executable};
 
 use self::delays::{Delays, now_nanos};
 use crate::options::{Load, OUTSTANDING, Options, values, variables};

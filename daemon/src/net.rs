@@ -75,7 +75,7 @@ pub use self::receive_statistics::Received;
 use self::receive_statistics::{Receiving, Which};
 use self::socket::Socket;
 pub use self::transmit::Sent;
-use crate::stack::internal::{Adapter, Inbound};
+use crate::stack::{Adapter, Inbound};
 pub use crate::transport::Transport;
 
 /// Event for the ring.

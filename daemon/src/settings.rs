@@ -370,7 +370,7 @@ impl Settings {
 
     /// Adds the witness of a configuration, whose address is only in the tree.
     pub(crate) fn with_witness(mut self, tree: &Tree) -> Self {
-        if let Some(witness) = confdb::internal::witness::of(tree) {
+        if let Some(witness) = confdb::witness::of(tree) {
             self.voting = self.voting.with_witness(witness.url, witness.endpoint);
         }
         self

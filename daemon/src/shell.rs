@@ -47,7 +47,7 @@ use self::ready::Readiness;
 use self::report::{Line, Reporter};
 use self::signals::Request;
 use self::sources::Sources;
-use crate::internal::configuration::InUse;
+use crate::configuration::InUse;
 use crate::ipc::Incoming;
 use crate::ipc::listener::ListeningSocket;
 use crate::ipc::translate::context::{NetworkStatus, ShellStatus};
@@ -55,7 +55,7 @@ use crate::ipc::translate::history::LinkEvent;
 use crate::net::{Arrival, Limiter, Look, PathEvent};
 use crate::stack::command::{Command, RequestId, SessionId};
 use crate::stack::effect::{Effect, Exit, Reply};
-use crate::stack::internal::{Arbiter, LinkedStack, set_arbiter};
+use crate::stack::{Arbiter, LinkedStack};
 
 /// Session id for requests of the shell itself. No program has this id.
 const OWN: SessionId = SessionId(u64::MAX - 1);
@@ -194,7 +194,7 @@ impl Shell {
     async fn apply(&mut self, wake: LoopEvent) {
         let changed = self.arbiter.as_mut().filter(|it| it.has_changed().unwrap_or(false));
         if let Some(arbiter) = changed.and_then(|it| it.borrow_and_update().clone()) {
-            set_arbiter(&mut self.stack, arbiter);
+            self.stack.set_arbiter(arbiter);
         }
         match wake {
             LoopEvent::Network => {

@@ -147,6 +147,13 @@ impl Config {
         })
     }
 
+    /// Adds the `expected_votes` of a `corosync.conf`. An option may have replaced them here.
+    #[must_use]
+    pub const fn with_expected_in_file(mut self, votes: Option<Votes>) -> Self {
+        self.expected_in_file = votes;
+        self
+    }
+
     /// Counts votes as Corosync does, for a `corosync.conf`. Replaces two-node mode and the rules,
     /// in any combination. `former` are the rules that release 0.3.0 reads from the same file.
     /// They apply while a node runs that release.

@@ -3,13 +3,13 @@
 //! A violation panics. The daemon ends, and the other nodes fence this one: no quorum is better
 //! than a wrong one.
 
-use crate::quorum::Verdict;
+use crate::quorum::Tally;
 use crate::rule::{Count, DecidingRule};
 use crate::votes::Votes;
 
 /// Checks that the verdict follows from the votes, and that two partitions cannot both reach the
 /// quorum.
-pub(crate) fn check(count: &Count, needed: u64, verdict: &Verdict) {
+pub(crate) fn check(count: &Count, needed: u64, verdict: &Tally) {
     assert!(needed > 0, "zero votes are never a quorum");
     let may = count.total >= needed && verdict.why != DecidingRule::WaitingForAll;
     assert!(verdict.quorate == may, "verdict {verdict} from {count:?}");

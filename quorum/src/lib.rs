@@ -3,7 +3,7 @@
 //!
 //! The crate is a state machine without I/O. It does not read packets, clocks or configuration
 //! files: it receives the members and the state that each of them announced, and returns a
-//! [`Verdict`]. The arithmetic is that of CMAN. With `total` the votes of the members and
+//! [`Tally`]. The arithmetic is that of CMAN. With `total` the votes of the members and
 //! `highest_expected` the largest number of expected votes among them:
 //!
 //! ```text
@@ -55,18 +55,14 @@ mod device;
 mod digest;
 mod electorate;
 mod error;
-#[doc(hidden)]
-pub mod internal;
 mod invariants;
 mod message;
 mod planted;
 mod quorum;
-mod renamed;
 mod rule;
 mod votes;
+pub mod witness;
 
-#[doc(hidden)]
-pub use crate::renamed::root::*;
 pub use config::{Config, Rules};
 pub use device::{MAX_DEVICE_NAME, RegisteredDevice};
 pub use electorate::Voter;
@@ -75,7 +71,7 @@ pub use message::{Message, State};
 #[cfg(feature = "planted")]
 pub use planted::Planted;
 pub use quorum::what_if::{FaultTolerance, WhatIfStep};
-pub use quorum::{Departure, Difference, Output, Quorum, Rivals, Verdict};
+pub use quorum::{Departure, Difference, Output, Quorum, Rivals, Tally, handover, losses, restart};
 pub use rule::DecidingRule;
 pub use rule::tie::TieBreaker;
 pub use votes::Votes;

@@ -1,5 +1,5 @@
 //! The vote counter: a state machine that receives membership changes and messages, and keeps the
-//! current [`Verdict`].
+//! current [`Tally`].
 //!
 //! A refused request changes nothing, and a loss of members never lowers the quorum. Messages and
 //! events for the caller are queued; [`Quorum::poll`] returns them.
@@ -8,12 +8,12 @@ mod change;
 mod corosync;
 mod deferred;
 mod device;
-pub(crate) mod handover;
+pub mod handover;
 mod last_man;
-pub(crate) mod losses;
+pub mod losses;
 mod merge;
 mod requests;
-pub(crate) mod restart;
+pub mod restart;
 mod verdict;
 mod wait_for_all;
 pub(crate) mod what_if;
@@ -37,7 +37,7 @@ pub use self::change::Rivals;
 use self::corosync::Votequorum;
 use self::deferred::Deferred;
 use self::handover::Handover;
-pub use self::verdict::{Difference, Output, Verdict};
+pub use self::verdict::{Difference, Output, Tally};
 
 /// Whether a change may lower the quorum.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -89,7 +89,7 @@ pub struct Quorum {
     electorate: Electorate,
     /// Lower bound of the quorum after losses. Exact, not saturated.
     floor: u64,
-    verdict: Verdict,
+    verdict: Tally,
     device: Device,
     /// Device votes in the last announcement to the members, and whether the device is a witness.
     announced: (Votes, bool),
@@ -127,7 +127,7 @@ impl Quorum {
             },
             electorate: Electorate::new(config),
             floor: 0,
-            verdict: Verdict::none(config.expected),
+            verdict: Tally::none(config.expected),
             device: Device::default(),
             announced: (Votes::ZERO, false),
             losses: 0,
@@ -424,7 +424,7 @@ impl Quorum {
 
     /// Whether this node is quorate, and why.
     #[must_use]
-    pub const fn verdict(&self) -> &Verdict {
+    pub const fn verdict(&self) -> &Tally {
         &self.verdict
     }
 
@@ -500,7 +500,7 @@ impl Quorum {
             self.mode.waiting = true;
             decision.why = DecidingRule::WaitingForAll;
         }
-        let verdict = Verdict {
+        let verdict = Tally {
             quorate: decision.is_met_by(count.total),
             present: Votes::saturated(count.total),
             needed: Votes::saturated(decision.needed),

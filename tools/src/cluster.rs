@@ -74,8 +74,8 @@ use std::ffi::OsString;
 use std::fmt;
 use std::io::{self, Write};
 
-use api::Facts;
 use confdb::load::{Configuration, configuration};
+use control::Facts;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};

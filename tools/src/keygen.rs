@@ -14,7 +14,7 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use confdb::cluster::ring::Key;
-use host::internal::file::{replace_with, with_suffix};
+use os::file::{replace_with, with_suffix};
 use totem::seal::{ClusterKey, KeyId};
 
 use crate::getopt::{Grammar, Opt, Scanner};

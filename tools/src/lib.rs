@@ -12,11 +12,11 @@ pub mod ccs;
 pub mod cluster;
 pub mod cman;
 pub mod dump;
+#[doc(hidden)]
+pub mod fuzz;
 mod getopt;
 #[cfg(test)]
 mod growth;
-#[doc(hidden)]
-pub mod internal;
 pub mod keygen;
 pub mod ldif;
 mod loader;
@@ -29,4 +29,4 @@ mod scratch;
 pub mod terminal;
 pub mod validate;
 
-pub use host::internal::channel;
+pub use os::channel;

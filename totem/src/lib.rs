@@ -104,7 +104,6 @@ mod phase;
 mod planted;
 mod reassembly;
 mod relaying;
-mod renamed;
 mod reserve;
 mod ring;
 pub mod seal;
@@ -117,10 +116,6 @@ mod tuning;
 mod window;
 pub mod wire;
 
-#[doc(hidden)]
-pub use crate::renamed::root::*;
-#[doc(hidden)]
-pub use crate::renamed::ways;
 pub use config::{Config, Identity, Limits, Timing, Tuning};
 pub use configuration::{Cause, Change, Configuration, Evidence, Kind};
 pub use error::{ConfigError, PacketError, Refused};

@@ -40,8 +40,6 @@ use crate::output::{Attempt, Destination};
 use crate::paths::{self, PacketOrigin, PathStatus, Paths};
 use crate::planted;
 use crate::planted::Plant;
-#[doc(hidden)]
-pub use crate::renamed::links::*;
 use crate::wire::{KIND_COMMIT, KIND_FRAME, KIND_JOIN, KIND_SIGNAL, KIND_TOKEN, Packet, Signal};
 
 /// Maximum number of links of a node.

@@ -40,17 +40,14 @@ use thiserror::Error;
 
 use crate::ids::NodeId;
 use crate::node_set::NodeSet;
-use crate::planted;
 use crate::planted::Plant;
-use crate::wire;
+use crate::{planted, wire};
 use cipher::{Cipher, Portable, TAG};
 use epoch::OwnEpochs;
 use header::Header;
 use id_owner::IdOwners;
 use sender::Sender;
 
-#[doc(hidden)]
-pub use crate::renamed::seal::*;
 pub use duplex::Seal;
 pub use error::{Refusals, SealError};
 pub use header::Claim;

@@ -25,8 +25,6 @@ pub use token::Token;
 use crate::error::PacketError;
 use crate::ids::{NodeId, RingId, RingSeq, Seq};
 use crate::node_set::NodeSet;
-#[doc(hidden)]
-pub use crate::renamed::wire::*;
 
 /// Version of the packet format, sent in the clear header.
 pub const VERSION: u8 = 1;

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::{fs, io};
 
-use host::internal::file::{DEFAULT, replace, replace_with, with_suffix};
+use os::file::{DEFAULT, replace, replace_with, with_suffix};
 
 /// File name of the shared object in the build directory.
 pub const BUILT: &str = "libcluster_abi.so";

@@ -3,8 +3,8 @@
 //! These checks report warnings only. The wiring of a device is not in the configuration, and a
 //! cluster that has run with it must still start.
 
-pub(crate) mod limits;
-pub(crate) mod off;
+pub mod limits;
+pub mod off;
 pub mod power_off;
 pub mod trust;
 pub(crate) mod typos;

@@ -7,8 +7,6 @@ use core::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use super::reader::Reader;
 use crate::error::{Fault, quoted};
-#[doc(hidden)]
-pub use crate::renamed::cluster_identity::*;
 use crate::tree::Handle;
 
 /// Maximum length of a cluster name in bytes. CMAN's packets have a field of 16 bytes with a

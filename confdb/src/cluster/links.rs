@@ -13,8 +13,6 @@ use super::nodes::ClusterNode;
 use super::reader::Reader;
 use super::ring::{Ring, Transport};
 use crate::error::{Fault, quoted};
-#[doc(hidden)]
-pub use crate::renamed::cluster_links::*;
 use crate::tree::Handle;
 
 /// Maximum number of `altname`s of a node.

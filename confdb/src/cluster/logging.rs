@@ -8,8 +8,6 @@ use core::fmt;
 use super::reader::Reader;
 use crate::boolean;
 use crate::error::Fault;
-#[doc(hidden)]
-pub use crate::renamed::cluster_logging::*;
 use crate::tree::Handle;
 
 /// Log configuration of the cluster.

@@ -11,8 +11,6 @@ use super::links;
 use super::reader::Reader;
 use super::ring::{Transport, multicast_address, port};
 use crate::error::{Fault, quoted};
-#[doc(hidden)]
-pub use crate::renamed::cluster_nodes::*;
 use crate::tree::Handle;
 
 /// Maximum number of nodes, which is the size of the largest ring.

@@ -10,8 +10,6 @@ use super::identity::name_key;
 use super::reader::Reader;
 use super::schema;
 use crate::error::{Fault, quoted};
-#[doc(hidden)]
-pub use crate::renamed::cluster_ring::*;
 use crate::tree::Handle;
 
 /// Maximum length of a key in the configuration, in bytes.

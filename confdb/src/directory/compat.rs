@@ -5,8 +5,6 @@
 
 use core::fmt::Write;
 
-#[doc(hidden)]
-pub use crate::renamed::directory_compat::*;
 use crate::tree::{Handle, Tree};
 
 /// Writes an object and its descendants as LDIF, with CMAN's formatting.

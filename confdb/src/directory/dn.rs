@@ -9,8 +9,6 @@ use core::str::FromStr;
 use thiserror::Error;
 
 use crate::error::quoted;
-#[doc(hidden)]
-pub use crate::renamed::directory_dn::*;
 
 /// Maximum length of a distinguished name in bytes.
 pub const MAX_DN_LEN: usize = 16 << 10;

@@ -76,8 +76,6 @@ const fn own_class(element: &'static str, may: &'static [&'static str]) -> Class
 
 mod lists;
 
-#[doc(hidden)]
-pub use crate::renamed::directory_schema::*;
 use lists::{ATTRIBUTES, CLASSES, WITNESS};
 
 /// The keys of each element that have an attribute, except `name`.

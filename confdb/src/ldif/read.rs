@@ -24,7 +24,7 @@ const ENCODING_PREFIX: usize = 3;
 
 /// Type of the current record. Records are separated by empty lines.
 #[derive(Debug)]
-enum Record {
+enum RecordKind {
     /// No line has been read yet.
     None,
     /// An entry of the configuration.
@@ -41,7 +41,7 @@ pub struct Reader {
     problems: Problems,
     base: Option<Dn>,
     entries: Vec<Entry>,
-    record: Record,
+    record: RecordKind,
     /// The first bytes, until the encoding is detected.
     start: Option<Vec<u8>>,
     decoder: Option<Decoder>,
@@ -66,7 +66,7 @@ impl Reader {
             problems: Problems::new(source),
             base: base.cloned(),
             entries: Vec::new(),
-            record: Record::None,
+            record: RecordKind::None,
             start: Some(Vec::new()),
             decoder: None,
             line: Vec::new(),
@@ -158,7 +158,7 @@ impl Reader {
             self.line.push(first);
             part = rest;
         }
-        let other = matches!(self.record, Record::Other);
+        let other = matches!(self.record, RecordKind::Other);
         let room = if other { 2 } else { MAX_BYTES.saturating_sub(self.kept) };
         let part = if other { part.trim_ascii() } else { part };
         let part = &part[..part.len().min(room.saturating_sub(self.line.len()))];
@@ -166,7 +166,7 @@ impl Reader {
     }
 
     fn end_of_line(&mut self) {
-        let other = matches!(self.record, Record::Other);
+        let other = matches!(self.record, RecordKind::Other);
         let continues = self.line.starts_with(b" ") && (other || self.whole.is_some());
         self.follows_blanks = self.line.trim_ascii().is_empty();
         if self.follows_blanks && !continues {
@@ -191,7 +191,7 @@ impl Reader {
         let last = self.whole.take();
         self.unfolded_line(last);
         self.whole = None;
-        if let Record::Entry(entry) = core::mem::replace(&mut self.record, Record::None) {
+        if let RecordKind::Entry(entry) = core::mem::replace(&mut self.record, RecordKind::None) {
             self.entries.push(entry);
         }
     }
@@ -216,36 +216,36 @@ impl Reader {
     fn overflow(&mut self, number: u32) {
         let what = format!("the configuration has more than {MAX_BYTES} bytes");
         self.error(number, Fault::new(what));
-        (self.kept, self.record, self.overflowed) = (0, Record::Other, true);
+        (self.kept, self.record, self.overflowed) = (0, RecordKind::Other, true);
     }
 
     fn attribute(&mut self, number: u32, name: &str, value: Vec<u8>) {
         let is = |word: &str| name.eq_ignore_ascii_case(word);
         match &mut self.record {
-            Record::Other => {}
-            Record::None if is("version") => {}
-            Record::None if is("search") || is("ref") => self.record = Record::Result,
-            Record::None | Record::Entry(_) if is("dn") => self.open(number, &value),
-            Record::Result if is("result") && !value.starts_with(b"0") => {
+            RecordKind::Other => {}
+            RecordKind::None if is("version") => {}
+            RecordKind::None if is("search") || is("ref") => self.record = RecordKind::Result,
+            RecordKind::None | RecordKind::Entry(_) if is("dn") => self.open(number, &value),
+            RecordKind::Result if is("result") && !value.starts_with(b"0") => {
                 let why = quoted(&String::from_utf8_lossy(&value));
                 let what = format!("the search result is incomplete: {why}");
                 self.error(number, Fault::new(what).expected("the output of a complete search"));
             }
-            Record::Result => {}
-            Record::Entry(_) if is("changetype") => {
+            RecordKind::Result => {}
+            RecordKind::Entry(_) if is("changetype") => {
                 self.error(number, Fault::new("change records are not supported"));
             }
-            Record::Entry(entry) => {
+            RecordKind::Entry(entry) => {
                 entry.attributes.push(Attribute { name: name.to_owned(), value });
             }
-            Record::None => {
+            RecordKind::None => {
                 self.error(number, Fault::new(format!("{name} precedes the first dn")));
             }
         }
     }
 
     fn open(&mut self, number: u32, value: &[u8]) {
-        if let Record::Entry(before) = core::mem::replace(&mut self.record, Record::None) {
+        if let RecordKind::Entry(before) = core::mem::replace(&mut self.record, RecordKind::None) {
             self.error(number, Fault::new("a second dn in one entry: an empty line is missing"));
             self.entries.push(before);
         }
@@ -265,12 +265,12 @@ impl Reader {
         if self.base.as_ref().is_some_and(|base| !is_configuration(&dn, base)) {
             return self.skip_entry();
         }
-        self.record = Record::Entry(Entry { dn, attributes: Vec::new(), line: Some(number) });
+        self.record = RecordKind::Entry(Entry { dn, attributes: Vec::new(), line: Some(number) });
     }
 
     /// Skips an entry outside the configuration.
     fn skip_entry(&mut self) {
-        self.record = Record::Other;
+        self.record = RecordKind::Other;
         // Discard the `dn` line, which has already been stored.
         self.whole = None;
     }

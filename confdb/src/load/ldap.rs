@@ -7,7 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use text::internal::secrets::redact;
+use text::secrets::redact;
 
 use super::Loaded;
 use crate::directory::dn::{Dn, Rdn};

@@ -5,8 +5,6 @@ use std::borrow::Cow;
 use super::encoding::{self, Decoded};
 use crate::error::Fault;
 use crate::markup::is_xml_character;
-#[doc(hidden)]
-pub use crate::renamed::load_text::*;
 use crate::tree::Position;
 
 /// Maximum length of a configuration in bytes. A cluster of 128 nodes with fencing and services

@@ -13,8 +13,6 @@ use super::version::{has_revision, number, rank};
 pub use crate::digest::Digest;
 use crate::dump;
 use crate::load::{corosync, xml};
-#[doc(hidden)]
-pub use crate::renamed::replica_edition::*;
 use crate::tree::Handle;
 
 impl Digest {

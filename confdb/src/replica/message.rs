@@ -16,8 +16,6 @@ use thiserror::Error;
 
 use super::edition::{Digest, Edition, MAX_ACCEPTED, ReplicaState};
 use crate::load::text::MAX_TEXT_LEN;
-#[doc(hidden)]
-pub use crate::renamed::replica_message::*;
 
 /// Maximum text length in bytes for releases without [`ProposalOptions::guarded`].
 pub const MAX_UNGUARDED_LEN: usize = 512 << 10;

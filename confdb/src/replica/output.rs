@@ -7,8 +7,6 @@ use std::sync::Arc;
 use super::Ticket;
 use super::edition::{Edition, VersionStatus};
 use super::message::Message;
-#[doc(hidden)]
-pub use crate::renamed::replica_output::*;
 
 /// An action for the caller.
 #[derive(Clone, PartialEq, Eq, Debug)]

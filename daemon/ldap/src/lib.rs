@@ -25,8 +25,8 @@ use std::process::ExitCode;
 
 use daemon::directory::{EXIT_INVALID_CONTENT, EXIT_INVALID_SETTINGS};
 use daemon::options::variables;
-use host::internal::process::own_executable;
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
+use os::process::own_executable;
 use rustix::process::Signal;
 use thiserror::Error;
 

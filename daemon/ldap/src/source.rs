@@ -184,7 +184,7 @@ impl DirectoryOptions {
 
     fn password(&self) -> Result<Option<Zeroizing<String>>, SourceError> {
         if let Some(path) = file(self.password_file.as_ref()) {
-            return match text::internal::password::read_file(&path) {
+            return match text::password::read_file(&path) {
                 Ok(password) => Ok(Some(Zeroizing::new(password))),
                 Err(why) if why.kind() == ErrorKind::UnexpectedEof => Ok(None),
                 Err(source) => Err(SourceError::PasswordFile { path, source }),

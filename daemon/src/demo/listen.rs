@@ -13,7 +13,7 @@ use client::{Change, Connection, Error, Status};
 use nix::sys::signal::{SigSet, Signal};
 use testbed::home;
 
-use super::views::View;
+use super::views::NodeView;
 
 /// Client name of this connection in the logs of the daemons.
 const NAME: &str = "clusterd demo";
@@ -38,7 +38,7 @@ pub(super) enum NodeReport {
     /// The start failed. The text is the reason that the daemon gave, or empty.
     NotStarted(String),
     /// Changed membership or quorum.
-    View(View),
+    View(NodeView),
     /// The daemon closed the connection.
     Gone,
     /// The daemon's answer is invalid, or a request failed.
@@ -114,8 +114,8 @@ fn views(socket: &Path, send: &impl Fn(NodeReport) -> bool) -> Result<(), Error>
     }
 }
 
-fn view(status: Status, at: Instant) -> View {
-    View {
+fn view(status: Status, at: Instant) -> NodeView {
+    NodeView {
         ring: status.generation,
         members: status.ring_members,
         quorate: status.quorum.quorate,

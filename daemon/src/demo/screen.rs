@@ -6,7 +6,7 @@
 use std::io::{self, Write};
 use std::time::{Duration, Instant};
 
-use super::views::View;
+use super::views::NodeView;
 
 pub(super) struct Screen<'a> {
     out: &'a mut dyn Write,
@@ -32,7 +32,7 @@ impl<'a> Screen<'a> {
     }
 
     /// Prints a row. `M` marks a member, as in the output of `cman_tool nodes`.
-    pub(super) fn row(&mut self, view: &View) -> io::Result<()> {
+    pub(super) fn row(&mut self, view: &NodeView) -> io::Result<()> {
         let member = |id| u32::try_from(id).is_ok_and(|id| view.members.contains(&id));
         let nodes: String =
             (1..=self.nodes).map(|id| if member(id) { "  M" } else { "  ." }).collect();

@@ -15,7 +15,7 @@ use testbed::process::Process;
 use super::hosts::Hosts;
 use super::listen::{self, DemoEvent, NodeReport};
 use super::screen::{Screen, seconds, short};
-use super::views::{View, Views};
+use super::views::{NodeView, Views};
 
 /// Time limit for the nodes to agree on a view.
 const AGREEMENT_TIMEOUT: Duration = Duration::from_secs(60);
@@ -334,8 +334,8 @@ fn agreed(times: &[(String, Duration)]) -> String {
 }
 
 /// Sentence on the quorum of the survivors.
-fn quorum(view: &View, blocked: bool, two: bool) -> String {
-    let View { quorate, present, needed, expected, .. } = view;
+fn quorum(view: &NodeView, blocked: bool, two: bool) -> String {
+    let NodeView { quorate, present, needed, expected, .. } = view;
     let votes = format!("{present} of {expected} votes, {needed} needed");
     match (*quorate, blocked, two) {
         (true, false, true) => format!("Quorum was kept, by two_node: {votes}."),

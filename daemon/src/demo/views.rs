@@ -8,7 +8,7 @@ use std::time::Instant;
 
 /// Membership and quorum as one node reports them.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) struct View {
+pub(super) struct NodeView {
     /// Ring sequence number.
     pub(super) ring: u64,
     /// Node ids of the members, ascending.
@@ -24,7 +24,7 @@ pub(super) struct View {
     pub(super) at: Instant,
 }
 
-impl View {
+impl NodeView {
     /// Compares everything except the time.
     fn agrees(&self, other: &Self) -> bool {
         let at = self.at;
@@ -35,12 +35,12 @@ impl View {
 /// Latest view of each node, by node id.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Views {
-    views: BTreeMap<u32, View>,
+    views: BTreeMap<u32, NodeView>,
 }
 
 impl Views {
     /// Stores the view of a node. Returns it if it is new and all its members now agree on it.
-    pub(super) fn note(&mut self, node: u32, view: View) -> Option<&View> {
+    pub(super) fn note(&mut self, node: u32, view: NodeView) -> Option<&NodeView> {
         let known = self.views.get(&node).is_some_and(|known| known.agrees(&view));
         // A quorum change in the same ring does not change the time of the membership.
         let since = self
@@ -48,7 +48,7 @@ impl Views {
             .get(&node)
             .filter(|known| (known.ring, &known.members) == (view.ring, &view.members));
         let at = since.map_or(view.at, |known| known.at);
-        self.views.insert(node, View { at, ..view });
+        self.views.insert(node, NodeView { at, ..view });
         self.views.get(&node).filter(|view| !known && self.is_shared(view))
     }
 
@@ -57,7 +57,7 @@ impl Views {
         self.views.remove(&node);
     }
 
-    pub(super) fn view(&self, node: u32) -> Option<&View> {
+    pub(super) fn view(&self, node: u32) -> Option<&NodeView> {
         self.views.get(&node)
     }
 
@@ -68,7 +68,7 @@ impl Views {
         })
     }
 
-    fn is_shared(&self, view: &View) -> bool {
+    fn is_shared(&self, view: &NodeView) -> bool {
         view.members.iter().all(|member| self.view(*member).is_some_and(|v| v.agrees(view)))
     }
 }

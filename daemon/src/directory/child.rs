@@ -4,16 +4,15 @@
 //! whenever the function returns early.
 
 use std::ffi::OsString;
-use std::fmt;
 use std::io::{self, Read};
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::sync::mpsc::{self, Receiver};
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{fmt, thread};
 
 use confdb::replica::MAX_TEXT_LEN;
-use host::internal::process::Process;
+use os::process::Process;
 
 use super::{EXIT_INVALID_CONTENT, EXIT_INVALID_SETTINGS, cannot_run};
 

@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use client::frame::Decoder;
 use client::proto::{Reason, from_daemon, notice, reply, request};
-use quorum::{DecidingRule, Verdict, Votes};
+use quorum::{DecidingRule, Tally, Votes};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::UnixStream;
 use totem::NodeId;
@@ -202,11 +202,11 @@ const fn pace() -> totem::Gauges {
     }
 }
 
-pub(super) fn verdict() -> Verdict {
+pub(super) fn verdict() -> Tally {
     let vote = Votes::new(1);
     let device = Votes::ZERO;
     let (present, needed, expected) = (vote, vote, vote);
-    Verdict { quorate: true, present, needed, expected, device, why: DecidingRule::TwoNode }
+    Tally { quorate: true, present, needed, expected, device, why: DecidingRule::TwoNode }
 }
 
 #[tokio::test]

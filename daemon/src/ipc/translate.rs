@@ -18,7 +18,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use client::proto::{self, NodeState as State, Reason, reply, request};
-use quorum::{DeviceRefused, FaultTolerance, RegisteredDevice, Verdict, Votes, WhatIfStep};
+use quorum::{DeviceRefused, FaultTolerance, RegisteredDevice, Tally, Votes, WhatIfStep};
 use totem::{Configuration, Evidence, Guarantee, Instant, Kind, NodeId, NodeSet};
 
 use self::context::ReplyContext;
@@ -412,8 +412,8 @@ fn configuration(configuration: &Configuration) -> proto::Configuration {
     }
 }
 
-fn quorum(verdict: &Verdict) -> proto::Quorum {
-    let Verdict { quorate, present, needed, expected, device, why } = verdict;
+fn quorum(verdict: &Tally) -> proto::Quorum {
+    let Tally { quorate, present, needed, expected, device, why } = verdict;
     proto::Quorum {
         quorate: *quorate,
         present: present.get(),
@@ -433,9 +433,9 @@ fn quorum_device(device: &RegisteredDevice, around: &ReplyContext) -> proto::Dev
     }
 }
 
-fn trial(outlook: &FaultTolerance, verdicts: &[Verdict]) -> proto::Trial {
+fn trial(outlook: &FaultTolerance, verdicts: &[Tally]) -> proto::Trial {
     let FaultTolerance { now, single_failures, max_failures } = outlook;
-    let alone = |(node, verdict): &(NodeId, Verdict)| proto::Alone {
+    let alone = |(node, verdict): &(NodeId, Tally)| proto::Alone {
         node: node.get(),
         quorum: Some(quorum(verdict)),
     };

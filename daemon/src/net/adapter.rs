@@ -11,7 +11,7 @@ use super::cipher::Quick;
 use super::receive::Sealed;
 use super::{Net, Row};
 use crate::stack::effect::LinkReport;
-use crate::stack::internal::{Adapter, SealedPacket};
+use crate::stack::{Adapter, SealedPacket};
 
 #[doc(hidden)]
 impl Adapter for Net {

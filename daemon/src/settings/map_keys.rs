@@ -9,9 +9,8 @@ mod corosync;
 use std::time::Duration;
 
 use client::map::{FENCE_DEVICES, SERVICES};
-use confdb::internal::witness;
 use confdb::load::corosync::Details;
-use confdb::{Cluster, Handle, Tree, Value};
+use confdb::{Cluster, Handle, Tree, Value, witness};
 
 use super::{Network, Settings, Users};
 use crate::net::Transport;

@@ -32,7 +32,7 @@ pub(super) fn config(
         None => quorum::Config::new(me, votes, expected, two_node)?.with_rules(own)?,
     };
     let in_file = details.and(cluster.voting.expected_votes_configured).map(Votes::new);
-    let config = quorum::internal::with_expected_in_file(config, in_file);
+    let config = config.with_expected_in_file(in_file);
     let config = if overrides.unlisted { config.without_node_list() } else { config };
     let config = match cluster.voting.device_votes {
         Some(device) => config.with_device(Votes::new(device)),

@@ -14,7 +14,6 @@ use super::start::evaluate::Evaluation;
 use crate::names::Answers;
 use crate::settings::Settings;
 use crate::stack::command::NodeEntry;
-use crate::stack::internal::config_version;
 
 impl Shell {
     /// Applies the result of a name lookup.
@@ -103,7 +102,7 @@ impl Shell {
     /// Adds links whose names have been resolved.
     pub(super) fn widen(&mut self, evaluation: Evaluation) {
         // Another version has become active in the meantime.
-        let used = config_version(&self.stack);
+        let used = self.stack.config_version();
         if used != u64::from(evaluation.settings.cluster.config_version) {
             return;
         }

@@ -27,10 +27,6 @@ use crate::options::Options;
 use crate::settings::Settings;
 use crate::stack::command::{Command, MapCommand, RequestId, VoteCommand};
 use crate::stack::effect::{Found, KeyRefused, NotReloaded, Reply};
-use crate::stack::internal::{
-    cluster_version, force_gather, reload_after_restart, set_outdated_file, take_unchanged_reload,
-    vote_differences,
-};
 use crate::stack::map::Which;
 use crate::stack::reconfigure::{Reconfiguration, Shown};
 
@@ -132,7 +128,7 @@ impl Shell {
         new: Option<Box<Evaluation>>,
         is_outdated: bool,
     ) {
-        set_outdated_file(&mut self.stack, is_outdated);
+        self.stack.set_outdated_file(is_outdated);
         let key = new.as_ref().map(|new| &new.keys.current);
         self.stack.set_new_key(key != Some(self.sources.net.keys().current()));
         self.corosync.read_for_reload = new.map(|new| (text, new));
@@ -187,7 +183,7 @@ impl Shell {
             }
             if key == "runtime.force_gather" {
                 if *value != Value::from("no") {
-                    force_gather(&mut self.stack, now);
+                    self.stack.force_gather(now);
                 }
                 return self.sources.ipc.reply(request, &Reply::Map(Ok(Found::Done)));
             }
@@ -204,7 +200,7 @@ impl Shell {
         let text = match new {
             Ok(Some(new)) => {
                 let mut lines = vec![self.unused(&new), new.postponed.join("; ")];
-                let votes = vote_differences(&self.stack, &new.settings.nodes);
+                let votes = self.stack.vote_differences(&new.settings.nodes);
                 lines.extend((!votes.is_empty()).then(|| votes.join(", ")));
                 lines.join("\n")
             }
@@ -268,7 +264,7 @@ impl Shell {
 
     /// Applies the other inputs of a reload that has found all files unchanged.
     pub(super) fn finish_unchanged_reload(&mut self) {
-        if take_unchanged_reload(&mut self.stack)
+        if self.stack.take_unchanged_reload()
             && let Some((text, new)) = self.corosync.read_for_reload.take()
             && self.apply_local_inputs(&text, &new)
         {
@@ -285,13 +281,13 @@ impl Shell {
             Some(_) if !self.stack.is_member() => self.stack.defer_to_cluster(now),
             Some(Step::Started) if self.stack.is_quorate() => {
                 self.corosync.step = Some(Step::Settled);
-                self.sources.reload.share(cluster_version(&self.stack), self.stack.text().into());
+                self.sources.reload.share(self.stack.cluster_version(), self.stack.text().into());
             }
             Some(Step::Deferred) => {
                 self.corosync.step = Some(Step::Settled);
                 self.corosync.former_expected = self.stack.expected_votes();
                 info!(target: "confdb", "corosync.conf is newer here: proposing it to all nodes");
-                reload_after_restart(&mut self.stack, now, PROPOSAL);
+                self.stack.reload_after_restart(now, PROPOSAL);
             }
             Some(Step::Started | Step::Settled) | None => {}
         }

@@ -15,7 +15,7 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use host::internal::file::{DEFAULT, PRIVATE, exchange};
+use os::file::{DEFAULT, PRIVATE, exchange};
 use thiserror::Error;
 use totem::seal::epoch;
 use totem::{NodeId, RingSeq};

@@ -118,7 +118,7 @@ impl Shared {
 
 /// A log line in the queue.
 #[derive(Clone, PartialEq, Eq, Debug)]
-struct Record {
+struct QueuedLine {
     /// Unix time of the event.
     at: Duration,
     level: Level,
@@ -132,7 +132,7 @@ type Filter = reload::Layer<LevelFilter, Registry>;
 /// A command for the writer thread.
 #[derive(Debug)]
 enum LogCommand {
-    Write(Record),
+    Write(QueuedLine),
     /// Reopen the log files, because `logrotate` has moved them.
     Reopen,
     /// Startup has succeeded: release the lines held back from standard error.
@@ -251,7 +251,7 @@ impl<S: Subscriber> Layer<S> for Collector {
         let mut line = text.message;
         line.push_str(&text.fields);
         let text = text::printable(&line).into_owned();
-        let record = Record { at: clock::wall(), level: *metadata.level(), subsystem, text };
+        let record = QueuedLine { at: clock::wall(), level: *metadata.level(), subsystem, text };
         self.0.send(LogCommand::Write(record));
     }
 }

@@ -16,7 +16,7 @@ use std::fmt::Write;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use quorum::Verdict;
+use quorum::Tally;
 use totem::{Cause, Configuration, Evidence, NodeId, NodeSet, RingId};
 use tracing::Level;
 
@@ -316,7 +316,7 @@ impl Reporter {
         text
     }
 
-    fn quorum(&mut self, verdict: &Verdict) -> Vec<Line> {
+    fn quorum(&mut self, verdict: &Tally) -> Vec<Line> {
         let mut lines = Vec::new();
         if verdict.quorate != self.quorate {
             let [first, second] = if verdict.quorate {

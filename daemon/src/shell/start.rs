@@ -65,8 +65,7 @@ use crate::net::errors::NetError;
 use crate::net::{Limiter, LinkConfig, Net, identity};
 use crate::options::Options;
 use crate::settings::{Settings, SettingsError};
-use crate::stack::StoredConfiguration;
-use crate::stack::internal::LinkedStack;
+use crate::stack::{LinkedStack, StoredConfiguration};
 
 /// Maximum number of threads for blocking work. The ring waits for none of them. The number leaves
 /// threads free when a silent name server or a hung mount blocks some.

@@ -8,11 +8,10 @@ use tracing::{error, info, warn};
 use super::reload::{Done, Reload, Text};
 use super::start::evaluate::{Evaluation, first_addresses};
 use super::{OWN, Shell};
-use crate::internal::configuration::InUse;
+use crate::configuration::InUse;
 use crate::refusals::refusal_for_program;
 use crate::stack::command::{Command, NodeEntry, RequestId};
 use crate::stack::effect::{FileJob, NotReloaded};
-use crate::stack::internal::{has_witness, note_newer_file, set_version_before_restore};
 use crate::stack::reconfigure::Reconfiguration;
 
 /// The first release that counts the vote of a witness.
@@ -31,7 +30,7 @@ impl Shell {
         match done {
             Done::Fetched(request, fetched) => self.stack.fetched(now, request, fetched),
             Done::FileRead { text, new, is_outdated, before_restore } => {
-                set_version_before_restore(&mut self.stack, before_restore);
+                self.stack.set_version_before_restore(before_restore);
                 self.on_file_read(text, new, is_outdated);
             }
             Done::Overridden(request, text, new) => self.on_overridden(request, &text, new),
@@ -104,7 +103,7 @@ impl Shell {
 
     /// Refuses to add a witness while a member would ignore it.
     fn unsupported_witness(&self, new: &Evaluation) -> Option<String> {
-        if new.settings.voting.witness().is_none() || has_witness(&self.stack) {
+        if new.settings.voting.witness().is_none() || self.stack.has_witness() {
             return None;
         }
         let releases = self.stack.releases();
@@ -169,7 +168,7 @@ impl Shell {
         let Some(evaluation) = self.sources.reload.activate(ticket, from) else { return };
         self.corosync.on_switch(&evaluation);
         if evaluation.has_newer_file {
-            return note_newer_file(&mut self.stack);
+            return self.stack.note_newer_file();
         }
         let (first, ports) = (evaluation.first_link(), evaluation.node_ports().clone());
         self.sources.names.set_ports(&ports);

@@ -7,12 +7,14 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use confdb::replica::{Event, Ticket};
-use quorum::Verdict;
+use quorum::Tally;
 use totem::{
     Configuration, Deadline, Destination, Guarantee, NodeId, NodeSet, PauseEvent, RingId, RingSeq,
 };
 
-pub use super::api::groups::{Address, GroupList, GroupNotice, GroupReason, Part, RingView, View};
+pub use super::api::groups::{
+    Address, GroupList, GroupNotice, GroupReason, GroupView, Part, RingView,
+};
 pub use super::api::links::{LinkReport, NodeLinks};
 pub use super::api::managers::{ClusterView, Counting, ViewPart};
 pub use super::api::map::{Admitted, Found, KeyChange, KeyRefused};
@@ -133,7 +135,7 @@ pub enum Reply {
         /// Node failures that the cluster tolerates in its current state.
         outlook: quorum::FaultTolerance,
         /// Verdict after each step of the query.
-        verdicts: Vec<Verdict>,
+        verdicts: Vec<Tally>,
     },
     /// The configuration that this node uses.
     Running(Box<Running>),
@@ -215,7 +217,7 @@ pub enum Notice {
     /// The membership changed, and all members have synchronized.
     Membership(MembershipEvent),
     /// The quorum verdict changed.
-    Quorum(Verdict),
+    Quorum(Tally),
     /// The state of a node changed while the membership stayed the same.
     State {
         node: NodeId,
@@ -279,7 +281,7 @@ pub enum Report {
         members: NodeSet,
     },
     /// Quorum was gained or lost.
-    Quorum(Verdict),
+    Quorum(Tally),
     /// A node of the ring is not admitted to the cluster.
     Conflict {
         node: NodeId,
@@ -424,7 +426,7 @@ pub struct Status {
     /// Number of cluster members.
     pub members: usize,
     /// Quorum verdict.
-    pub verdict: Verdict,
+    pub verdict: Tally,
     /// Whether two-node mode is in force.
     pub two_node: bool,
     /// Whether clients are being asked if this node may leave.

@@ -27,7 +27,7 @@ use totem::{Configuration, Guarantee, Kind, Lane, NodeId, NodeSet, Plant, RingId
 
 use self::message::{MemberEntry, Message, decode_list, encode_list};
 use self::registry::{Delivery, Membership, Registry};
-use super::api::groups::{Address, GroupNotice, GroupReason, Part, RingView, View};
+use super::api::groups::{Address, GroupNotice, GroupReason, GroupView, Part, RingView};
 use super::command::{RequestId, SessionId};
 use super::effect::{Effect, Notice, Refusal, Reply, Report};
 use super::outbox::Outbox;
@@ -423,9 +423,9 @@ impl Groups {
         group: Bytes,
         joined: Vec<(Address, GroupReason)>,
         left: Vec<(Address, GroupReason)>,
-    ) -> View {
+    ) -> GroupView {
         let members = self.registry.members(&group);
-        View { group, members, joined, left, ring: self.ring }
+        GroupView { group, members, joined, left, ring: self.ring }
     }
 
     /// Notifies the local members of a group about its membership.

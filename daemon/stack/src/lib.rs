@@ -21,8 +21,6 @@ pub mod effect;
 mod evs;
 mod groups;
 mod history;
-#[doc(hidden)]
-pub mod internal;
 mod linked;
 mod links;
 pub mod lookup;
@@ -50,7 +48,9 @@ use totem::{
 
 use self::command::{Command, RequestId, SessionId};
 pub use self::config::{Config, StoredConfiguration};
+pub use self::database::arbiter::{Arbiter, Candidate, Roles};
 use self::effect::{Effect, Report};
+pub use self::linked::{Adapter, Inbound, LinkedStack, SealedPacket};
 use self::members::Members;
 use self::outbox::Outbox;
 use self::service::RequestContext;

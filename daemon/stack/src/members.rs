@@ -12,7 +12,7 @@ mod device_delay;
 mod event;
 
 use confdb::replica::Ticket;
-use quorum::internal::restart;
+use quorum::restart;
 use totem::{Instant, NodeId, NodeSet, Plant, RingId};
 
 pub(super) use self::device_delay::Waiting;
@@ -22,9 +22,8 @@ use self::device_delay::DeviceDelay;
 use self::event::Announced;
 use super::command::{Leave, RequestId, SessionId, VoteCommand, Wanted};
 use super::config::Config;
-use super::database::quorum_check;
 use super::database::waiting_clients::{Requester, Written};
-use super::database::{Database, Terms};
+use super::database::{Database, Terms, quorum_check};
 use super::effect::{Exit, Node, NotReloaded, Refusal, Reply, Running};
 use super::nodes::Nodes;
 use super::outbox::Outbox;

@@ -12,8 +12,9 @@ use totem::{ConfigError, Features, Instant, Lane, NodeId, NodeSet, Release};
 
 use super::Stack;
 use super::api::links::LinkTraffic;
-use super::command::{NodeEntry, RequestId, SessionId};
+use super::command::{Command, NodeEntry, RequestId, SessionId, Wanted};
 use super::connections::Connections;
+use super::database::arbiter::Arbiter;
 use super::effect::LinkReport;
 use super::reconfigure::{Reconfiguration, Reconfigured};
 use super::wire::HEADER;
@@ -44,6 +45,14 @@ impl Stack {
     /// unfragmented. Frames are sized to fit.
     pub const fn set_path_mtu(&mut self, packet: usize) {
         self.ring.set_mtu(packet);
+    }
+
+    /// Makes the members form a new ring.
+    pub fn force_gather(&mut self, now: Instant) {
+        if !self.members.has_left() {
+            self.ring.gather(now);
+            self.settle(now);
+        }
     }
 
     /// Size of the largest message that clients may send now, bytes.
@@ -306,3 +315,67 @@ impl Stack {
 
 #[cfg(test)]
 mod tests;
+
+/// The configuration in use, and the files that the shell has read.
+impl Stack {
+    /// Sets the arbiter for the next rings.
+    pub fn set_arbiter(&mut self, arbiter: Arbiter) {
+        self.members.database.arbitration.arbiter = Some(arbiter);
+    }
+
+    /// Sets whether this node's `corosync.conf` is an unedited predecessor of the text in use. Call
+    /// this before [`Stack::fetched`].
+    pub const fn set_outdated_file(&mut self, is_outdated: bool) {
+        self.members.database.set_outdated_file(is_outdated);
+    }
+
+    /// Sets the highest version that this node has used before it started with a lower
+    /// `config_version`. The next text that it proposes ranks above that one.
+    pub const fn set_version_before_restore(&mut self, version: Option<u64>) {
+        self.members.database.set_version_before_restore(version);
+    }
+
+    /// Stores that the `corosync.conf` of this node is newer than the text that it has just fetched.
+    pub fn note_newer_file(&mut self) {
+        self.members.database.note_newer_file();
+    }
+
+    /// Requests a reload for the newer `corosync.conf` that this node was restarted with. Votes that
+    /// the file adds are expected only when they are present. If the cluster has replaced the text of
+    /// [`Stack::note_newer_file`], the reply is `Unchanged`, unless the file has a higher `config_version`.
+    pub fn reload_after_restart(&mut self, now: Instant, request: RequestId) {
+        self.members.database.set_restart_request(request);
+        self.command(now, request, Command::Reload(Wanted::default()));
+    }
+
+    /// Whether the running configuration has a witness.
+    #[must_use]
+    pub fn has_witness(&self) -> bool {
+        self.members.voting.quorum().config().witness().is_some()
+    }
+
+    /// Describes the votes of the members that differ from those of the file with these nodes.
+    #[must_use]
+    pub fn vote_differences(&self, nodes: &[NodeEntry]) -> Vec<String> {
+        if self.is_member() { self.members.voting.differences(nodes) } else { Vec::new() }
+    }
+
+    /// The `config_version` of the text in use.
+    #[must_use]
+    pub const fn config_version(&self) -> u64 {
+        self.members.nodes.cluster().config_version
+    }
+
+    /// The version that the cluster uses. This node may have the same text with a later revision.
+    #[must_use]
+    pub fn cluster_version(&self) -> u64 {
+        let database = &self.members.database;
+        database.target().unwrap_or(database.edition()).version
+    }
+
+    /// Whether a reload has found all files unchanged since the last call. The other inputs that this
+    /// node has read for that reload apply then.
+    pub fn take_unchanged_reload(&mut self) -> bool {
+        self.members.database.take_unchanged_reload()
+    }
+}

@@ -12,8 +12,7 @@ mod restart;
 
 use std::collections::BTreeMap;
 
-use quorum::internal::losses;
-use quorum::{Departure, DeviceRefused, Message, Output, Quorum, State, Votes};
+use quorum::{Departure, DeviceRefused, Message, Output, Quorum, State, Votes, losses};
 use totem::{Instant, Lane, NodeId, NodeSet, RingId};
 
 use self::handover::Confirmations;
@@ -311,7 +310,7 @@ impl Voting {
         outbox: &mut Outbox,
     ) -> Result<(), MessageError> {
         if let Some(node) = handover::decode(body) {
-            quorum::internal::handover::on_selection(&mut self.quorum, from, node);
+            quorum::handover::on_selection(&mut self.quorum, from, node);
             return Ok(());
         }
         let message = Message::decode(body)?;

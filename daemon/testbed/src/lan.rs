@@ -17,17 +17,16 @@ use std::io::{self, Write};
 use std::net::Ipv4Addr;
 use std::os::fd::AsRawFd;
 use std::os::unix::process::CommandExt;
-use std::panic;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{panic, thread};
 
-use host::internal::process::{self, Process};
 use nix::mount::{MsFlags, mount};
 use nix::sched::{CloneFlags, setns, unshare};
 use nix::sys::signal::SigSet;
 use nix::unistd::{getegid, geteuid, sethostname};
+use os::process::{self, Process};
 use thiserror::Error;
 
 /// Maximum number of hosts in a network.

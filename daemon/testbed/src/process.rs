@@ -1,3 +1,3 @@
 //! Child process that is killed and reaped when its owner is dropped.
 
-pub use host::internal::process::{Process, kill, own_executable};
+pub use os::process::{Process, kill, own_executable};

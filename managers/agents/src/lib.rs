@@ -9,7 +9,7 @@
 mod call;
 mod capture;
 #[doc(hidden)]
-pub mod internal;
+pub mod fuzz;
 mod leftovers;
 pub mod metadata;
 mod output;

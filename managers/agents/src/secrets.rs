@@ -4,7 +4,7 @@
 //! and status displays that every user can read. Parameters count as secret by their names, and
 //! their values are also found in the usual quoted spellings.
 
-use text::internal::secrets::{self, is_secret_name};
+use text::secrets::{self, is_secret_name};
 
 use crate::Call;
 

@@ -47,7 +47,7 @@ pub struct Membership {
 
 /// Next step of `dlm_fenced`.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Verdict {
+pub enum NextStep {
     /// The node has stopped, for this reason.
     Stopped(String),
     /// There is no proof yet, for this reason.
@@ -83,8 +83,8 @@ impl Lost {
     }
 
     /// Judges a state of the fence domain.
-    pub fn judge(&mut self, view: &View, membership: Membership) -> Verdict {
-        let wait = |why: &str| Verdict::Wait(why.to_owned());
+    pub fn judge(&mut self, view: &View, membership: Membership) -> NextStep {
+        let wait = |why: &str| NextStep::Wait(why.to_owned());
         if !view.joined {
             return wait("this node is not in the fence domain: fence_tool join");
         }
@@ -99,22 +99,22 @@ impl Lost {
         }
         let boot = self.boot.get_or_insert_with(|| node.boot.clone()).clone();
         if let Some(proof) = self.proof(&view.domain, node, &boot, membership) {
-            return Verdict::Stopped(proof);
+            return NextStep::Stopped(proof);
         }
         let Node { name, victim, .. } = node;
         let quoted = text::quote(name);
         if let Some(victim) = victim {
             if victim.attempt == 0 && node.restart_grace > 0 {
-                return Verdict::Return(format!("{name} may return after a restart of clusterd"));
+                return NextStep::Return(format!("{name} may return after a restart of clusterd"));
             }
             let failed =
                 if victim.attempt > 0 { "could not be fenced yet" } else { "is being fenced" };
-            return Verdict::Wait(format!(
+            return NextStep::Wait(format!(
                 "{name} {failed}; if you have made sure that it is off: fence_tool confirm {quoted}"
             ));
         }
         if membership.member {
-            return Verdict::Wait(format!(
+            return NextStep::Wait(format!(
                 "{name} is a member of the cluster without dlm_controld; on {name}: systemctl \
                  start dlm; or fence it: fence_node {quoted}"
             ));
@@ -123,7 +123,7 @@ impl Lost {
             "the fence domain is asked to fence {name}; if you have made sure that it is off: \
              fence_tool confirm {quoted}"
         );
-        Verdict::Fence { boot, why }
+        NextStep::Fence { boot, why }
     }
 
     /// Returns the proof that the node has stopped since it was lost, if there is one.

@@ -20,15 +20,14 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use common::planted;
 use health::FencedNode;
+use runtime::planted;
 
-pub use self::command::{Call, Command, FenceAttempt, Host, Report, Seen, Verdict};
+pub use self::command::{Call, Command, FenceAttempt, Host, Report, RoundResult, Seen};
 pub use self::evidence::{Ended, Evidence};
 pub use self::guard::STILL_MEMBER;
-pub use self::table::{FENCE_NODE, FenceReason, How, Node, Proof, Record, Safe, Victim, Work};
+pub use self::table::{FENCE_NODE, FenceReason, FenceRecord, How, Node, Proof, Safe, Victim, Work};
 pub use self::tasks::{Duty, Order, Wait};
-pub use crate::renamed::domain::*;
 
 /// Maximum number of fencing records in the history.
 pub const HISTORY: usize = 100;
@@ -49,7 +48,7 @@ const MAX_RESTART_GRACE: u32 = 300;
 pub struct Domain {
     nodes: BTreeMap<u32, Node>,
     /// Records of the last fencing attempts, newest last.
-    history: VecDeque<Record>,
+    history: VecDeque<FenceRecord>,
     /// Nodes whose fence daemons participate, from the last view.
     present: BTreeSet<u32>,
     /// Process ids of these daemons, by node. Empty under the old rules.
@@ -58,7 +57,7 @@ pub struct Domain {
     generation: u64,
     /// Nodes that were absent at the start have been detected.
     started: bool,
-    /// Version of the rules that all daemons of the current view support: see [`common::replica`].
+    /// Version of the rules that all daemons of the current view support: see [`runtime::replica`].
     rules: u32,
     /// Nodes whose daemons hang, as the local one sees it. Always empty in the replicas themselves.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -80,6 +79,12 @@ const RULES_3: u32 = 3;
 pub(crate) const RULES: u32 = RULES_3;
 
 impl Domain {
+    /// The ids of the nodes whose `fenced` hangs, as the local one sees it.
+    #[must_use]
+    pub fn unresponsive(&self) -> &[u32] {
+        &self.unresponsive
+    }
+
     /// Known nodes by id.
     #[must_use]
     pub const fn nodes(&self) -> &BTreeMap<u32, Node> {
@@ -88,7 +93,7 @@ impl Domain {
 
     /// Records of fencing attempts, oldest first.
     #[must_use]
-    pub const fn history(&self) -> &VecDeque<Record> {
+    pub const fn history(&self) -> &VecDeque<FenceRecord> {
         &self.history
     }
 
@@ -363,7 +368,7 @@ impl Domain {
         let Some(Work { why, .. }) = node.work.take_if(its) else { return };
         let stopped = verdict.stopped;
         let words = shorten(verdict.words);
-        let record = Record {
+        let record = FenceRecord {
             victim,
             name: node.name.clone(),
             by: from,
@@ -430,18 +435,18 @@ impl Domain {
         let name = self.nodes.get(&victim).map_or_else(String::new, |node| node.name.clone());
         let (method, words) = (method.to_owned(), failure.unwrap_or_default().to_owned());
         let (stopped, millis) = (failure.is_none(), 0);
-        self.remember(Record { victim, name, by, why, stopped, method, words, at, millis });
+        self.remember(FenceRecord { victim, name, by, why, stopped, method, words, at, millis });
     }
 
     /// Whether the record is in the history, or too old for it.
     #[must_use]
-    pub fn remembers(&self, record: &Record) -> bool {
+    pub fn remembers(&self, record: &FenceRecord) -> bool {
         let full = self.history.len() >= HISTORY;
         let too_old = full && self.history.front().is_some_and(|first| record.at < first.at);
         too_old || self.history.contains(record)
     }
 
-    fn recall(&mut self, record: Record) {
+    fn recall(&mut self, record: FenceRecord) {
         if !self.remembers(&record) {
             let place = self.history.partition_point(|other| other.at <= record.at);
             self.history.insert(place, record);
@@ -449,7 +454,7 @@ impl Domain {
         }
     }
 
-    fn remember(&mut self, record: Record) {
+    fn remember(&mut self, record: FenceRecord) {
         self.history.push_back(record);
         self.trim();
     }
@@ -464,7 +469,7 @@ impl Domain {
 /// Round of fence methods that a node has completed.
 struct Completed {
     shooting: FenceAttempt,
-    verdict: Verdict,
+    verdict: RoundResult,
     /// Unix time in seconds.
     at: u64,
     /// Duration in milliseconds.

@@ -14,7 +14,7 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use serde::{Deserialize, Serialize};
 use tracing::warn;
 
-use crate::domain::{Domain, Proof, Record};
+use crate::domain::{Domain, FenceRecord, Proof};
 
 /// Names of the files in the directory for state.
 pub const FENCING_LOG: &str = "fencing-events.jsonl";
@@ -49,8 +49,9 @@ impl LogEntry {
 
     /// The event of a fencing attempt.
     #[must_use]
-    pub fn of_fencing(domain: &Domain, record: &Record) -> Self {
-        let Record { name, by, why, method, words, stopped, at, millis, .. } = record.with_reason();
+    pub fn of_fencing(domain: &Domain, record: &FenceRecord) -> Self {
+        let FenceRecord { name, by, why, method, words, stopped, at, millis, .. } =
+            record.with_reason();
         let by = domain.nodes().get(&by).map_or("?", |node| &node.name);
         let result = match stopped {
             true if method == Proof::Acknowledged.name() => format!("confirmed to be off on {by}"),

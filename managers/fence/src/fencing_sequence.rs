@@ -6,8 +6,8 @@
 
 use std::collections::VecDeque;
 
-use common::planted;
 use confdb::cluster::fencing::power_off;
+use runtime::planted;
 
 use crate::plan::Device;
 

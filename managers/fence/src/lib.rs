@@ -22,12 +22,17 @@ pub mod domain;
 mod event_log;
 pub mod fencing_sequence;
 #[doc(hidden)]
-pub mod internal;
+pub mod fuzz;
 pub mod locks;
 pub mod node_agent;
 pub mod plan;
 pub mod power;
-mod renamed;
 pub mod shell;
 pub mod tools;
 pub mod watchdog;
+
+pub use self::event_log::{EventLog, FENCING_LOG, LogEntry, SERVICE_LOG, added, read_events};
+pub use self::power::trust::Trust;
+pub use self::tools::lock::program::cluster_lock;
+pub use self::tools::node::verdict::FenceOutcome;
+pub use self::watchdog::unannounced::await_announced_watchdog;

@@ -13,17 +13,17 @@ mod round;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use common::now::Now;
-use common::outbox::Outbox;
-use common::planted;
+use runtime::now::Now;
+use runtime::outbox::Outbox;
+use runtime::planted;
 
 use self::claims::Claims;
 pub use self::claims::{Claim, Claimed};
 pub use self::manual::{ManualRuns, Outcome};
 use self::round::{AgentCall, Round};
 use crate::domain::{
-    Call, Command, Domain, Duty, FenceAttempt, Host, Node, Order, Record, Report, Verdict, Wait,
-    shorten,
+    Call, Command, Domain, Duty, FenceAttempt, FenceRecord, Host, Node, Order, Report, RoundResult,
+    Wait, shorten,
 };
 use crate::plan::{Agents, Device, Plan};
 
@@ -126,7 +126,7 @@ pub struct NodeAgent {
     /// Nodes that their fence devices have reported as off, and until when that counts.
     off: BTreeMap<u32, Duration>,
     /// Fencing records that the other nodes do not have.
-    recalled: Vec<Record>,
+    recalled: Vec<FenceRecord>,
     seen: Option<Report>,
     tasks: BTreeMap<FenceAttempt, Task>,
     outbox: Outbox<Command>,
@@ -137,7 +137,7 @@ pub struct NodeAgent {
 enum Task {
     Waiting { why: Wait, until: Duration },
     Calling(Round),
-    Over(Verdict, Duration),
+    Over(RoundResult, Duration),
 }
 
 impl NodeAgent {
@@ -235,7 +235,8 @@ impl NodeAgent {
     pub fn replaced(&mut self, before: &Domain, after: &Domain) {
         self.recalled.retain(|record| !after.remembers(record));
         let lost = before.history().iter().filter(|record| !after.remembers(record));
-        let lost: Vec<Record> = lost.filter(|it| !self.recalled.contains(it)).cloned().collect();
+        let lost: Vec<FenceRecord> =
+            lost.filter(|it| !self.recalled.contains(it)).cloned().collect();
         self.recalled.extend(lost);
     }
 
@@ -554,7 +555,7 @@ impl NodeAgent {
         }
         wanted.extend(self.interrupted(domain).map(|shooting| {
             let words = "interrupted by a loss of quorum or a restart of fenced".to_owned();
-            let verdict = Verdict { stopped: false, method: String::new(), words };
+            let verdict = RoundResult { stopped: false, method: String::new(), words };
             Command::End { shooting, verdict, at: now.unix, millis: 0 }
         }));
         for (&shooting, task) in &self.tasks {

@@ -18,7 +18,7 @@ pub use self::agents::{Agents, MAX_ROUND, MAX_TIMEOUT, MIN_TIMEOUT};
 
 /// Maximum number of methods of a node and of devices of a method, as in CMAN. The validation
 /// enforces it. A plan contains all that are configured, so that no power supply stays on.
-pub const MAX_DEVICES: usize = confdb::internal::MAX_DEVICES;
+pub const MAX_DEVICES: usize = confdb::cluster::fencing::limits::MAX_DEVICES;
 
 /// Fence configuration of all nodes.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]

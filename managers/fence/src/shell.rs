@@ -26,9 +26,9 @@ use std::time::{Duration, Instant};
 
 use client::tasks::Daemon;
 use client::{Change, Error};
-use common::now::Now;
-use common::replica::{HANG_TIMEOUT, Shared, Standing};
-use common::runtime::{Event, Sources};
+use runtime::event_loop::{Event, Sources};
+use runtime::now::Now;
+use runtime::replica::{HANG_TIMEOUT, Shared, Standing};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::AbortHandle;
 
@@ -106,8 +106,8 @@ pub struct Fenced {
 }
 
 /// This node's replica of the domain.
-type Replica = common::replica::ReplicaHandle<Domain>;
-type State = common::replica::State<Domain>;
+type Replica = runtime::replica::ReplicaHandle<Domain>;
+type State = runtime::replica::State<Domain>;
 
 impl Shared for Domain {
     type Command = Command;

@@ -12,7 +12,7 @@ pub mod node;
 pub mod watchdog;
 
 use client::{Connection, Error};
-pub use common::host_paths::HostPaths;
+pub use runtime::host_paths::HostPaths;
 
 use crate::plan::Plan;
 

@@ -6,8 +6,8 @@
 
 use std::collections::BTreeMap;
 
-use common::planted;
 use nix::unistd::{Gid, Group, Uid, User};
+use runtime::planted;
 
 use crate::entry::{Attribute, Entry, Kind};
 

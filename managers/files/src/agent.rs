@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use common::planted;
+use runtime::planted;
 
 use crate::table::{Change, Refusal, Replaces, Report, Table, Version};
 

@@ -8,7 +8,7 @@ use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt};
 use std::path::{Path, PathBuf};
 
-use common::planted;
+use runtime::planted;
 use rustix::fs::RenameFlags;
 use sha2::{Digest, Sha256};
 

@@ -21,8 +21,8 @@ use std::path::{Component, Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use clap::{Args, Parser, Subcommand};
-use common::control::Asker;
-use common::host_paths::HostPaths;
+use runtime::control::Asker;
+use runtime::host_paths::HostPaths;
 
 use self::adopt::AdoptOptions;
 use crate::csync2;
@@ -265,11 +265,11 @@ impl Session<'_> {
             })
         };
         let mut probe = open()?;
-        probe.set_patience(Some(QUIET_TIME))?;
+        probe.set_reply_timeout(Some(QUIET_TIME))?;
         if probe.ask(&Request::Follow).is_err_and(|why| is_timeout(&why)) {
             // The terminal may be gone.
             let _ = writeln!(self.err, "Waiting for cluster-files on this node");
-            probe.set_patience(Some(REPLY_TIMEOUT))?;
+            probe.set_reply_timeout(Some(REPLY_TIMEOUT))?;
             probe.next_answer().map_err(hanging)?;
         }
         open()
@@ -280,7 +280,7 @@ impl Session<'_> {
     fn request(&mut self, request: &Request) -> io::Result<Reply> {
         let (mut daemon, mut shown) = (self.connect()?, (Instant::now(), String::new()));
         let mut reply = daemon.ask(request)?;
-        daemon.set_patience(Some(REPLY_TIMEOUT))?;
+        daemon.set_reply_timeout(Some(REPLY_TIMEOUT))?;
         while let Reply::Waiting(text) = reply {
             if text != shown.1 && shown.0.elapsed() > QUIET_TIME {
                 // The terminal may be gone.

@@ -2,11 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use common::control::{Answer as AnswerExt, Question};
+use runtime::control::{Answer as AnswerExt, Question};
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
-pub use crate::renamed::control::*;
 use crate::table::Refusal;
 
 /// A request to the daemon. Files are local paths in the form of
@@ -184,8 +183,8 @@ pub enum State {
 
 impl Question for Request {
     type Answer = Answer;
-    const DAEMON: &'static str = api::files::Request::DAEMON;
-    const SOCKET: &'static str = api::files::Request::SOCKET;
+    const DAEMON: &'static str = runtime::files::Request::DAEMON;
+    const SOCKET: &'static str = runtime::files::Request::SOCKET;
 }
 
 impl AnswerExt for Answer {

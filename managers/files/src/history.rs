@@ -1,6 +1,6 @@
 //! The history of a group on this node: a log for each version, and the contents of its files.
 //!
-//! `NUMBER.log` has a [`Record`] and the previous version of each changed file, so going back from
+//! `NUMBER.log` has a [`VersionLog`] and the previous version of each changed file, so going back from
 //! the installed version gives any older one. `NUMBER.pack` has compressed contents, which are
 //! found by their SHA-256 and stored once. Above the limit, the oldest files are removed.
 //!
@@ -41,7 +41,7 @@ const ROW: usize = 24;
 
 /// A version of a group.
 #[derive(Clone, PartialEq, Eq, Message)]
-pub(crate) struct Record {
+pub(crate) struct VersionLog {
     /// Id of the change.
     #[prost(string, tag = "1")]
     pub(crate) id: String,
@@ -159,7 +159,7 @@ impl History {
     /// Begins the files of the version that `entries` make of `base`.
     pub(crate) fn begin(
         &self,
-        record: &Record,
+        record: &VersionLog,
         base: &Manifest,
         entries: &[Arc<Entry>],
     ) -> io::Result<Writer<'_>> {
@@ -180,7 +180,7 @@ impl History {
 
     fn write_log(
         &self,
-        record: &Record,
+        record: &VersionLog,
         mut items: impl Iterator<Item = Item>,
     ) -> io::Result<File> {
         let mut file = BufWriter::new(disk::create(&self.path(NEXT, LOG))?);
@@ -191,7 +191,7 @@ impl History {
     }
 
     /// Adds the log of a version that another node has.
-    pub(crate) fn import(&self, record: &Record, items: Vec<Item>) -> io::Result<()> {
+    pub(crate) fn import(&self, record: &VersionLog, items: Vec<Item>) -> io::Result<()> {
         fs::create_dir_all(&self.directory)?;
         self.write_log(record, items.into_iter())?;
         self.commit(record.number);
@@ -217,8 +217,8 @@ impl History {
         &self,
         number: u64,
         mut take: impl FnMut(Item) -> io::Result<()>,
-    ) -> io::Result<Record> {
-        let mut record: Option<Record> = None;
+    ) -> io::Result<VersionLog> {
+        let mut record: Option<VersionLog> = None;
         disk::read_records(&self.path(number, LOG), |tag, field| {
             if tag == u64::from(ITEM) {
                 take(field.decode()?)
@@ -236,7 +236,7 @@ impl History {
     }
 
     /// The whole log of a version, if it can be read.
-    pub(crate) fn log(&self, number: u64) -> Option<(Record, Vec<Item>)> {
+    pub(crate) fn log(&self, number: u64) -> Option<(VersionLog, Vec<Item>)> {
         let mut items = Vec::new();
         let record = self.read(number, |item| {
             items.push(item);

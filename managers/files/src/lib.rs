@@ -29,11 +29,11 @@ pub mod control;
 pub mod csync2;
 mod disk;
 pub mod entry;
+#[doc(hidden)]
+pub mod fuzz;
 mod history;
 pub mod hosts;
 pub mod index;
-#[doc(hidden)]
-pub mod internal;
 mod lineage;
 pub mod manifest;
 mod member;
@@ -42,7 +42,6 @@ mod mounts;
 mod notes;
 mod place;
 mod protected;
-mod renamed;
 mod requests;
 pub mod rules;
 pub mod scan;

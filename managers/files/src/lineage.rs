@@ -19,7 +19,7 @@ use std::sync::Arc;
 use prost::{Enumeration, Message};
 
 use crate::entry::Entry;
-use crate::history::{Item, Record};
+use crate::history::{Item, VersionLog};
 use crate::manifest::Manifest;
 
 pub(crate) use self::merge::{Side, Successor};
@@ -234,7 +234,7 @@ impl Lineage {
         &self,
         mut number: u64,
         manifest: &Manifest,
-        mut log: impl FnMut(u64) -> Option<(Record, Vec<Item>)>,
+        mut log: impl FnMut(u64) -> Option<(VersionLog, Vec<Item>)>,
     ) -> Self {
         let mut stamp = Stamp::of(number, manifest);
         let (mut manifest, mut steps) = (manifest.clone(), Vec::new());
@@ -249,7 +249,7 @@ impl Lineage {
                 number = 0;
                 break;
             }
-            let (Record { previous, .. }, items) = found.unwrap_or_default();
+            let (VersionLog { previous, .. }, items) = found.unwrap_or_default();
             steps.push(Self::step(previous, stamp, items.iter().map(|it| &it.before.path[..])));
             items.into_iter().for_each(|item| manifest.set(item.before));
             (number, stamp) = (previous, Stamp::of(previous, &manifest));

@@ -14,13 +14,13 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use common::planted;
 use confdb::cluster::files::{Action, Conflicts, Policy};
+use runtime::planted;
 
 use crate::agent::{Local, Next};
 use crate::control::Adopted;
 use crate::entry::{Entry, Kind, argument, as_path, display};
-use crate::history::Record;
+use crate::history::VersionLog;
 use crate::manifest::Format;
 use crate::notes::Note;
 use crate::selection::is_named;
@@ -263,7 +263,7 @@ impl Member {
         }
         self.save_edits(change, &entries, network)?;
         let contest = self.roles.contest(&details, change.source, network.me);
-        let record = Record { id: change.id.clone(), number: result.number, ..details.record };
+        let record = VersionLog { id: change.id.clone(), number: result.number, ..details.record };
         // A node with another version may leave again before it has merged its history.
         let installed = self.store.installed();
         let is_present = |id: u32| {
@@ -376,7 +376,7 @@ impl Member {
         let Version { number, digest, .. } = self.store.installed();
         let id = format!("again{}", jiff::Timestamp::now().as_nanosecond());
         let update =
-            Update::new(Record { id, number, ..Record::default() }, entries, mode, &digest);
+            Update::new(VersionLog { id, number, ..VersionLog::default() }, entries, mode, &digest);
         let unavailable = self
             .store
             .prepare_update(update, &mut network.others())

@@ -11,7 +11,7 @@ use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::Path;
 use std::time::UNIX_EPOCH;
 
-use common::planted;
+use runtime::planted;
 use rustix::fs::{CWD, Mode, OFlags, fstatvfs, major, minor, openat};
 
 use crate::entry::as_path;

@@ -7,9 +7,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use common::internal::copies::Ballot;
-use common::planted;
-use common::replica::Shared;
+use runtime::copies::Ballot;
+use runtime::planted;
+use runtime::replica::Shared;
 use serde::{Deserialize, Serialize};
 
 use crate::table::{Command, Table, Version};

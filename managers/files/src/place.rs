@@ -187,7 +187,7 @@ impl Tree {
 
     /// Opens the directory with this local path.
     pub(crate) fn directory(&self, path: &[u8]) -> io::Result<Arc<OwnedFd>> {
-        let root = self.root_of(path).filter(|_| !common::planted!(FollowLink));
+        let root = self.root_of(path).filter(|_| !runtime::planted!(FollowLink));
         let Some(root) = root else { return open_trusted(path).map(Arc::new) };
         // One system call is enough for a path without any link.
         match openat2(CWD, path, DIRECTORY, Mode::empty(), ResolveFlags::NO_SYMLINKS) {

@@ -5,7 +5,7 @@ use std::fmt;
 use std::os::unix::ffi::OsStringExt;
 use std::path::{Path, PathBuf};
 
-use common::planted;
+use runtime::planted;
 
 use crate::entry::as_path;
 use crate::place::{Tree, join, split};

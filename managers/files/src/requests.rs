@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
-pub(crate) use api::files::GroupSummary;
-use common::control::{Answer as AnswerExt, Question};
+use runtime::control::{Answer as AnswerExt, Question};
+pub(crate) use runtime::files::GroupSummary;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
@@ -258,8 +258,10 @@ mod tests {
         let mut group = GroupSummary::default();
         group.edited = 2;
         let summary = Reply::Summary([(String::new(), group)].into());
-        assert!(matches!(convert(&api::files::Request::Follow), Request::Follow));
-        assert!(matches!(convert(&summary), api::files::Reply::Summary(it) if it[""].edited == 2));
+        assert!(matches!(convert(&runtime::files::Request::Follow), Request::Follow));
+        assert!(
+            matches!(convert(&summary), runtime::files::Reply::Summary(it) if it[""].edited == 2)
+        );
         assert!(matches!(convert(&summary), Answer::Summary(it) if it[""].edited == 2));
     }
 }

@@ -7,12 +7,11 @@ mod mappings;
 mod reader;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
-use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::sync::Arc;
+use std::{fs, io};
 
-use common::planted;
+use runtime::planted;
 
 use crate::accounts::Accounts;
 use crate::entry::{Entry, Kind, as_path};

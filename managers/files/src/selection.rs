@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use common::planted;
+use runtime::planted;
 
 use crate::entry::{Entry, Kind, display};
 use crate::manifest::Manifest;

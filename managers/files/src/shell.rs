@@ -24,14 +24,14 @@ use std::time::{Duration, Instant};
 
 use client::tasks::Daemon;
 use client::{Change, Error};
-use common::control::{Question, listen};
-use common::host_paths::HostPaths;
-use common::internal::copies::{Ballot, Link};
-use common::log::{self, LogFile};
-use common::outbox::Outbox;
-use common::replica::{ReplicaHandle, Standing, State};
-use common::runtime::{self, Sources};
 use confdb::cluster::files::{Files, Policies};
+use runtime::control::{Question, listen};
+use runtime::copies::{Ballot, Link};
+use runtime::event_loop::{self, Sources};
+use runtime::host_paths::HostPaths;
+use runtime::log::{self, LogFile};
+use runtime::outbox::Outbox;
+use runtime::replica::{ReplicaHandle, Standing, State};
 use tokio::sync::{Mutex, mpsc, watch as channel};
 use tracing::{info, warn};
 
@@ -160,8 +160,8 @@ pub async fn serve() -> Result<(), Box<dyn StdError>> {
     log::start("files", Some(LogFile { path, daemon: "cluster-files" }))?;
     let mut requests = listen(paths.run_dir.join(Request::SOCKET)).await?;
     let mut manager = Manager::start(paths).await?;
-    let mut stop = runtime::signals(&runtime::STOP)?;
-    runtime::notify_ready();
+    let mut stop = event_loop::signals(&event_loop::STOP)?;
+    event_loop::notify_ready();
     loop {
         let timeout = manager.deadline().saturating_sub(manager.began.elapsed());
         let own = async {
@@ -176,13 +176,13 @@ pub async fn serve() -> Result<(), Box<dyn StdError>> {
         let (replica, daemon) = (Some(&mut manager.replica), Some(&manager.daemon));
         let (signals, requests) = (Some(&mut stop), &mut requests);
         match (Sources { signals, replica, daemon, requests, timeout }).next(own).await {
-            runtime::Event::Signal(()) => return Ok(()),
-            runtime::Event::Disconnected(why) => return Err(why.into()),
-            runtime::Event::State(state) => manager.on_state(state).await?,
-            runtime::Event::Change(Change::ConfigUpdate(_)) => manager.configure().await?,
-            runtime::Event::Own(event) => manager.on_event(event),
-            runtime::Event::Request(request) => manager.on_request(request),
-            runtime::Event::Change(_) | runtime::Event::Timeout => {}
+            event_loop::Event::Signal(()) => return Ok(()),
+            event_loop::Event::Disconnected(why) => return Err(why.into()),
+            event_loop::Event::State(state) => manager.on_state(state).await?,
+            event_loop::Event::Change(Change::ConfigUpdate(_)) => manager.configure().await?,
+            event_loop::Event::Own(event) => manager.on_event(event),
+            event_loop::Event::Request(request) => manager.on_request(request),
+            event_loop::Event::Change(_) | event_loop::Event::Timeout => {}
         }
         manager.step();
     }

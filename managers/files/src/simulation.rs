@@ -20,11 +20,11 @@ use std::path::Path;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use common::replica::{Shared, announce};
 use confdb::cluster::files::{Group, Pattern, Prefix};
 use fastrand::Rng;
 use nix::mount::{MsFlags, mount};
 use nix::sched::{CloneFlags, unshare};
+use runtime::replica::{Shared, announce};
 
 use self::host::{Host, Mix, USERS};
 use self::users::{Expected, Running, Users};
@@ -453,21 +453,22 @@ fn run(variant: Variant, seed: u64, directory: &Path) -> Result<usize, String> {
     result
 }
 
-/// Gives this thread a mount namespace of its own. Without root, prints a line and returns `None`.
-pub(crate) fn private_mounts() -> Option<tempfile::TempDir> {
+/// Gives this thread a mount namespace of its own. Needs root.
+pub(crate) fn private_mounts() -> tempfile::TempDir {
     let unshared = unshare(CloneFlags::CLONE_NEWNS | CloneFlags::CLONE_FS);
-    kit::need_ok(unshared.map_err(|why| format!("run as root, to mount file systems: {why}")))?;
+    kit::need_ok(unshared.map_err(|why| format!("run as root, to mount file systems: {why}")));
     mount(None::<&str>, "/", None::<&str>, MsFlags::MS_REC | MsFlags::MS_PRIVATE, None::<&str>)
         .unwrap();
-    Some(tempfile::tempdir().unwrap())
+    tempfile::tempdir().unwrap()
 }
 
 /// Seeds with rare sequences of hard links, which every run without `SEEDS` includes.
 const REGRESSIONS: [u64; 4] = [637, 1863, 2975, 4269];
 
 #[test]
+#[ignore = "root"]
 fn no_edit_is_lost_and_success_means_that_all_members_have_the_version() {
-    let Some(directory) = private_mounts() else { return };
+    let directory = private_mounts();
     let seeds = kit::seeds(0..30);
     let (count, mut completed) = (seeds.end - seeds.start, 0);
     let kept = REGRESSIONS.into_iter().filter(|_| kit::chosen_seeds().is_none());

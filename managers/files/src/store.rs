@@ -26,8 +26,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use common::planted;
 use prost::Message;
+use runtime::planted;
 use sha2::{Digest, Sha256};
 
 use self::journal::Journal;

@@ -22,8 +22,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use common::planted;
-use common::replica::Shared;
+use runtime::planted;
+use runtime::replica::Shared;
 use serde::{Deserialize, Serialize};
 
 use crate::notes::Notes;

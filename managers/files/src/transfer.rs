@@ -21,12 +21,12 @@ use std::net::TcpStream;
 use std::sync::LazyLock;
 use std::time::Duration;
 
-use host::internal::channel::{Keys, MAX_MESSAGE};
 use nix::sys::socket::{setsockopt, sockopt};
+use os::channel::{Keys, MAX_MESSAGE};
 use prost::{Message, Oneof};
 
 use crate::entry::Entry;
-use crate::history::{Item, Record};
+use crate::history::{Item, VersionLog};
 use crate::lineage::{Fact, Stamp};
 
 /// Time for each message. A hanging disk or host ends the connection.
@@ -111,7 +111,7 @@ struct Paths {
 #[derive(Clone, PartialEq, Eq, Message)]
 pub(crate) struct Details {
     #[prost(message, required, tag = "1")]
-    pub(crate) record: Record,
+    pub(crate) record: VersionLog,
     /// The contents are those of an older version, not the files of the source.
     #[prost(bool, tag = "2")]
     pub(crate) is_revert: bool,

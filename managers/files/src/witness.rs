@@ -1,16 +1,16 @@
 //! Decides with the witness whether a group may change while nodes are absent. The module does no
 //! I/O.
 //!
-//! Each group is a topic of [`common::internal::copies`], and its holders are the nodes that have
+//! Each group is a topic of [`runtime::copies`], and its holders are the nodes that have
 //! installed the agreed version. A push needs all nodes of the group, or a record that lists only
 //! holders. It checks that before it begins, and again before it reports success. So every copy in
 //! the record has all acknowledged versions, and may continue alone.
 
 use std::collections::BTreeSet;
 
-use common::internal::copies::{Ballot, Side, Verdict};
-use common::internal::witness::{Request, View};
-use common::planted;
+use runtime::copies::{Ballot, Currency, Side};
+use runtime::planted;
+use runtime::witness::{Request, WitnessView};
 
 use crate::table::Table;
 
@@ -97,7 +97,7 @@ impl<'a> Topic<'a> {
     pub(crate) fn step(
         &self,
         ballot: &mut Ballot,
-        view: &View,
+        view: &WitnessView,
         data: Option<u64>,
         need: Option<Need>,
     ) -> Option<Request> {
@@ -121,14 +121,14 @@ impl<'a> Topic<'a> {
     }
 
     /// Whether a push may report success.
-    pub(crate) fn verdict(&self) -> Verdict {
+    pub(crate) fn verdict(&self) -> Currency {
         let side = self.side();
         if self.has_old_member() || self.is_complete(&side) || planted!(WitnessIgnored) {
-            Verdict::Granted
+            Currency::Granted
         } else if self.table.silent().next().is_some() {
-            Verdict::Pending
+            Currency::Pending
         } else if self.lacks_version() {
-            Verdict::Outdated(self.absent())
+            Currency::Outdated(self.absent())
         } else {
             side.verdict()
         }

@@ -19,8 +19,6 @@
 pub mod access;
 mod code;
 pub mod fencing;
-#[doc(hidden)]
-pub mod internal;
 pub mod modes;
 pub mod nodes;
 pub mod programs;
@@ -29,17 +27,20 @@ pub mod services;
 pub mod times;
 mod wait;
 
+use std::collections::BTreeMap;
+
 use client::HistoryEvent;
 use client::picture::{Picture, several};
 use serde::{Deserialize, Serialize};
 use text::{printable, quote};
 
+pub use self::code::{Code, CodedProblem, without_codes};
 pub use self::fencing::FencedNode;
-use self::internal::{Code, CodedProblem, MoreFacts, Wait, without_codes};
 pub use self::programs::{ManagerView, MissingProgram, Program, Programs};
 pub use self::remedy::Remedy;
 pub use self::services::{Service, ServiceState};
 pub use self::times::{Times, duration};
+pub use self::wait::{Precondition, Wait};
 
 /// State of a cluster, as its daemons report it. A field is `None` if its daemon does not reply.
 #[derive(Clone, Copy, Debug, Default)]
@@ -60,6 +61,17 @@ pub struct Facts<'a> {
     pub standby: &'a [String],
     /// Whether services are only checked, because of `cluster maintenance on`.
     pub maintenance: bool,
+}
+
+/// Further facts, for which [`Facts`] has no fields.
+#[derive(Clone, Debug, Default)]
+pub struct MoreFacts {
+    /// The waits of the services, by name.
+    pub waits: BTreeMap<String, Wait>,
+    /// Names of the nodes that the fence domain has switched off, or an operator has confirmed.
+    pub fenced: Vec<String>,
+    /// The cluster has a witness, which fewer expected votes would bypass.
+    pub has_witness: bool,
 }
 
 /// Severity of a problem or a service, the most serious one first.
@@ -233,14 +245,7 @@ pub(crate) type List = Vec<(Code, Found)>;
 /// Lists all problems, the most serious first. Services or nodes with the same problem share one
 /// entry, so that a dead switch is one problem and not a hundred.
 #[must_use]
-pub fn problems(facts: &Facts<'_>) -> Vec<Problem> {
-    let fencing = facts.fencing.unwrap_or_default();
-    let wait = |it: &Service| (it.name.clone(), Wait::from_texts(it, fencing));
-    let waits = facts.services.unwrap_or_default().iter().map(wait).collect();
-    without_codes(&coded_problems(facts, &MoreFacts { waits, ..MoreFacts::default() }))
-}
-
-fn coded_problems(facts: &Facts<'_>, more: &MoreFacts) -> Vec<CodedProblem> {
+pub fn problems(facts: &Facts<'_>, more: &MoreFacts) -> Vec<CodedProblem> {
     let times = Times::of(facts);
     let mut list = List::new();
     if let Some((why, since)) = facts.away {
@@ -357,9 +362,9 @@ fn with_duration(text: &str, since: Option<i64>, now: i64) -> String {
 /// Summarises a cluster: the most serious problem, or else the number of running services and of
 /// members.
 #[must_use]
-pub fn headline(facts: &Facts<'_>, problems: &[Problem]) -> Headline {
+pub fn headline(facts: &Facts<'_>, problems: &[CodedProblem]) -> Headline {
     if let Some(first) = problems.first().filter(|it| it.severity < Severity::Note) {
-        let Problem { severity, what, since, .. } = first;
+        let Problem { severity, what, since, .. } = &first.problem;
         return Headline { severity: *severity, text: what.clone(), since: *since };
     }
     let Some(picture) = facts.picture else {
@@ -375,13 +380,30 @@ pub fn headline(facts: &Facts<'_>, problems: &[Problem]) -> Headline {
         }
         (running, all) => format!("{running} of {all} services run, {}", picture.headline()),
     };
+    if problems.iter().any(|it| it.code == Code::PacemakerUnchecked) {
+        let text = format!("{text}; the resources of Pacemaker are not checked");
+        return Headline { severity: Severity::Note, text, since: None };
+    }
     Headline { severity: Severity::Good, text, since: None }
 }
 
-/// Whether any problem is [`Severity::Critical`] or a [`Severity::Warning`].
+/// Like [`nodes::state`], and tells a node that was fenced from one that was never seen.
 #[must_use]
-pub fn any_wrong(problems: &[Problem]) -> bool {
-    problems.iter().any(|problem| problem.severity < Severity::Note)
+pub fn node_state(node: &client::Node, problems: &[CodedProblem]) -> (Severity, &'static str) {
+    let is_fenced =
+        |it: &CodedProblem| it.code == Code::NodeFenced && it.names.contains(&node.name);
+    if node.incarnation == 0 && problems.iter().any(is_fenced) {
+        return (Severity::Warning, "missing: it is off");
+    }
+    nodes::state(node)
+}
+
+/// The command that ends a manager that hangs. `systemctl restart` would wait for it. Systemd then
+/// starts it again, and services keep running.
+#[must_use]
+pub fn hang_remedy(program: &str, node: &str) -> String {
+    let node = quote(node);
+    format!("on {node}: systemctl kill -s KILL --kill-who=main {program}")
 }
 
 #[cfg(test)]

@@ -128,11 +128,7 @@ pub(crate) fn problem(missing: &MissingProgram) -> (Code, Found) {
         name: node.clone(),
         predicate: program.consequence().to_owned(),
         why: format!("{} does not run there", program.name()),
-        remedy: format!(
-            "on {}: {}",
-            quote(node),
-            text::internal::for_this_system(program.installation())
-        ),
+        remedy: format!("on {}: {}", quote(node), text::for_this_system(program.installation())),
         since: None,
     };
     (Code::ProgramMissing, found)

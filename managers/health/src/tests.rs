@@ -55,6 +55,10 @@ fn service(name: &str, state: &str) -> Service {
     Service { name, state: state.to_owned(), wanted: true, since: 5, ..Service::default() }
 }
 
+fn problems(facts: &Facts<'_>) -> Vec<CodedProblem> {
+    super::problems(facts, &MoreFacts::default())
+}
+
 fn kinds(facts: &Facts<'_>) -> Vec<Kind> {
     problems(facts).iter().map(|problem| problem.kind).collect()
 }
@@ -137,7 +141,7 @@ fn a_stopped_node_is_brought_back_with_one_command() {
         nodes[2].departure = Some(proto::Departure::Restarted.into());
     });
     let facts = Facts { picture: Some(&stopped), ..Facts::default() };
-    let remedies: Vec<String> = problems(&facts).into_iter().map(|it| it.remedy).collect();
+    let remedies: Vec<String> = problems(&facts).into_iter().map(|it| it.problem.remedy).collect();
     assert_eq!(
         remedies,
         [
@@ -156,7 +160,7 @@ fn a_member_without_rgmanager_is_reported_with_the_packages() {
     let [one] = &problems(&facts)[..] else { panic!("{:?}", problems(&facts)) };
     assert_eq!(one.what, "iscsi2, iscsi3 cannot run services");
     assert!(one.remedy.contains("on iscsi2: apt install ./fenced_*.deb"), "{}", one.remedy);
-    assert!(any_wrong(&problems(&facts)));
+    assert!(one.severity < Severity::Note);
 }
 
 #[test]
@@ -228,13 +232,19 @@ fn a_service_on_an_unfenced_node_is_the_first_problem() {
         services: Some(&services),
         ..Facts::default()
     };
-    let all = problems(&facts);
+    let wait = Wait {
+        event: "proof".to_owned(),
+        precondition: Some(Precondition::NodeIsOff),
+        remedy: Some(Remedy::Confirm("iscsi3".to_owned())),
+    };
+    let waits = [("service:www".to_owned(), wait)].into();
+    let all = super::problems(&facts, &MoreFacts { waits, ..MoreFacts::default() });
     assert_eq!(kinds(&facts), [Kind::ServiceDown, Kind::FencingFailed, Kind::ServiceFrozen]);
     let remedy = "once you have made sure that it is off: cluster fence confirm iscsi3";
     assert_eq!((all[0].remedy.as_str(), all[1].remedy.as_str()), (remedy, remedy));
     assert_eq!(all[0].why, "iscsi3 is lost; it waits for proof");
     assert_eq!(headline(&facts, &all).text, "service:www is not running");
-    assert!(any_wrong(&all) && !any_wrong(&all[2..]), "freezing is intended");
+    assert_eq!(all[2].severity, Severity::Note, "freezing is intended");
 }
 
 #[test]
@@ -251,7 +261,7 @@ fn an_operator_is_only_asked_to_confirm_a_loss_if_fencing_does_not_work() {
         let facts =
             Facts { fencing: Some(&fencing), services: Some(&services), ..Facts::default() };
         let first = problems(&facts).remove(0);
-        (first.why, first.remedy)
+        (first.problem.why, first.problem.remedy)
     };
     let lost = || FencedNode { lost: "fell silent".to_owned(), ..FencedNode::default() };
     let alone = |why: &str| (why.to_owned(), String::new());
@@ -351,12 +361,12 @@ fn a_node_that_was_fenced_before_it_joined_needs_no_diagnosis() {
     picture.nodes.pop();
     picture.status.ring_members = vec![1];
     let facts = Facts { picture: Some(&picture), ..Facts::default() };
-    let found = |fenced| internal::problems(&facts, &MoreFacts { fenced, ..MoreFacts::default() });
+    let found = |fenced| super::problems(&facts, &MoreFacts { fenced, ..MoreFacts::default() });
     let codes = |problems: &[CodedProblem]| Vec::from_iter(problems.iter().map(|it| it.code));
     assert_eq!(codes(&found(Vec::new())), [Code::NodeMissing, Code::NodeWaits]);
     let problems = found(vec!["iscsi2".to_owned()]);
     assert_eq!(codes(&problems), [Code::NodeFenced]);
-    assert_eq!(internal::node_state(&picture.nodes[1], &problems).1, "missing: it is off");
+    assert_eq!(node_state(&picture.nodes[1], &problems).1, "missing: it is off");
 }
 
 /// The others run with a new key.

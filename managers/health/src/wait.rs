@@ -2,8 +2,8 @@
 
 use std::fmt;
 
+use crate::Remedy;
 use crate::fencing::MADE_SURE;
-use crate::{FencedNode, Remedy, Service};
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Wait {
@@ -40,19 +40,5 @@ impl Wait {
     #[must_use]
     pub fn new(event: impl Into<String>, remedy: Option<Remedy>) -> Self {
         Self { event: event.into(), precondition: None, remedy }
-    }
-
-    /// Parses the texts of a service, for callers of the released [`crate::problems`]. Our programs
-    /// get the wait from the state of `rgmanager`.
-    pub(crate) fn from_texts(service: &Service, fencing: &[FencedNode]) -> Self {
-        let split = |it: Precondition| {
-            Some((service.waits_for.strip_suffix(&format!("; {it}"))?, Some(it)))
-        };
-        let all = [Precondition::NodeIsOff, Precondition::LossIsAccepted];
-        let (event, precondition) =
-            all.into_iter().find_map(split).unwrap_or((&service.waits_for, None));
-        let mut remedies = fencing.iter().map(|node| Remedy::Confirm(node.name.clone()));
-        let remedy = remedies.find(|it| [it.to_string(), it.for_cman()].contains(&service.next));
-        Self { event: event.to_owned(), precondition, remedy }
     }
 }

@@ -213,7 +213,7 @@ fn copy(path: &Path, root: &Path) -> io::Result<()> {
 
 /// Creates a file under a temporary name, and renames it.
 fn replace(path: &Path, create: impl FnOnce(&Path) -> io::Result<()>) -> io::Result<()> {
-    host::internal::file::replace_with(path, &path.with_file_name(PART), create)
+    os::file::replace_with(path, &path.with_file_name(PART), create)
 }
 
 #[cfg(test)]

@@ -30,7 +30,7 @@ pub mod service;
 
 use std::path::PathBuf;
 
-use common::host_paths::HostPaths;
+use runtime::host_paths::HostPaths;
 
 /// Mount point of the root in memory. The units name it too.
 pub const ROOT: &str = "/run/cluster-memory-root";

@@ -9,19 +9,17 @@ use std::time::Duration;
 
 use agents::{Call, Metadata, run};
 use client::Connection;
-use common::now::unix_time;
 use confdb::tree::{Handle, Tree};
 use fence::plan::{Agents, Device, Plan};
 use fence::shell::agent_metadata;
 use fence::shell::control::{Answer, Asker, ControlRequest};
+use runtime::now::unix_time;
 use rustix::fs::{FlockOperation, flock};
 
 use crate::contents::{Contents, Needs, find};
-use crate::enter;
-use crate::install;
 use crate::observe::observed;
 use crate::report::{Problem, Report};
-use crate::{OWN_PROGRAM, Setup, megabytes};
+use crate::{OWN_PROGRAM, Setup, enter, install, megabytes};
 
 /// Timeout for the metadata of an agent.
 const METADATA_TIMEOUT: Duration = Duration::from_secs(20);
@@ -117,7 +115,7 @@ pub fn update(setup: &Setup) -> Result<(), Problem> {
 fn lock(setup: &Setup) -> Result<File, Problem> {
     let path = setup.paths.run_dir.join(LOCK);
     let locked = fs::create_dir_all(&setup.paths.run_dir)
-        .and_then(|()| host::internal::file::open_lock(&path))
+        .and_then(|()| os::file::open_lock(&path))
         .and_then(|file| {
             flock(&file, FlockOperation::LockExclusive).map_err(io::Error::from).map(|()| file)
         });
@@ -205,7 +203,7 @@ async fn observe_agent(
     let Some(program) = find(&name) else {
         let install = "install it, for example: apt install fence-agents; then: systemctl reload \
                        cluster-memory-root";
-        let install = text::internal::for_this_system(install);
+        let install = text::for_this_system(install);
         return Err(Problem::new(format!("the fence agent {name} is not installed"), install));
     };
     needs.named.insert(program);

@@ -1,15 +1,14 @@
 //! State of the root in memory, and its problems with their remedies, for `cluster memory-root` and
 //! `cluster check`.
 
-use std::fs;
-use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::os::unix::net::UnixStream;
 use std::path::Path;
 use std::time::Duration;
+use std::{fs, io};
 
 use client::Connection;
-use host::internal::file;
+use os::file;
 use rustix::net::sockopt::socket_peercred;
 use serde::{Deserialize, Serialize};
 

@@ -148,7 +148,7 @@ fn is_configuration(name: &[u8]) -> bool {
 mod tests {
     use std::fs;
 
-    use common::host_paths::HostPaths;
+    use runtime::host_paths::HostPaths;
 
     use super::*;
 

@@ -35,7 +35,7 @@ mod peer;
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
-use common::planted;
+use runtime::planted;
 use serde::{Deserialize, Serialize};
 
 use self::peer::{AccessTime, Peer};

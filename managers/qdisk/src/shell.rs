@@ -21,8 +21,8 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use client::proto::notice;
 use client::tasks::Daemon;
 use client::{ClusterView, Error};
-use common::host_paths::HostPaths;
 use confdb::cluster::quorum_disk::QuorumDisk;
+use runtime::host_paths::HostPaths;
 use tokio::sync::mpsc::{Receiver, UnboundedReceiver, UnboundedSender};
 use tracing::{error, info, warn};
 

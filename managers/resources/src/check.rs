@@ -64,7 +64,7 @@ impl Check {
     /// Parses a resource; `None` if it is no check.
     pub(crate) fn of(resource: &Resource) -> Option<Result<Self, String>> {
         // A custom agent with the same name takes precedence.
-        let is_check = confdb::internal::is_check(&resource.kind)
+        let is_check = confdb::resources::checks::is_check(&resource.kind)
             && resource.means == ResourceBackend::Nothing;
         is_check.then(|| Self::parse(&resource.kind, &resource.attributes))
     }

@@ -22,8 +22,6 @@
 pub mod backend;
 mod check;
 pub mod delta;
-#[doc(hidden)]
-pub mod internal;
 pub mod order;
 pub mod plan;
 pub mod rg_test;
@@ -31,6 +29,8 @@ pub mod runner;
 pub mod schedule;
 pub mod types;
 
+pub use self::check::{Check, CheckResult, checks_of};
+pub use self::runner::shared::{Primary, Shared, Vetoes};
 pub use plan::{Domain, Plan, Policy, Recovery, Resource, Role, Service, Warning};
 pub use runner::{Applied, Checked, Failure, Found, Outcome, Runner};
 pub use types::{Folders, Types};

@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use common::planted;
+use runtime::planted;
 
 use crate::backend::ResourceBackend;
 use crate::plan::{FailureScope, Resource, Role};

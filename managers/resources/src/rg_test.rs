@@ -17,8 +17,8 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use common::terminal::Printable;
 use confdb::tree::Tree;
+use runtime::terminal::Printable;
 
 use crate::delta::Delta;
 use crate::order::Layout;

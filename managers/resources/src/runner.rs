@@ -198,7 +198,8 @@ impl Runner {
         self.apply_with(old, new, || ()).await
     }
 
-    pub(crate) async fn apply_with(
+    /// Like [`Runner::apply`]. Calls `before_starts` when all stops have succeeded.
+    pub async fn apply_with(
         &self,
         old: &Service,
         new: &Service,
@@ -309,6 +310,19 @@ impl Runner {
         let stopped = stopped.map(|(place, _)| layout.resource(*place).id());
         self.memory().truthful.extend(stopped);
         answers
+    }
+
+    /// The state that the services of this runner share.
+    #[must_use]
+    pub fn shared(&self) -> &Shared {
+        &self.shared
+    }
+
+    /// Whether a primary was promoted or found running here, and not demoted since.
+    #[must_use]
+    pub fn is_promoted(&self, primary: &Service) -> bool {
+        let mut promoted = primary.root.all().into_iter().filter(|it| it.role == Role::Primary);
+        promoted.all(|it| self.has_run(&primary.name, &it.id()))
     }
 
     /// Whether a resource may have been started on this host, and not stopped since.

@@ -8,8 +8,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use common::planted;
 use health::services::split_instance;
+use runtime::planted;
 
 use crate::placement::Refusal;
 use crate::policy::{ClusterPolicy, Policy};

@@ -16,7 +16,7 @@ use crate::machine::{
     Ticket,
 };
 use crate::policy::ClusterPolicy;
-use crate::shell::control::View as ServiceView;
+use crate::shell::control::ServiceView;
 
 /// Limit of the rounds of jobs for each service. A move needs two, and each round advances at least
 /// one service.
@@ -144,11 +144,15 @@ pub fn forecast(view: &ServiceView, changes: &[Change]) -> Forecast {
     Forecast { effects, refusal, after }
 }
 
-/// The state when all jobs have succeeded, including the probes that are pending.
-pub(crate) fn after_all_jobs(services: &Services) -> Services {
-    let mut after = services.clone();
-    complete_jobs(&mut after, &BTreeSet::new(), &services.absent_secondaries());
-    after
+impl Services {
+    /// The state when all jobs have succeeded. Unlike a forecast, it assumes that pending probes
+    /// end.
+    #[must_use]
+    pub fn after_all_jobs(&self) -> Self {
+        let mut after = self.clone();
+        complete_jobs(&mut after, &BTreeSet::new(), &self.absent_secondaries());
+        after
+    }
 }
 
 /// The service that a change stops.

@@ -21,14 +21,22 @@
 pub mod clones;
 pub mod colocation;
 pub mod forecast;
-#[doc(hidden)]
-pub mod internal;
 pub mod machine;
 pub mod node_agent;
 pub mod placement;
 pub mod policy;
 mod promotion;
 pub mod proof;
-mod renamed;
 pub mod shell;
 pub mod tools;
+
+pub use self::machine::caveats::Caveat;
+pub use self::machine::changes::ChangeReport;
+pub use self::machine::promotion::{CONSENT, Message};
+pub use self::machine::recovery::{CheckOutcome, CheckStatus, HealthReport, Restarts};
+pub use self::machine::strays::Stray;
+pub use self::node_agent::fencing::set_fenced_in_vain;
+pub use self::node_agent::promotion::{Promotions, Records};
+pub use self::promotion::LastPrimary;
+pub use self::shell::events::{is_due_to_start, log_entry};
+pub use self::shell::replicated::Replicated;

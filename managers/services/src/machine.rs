@@ -27,7 +27,7 @@ mod worklist;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use common::planted;
+use runtime::planted;
 use serde::{Deserialize, Serialize};
 
 use self::changes::ChangeReport;
@@ -43,7 +43,6 @@ pub use self::command::{
 pub use self::explain::{Condition, Explanation};
 pub use self::record::{Event, Goal, LocalState, Node, Phase, Service, Waiter};
 pub use self::tasks::{Job, Task};
-pub use crate::renamed::machine::*;
 
 /// Maximum number of stored events, and of stored replies.
 pub const REMEMBERED: usize = 200;
@@ -72,7 +71,7 @@ pub struct Services {
     /// Unix time of the last command, from the clock of its sender.
     clock: u64,
     /// Newest version of the rules that all managers in the current view support: see
-    /// [`common::replica`].
+    /// [`runtime::replica`].
     rules: u32,
     /// Unix time of the failure of each service that has not run since.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]

@@ -16,10 +16,10 @@ pub(crate) mod promotion;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use common::now::Now;
-use common::outbox::Outbox;
-use common::planted;
-pub use common::replica::Standing;
+use runtime::now::Now;
+use runtime::outbox::Outbox;
+use runtime::planted;
+pub use runtime::replica::Standing;
 
 use self::fencing::Fencing;
 use self::promotion::Promotions;

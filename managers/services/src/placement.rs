@@ -4,7 +4,7 @@
 //! The result is deterministic, because every replica must choose the same node. Among equal nodes
 //! the one with the fewest services is chosen, then the one with the lowest id.
 
-use common::planted;
+use runtime::planted;
 use serde::{Deserialize, Serialize};
 
 use crate::policy::Domain;

@@ -8,7 +8,7 @@
 //!   primary, and no other one was promoted. Or the instance ran beside the primary, and has not
 //!   stopped since. This is [`Report::is_current`], and allows a failover. The replicated state can
 //!   show a primary that has stopped, so only its own manager can confirm that it ran beside one.
-//! - **All nodes agree.** Its node was the last primary according to its own [`Record`], and every
+//! - **All nodes agree.** Its node was the last primary according to its own [`LastPrimary`], and every
 //!   other node is there and has no later one. This allows a restart of all nodes.
 //! - **The witness lists it.** Its node has seen no primary that it has missed, and the record of
 //!   the witness has its copy. This is [`Report::is_listed`], and allows a restart without absent
@@ -22,8 +22,8 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use common::internal::copies::Ballot;
-use common::planted;
+use runtime::copies::Ballot;
+use runtime::planted;
 use serde::{Deserialize, Serialize};
 
 /// Number of promotions whose ids a record keeps.
@@ -31,7 +31,7 @@ const MAX_TERMS: usize = 64;
 
 /// The last primary of a clone, as a node has it on disk.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-pub struct Record {
+pub struct LastPrimary {
     pub(crate) primary: u32,
     /// Version vector: the number of promotions on each node. Empty if there never was one.
     promotions: BTreeMap<u32, u64>,
@@ -54,7 +54,7 @@ pub struct Record {
     pub(crate) is_in_sync: bool,
 }
 
-impl Record {
+impl LastPrimary {
     pub(crate) fn is_blank(&self) -> bool {
         self.promotions.is_empty()
     }
@@ -131,7 +131,7 @@ impl Record {
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Report {
-    pub(crate) record: Record,
+    pub(crate) record: LastPrimary,
     /// Whether the node has observed that its instance has missed no primary.
     pub(crate) is_current: bool,
     /// Why the agent forbids a promotion.

@@ -28,22 +28,21 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use client::tasks::Daemon;
 use client::{Change, Error};
-use common::internal::copies::Link;
-use common::now::Now;
-use common::outbox::Outbox;
-use common::replica::Shared;
-use common::runtime::{Event, Sources, boot_id};
-use common::service_marker;
-use fence::internal::{EventLog, SERVICE_LOG};
 use fence::tools::HostPaths;
-use resources::Runner;
-use resources::internal::Vetoes;
+use fence::{EventLog, SERVICE_LOG};
 use resources::runner::Host;
+use resources::{Runner, Vetoes};
+use runtime::copies::Link;
+use runtime::event_loop::{Event, Sources, boot_id};
+use runtime::now::Now;
+use runtime::outbox::Outbox;
+use runtime::replica::Shared;
+use runtime::service_marker;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 
 use self::checks::Checks;
-use self::control::{ControlRequest, View};
+use self::control::{ControlRequest, ServiceView};
 use self::jobs::{Jobs, News};
 use self::journal::Journal;
 use self::replicated::Replicated;
@@ -113,7 +112,7 @@ pub struct Manager {
     requests: Requests,
     tickets: u64,
     /// State for clients that follow the services.
-    views: watch::Sender<View>,
+    views: watch::Sender<ServiceView>,
     began: Instant,
     /// Time of the last step of the node agent.
     stepped: Instant,
@@ -122,8 +121,8 @@ pub struct Manager {
 }
 
 /// Replica of the state that all service managers share.
-type Replica = common::replica::ReplicaHandle<Replicated>;
-type State = common::replica::State<Replicated>;
+type Replica = runtime::replica::ReplicaHandle<Replicated>;
+type State = runtime::replica::State<Replicated>;
 
 /// Requests by signal.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -228,7 +227,7 @@ impl Manager {
             guard_at: None,
             requests: Requests::default(),
             tickets: arrival,
-            views: watch::Sender::new(View::default()),
+            views: watch::Sender::new(ServiceView::default()),
             began: Instant::now(),
             stepped: Instant::now(),
             step_at: None,

@@ -1,5 +1,5 @@
 //! Entry point of `cluster-witness`.
 
 fn main() -> std::process::ExitCode {
-    witness_program::internal::main()
+    witness_program::main()
 }

@@ -12,11 +12,11 @@ use std::time::Duration;
 use ring::rand::{SystemRandom, generate};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
-use witness::internal::credentials::Credentials;
-use witness::internal::register::{Register, StoreError, Version};
-use witness::internal::session::in_time;
-use witness::internal::store::{Object, Store};
-use witness::internal::{Address, Kind};
+use witness::credentials::Credentials;
+use witness::register::{Register, StoreError, Version};
+use witness::session::in_time;
+use witness::store::{Object, Store};
+use witness::{Address, Kind};
 
 /// Number of writers in a race. Each has a connection of its own.
 const WRITERS: usize = 8;

@@ -5,7 +5,7 @@
 
 mod connections;
 mod directory;
-pub(crate) mod fuzz;
+pub mod fuzz;
 mod log;
 mod requests;
 
@@ -15,7 +15,7 @@ use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use confdb::internal::witness::DEFAULT_PORT;
+use confdb::witness::DEFAULT_PORT;
 use socket2::{Domain, Socket, Type};
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
@@ -42,7 +42,7 @@ pub(crate) struct Options {
 /// Serves until the process gets SIGTERM.
 pub(crate) fn run(options: &Options) -> Result<(), String> {
     // This fails only if the log has been started already.
-    let _ = common::log::start(env!("CARGO_CRATE_NAME"), None);
+    let _ = runtime::log::start(env!("CARGO_CRATE_NAME"), None);
     let path = options.directory.display();
     let directory = Directory::open(&options.directory, options.max_clusters.get())
         .map_err(|why| format!("cannot use the directory {path}: {why}"))?;

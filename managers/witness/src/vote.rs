@@ -20,14 +20,14 @@ use std::time::{Duration, Instant};
 use client::configuration::Running;
 use client::proto::notice;
 use client::{Connection, Error};
-use common::control::{self, PendingRequest, Question};
-use common::host_paths::HostPaths;
-use common::internal::witness::{Health, Reply, Request, View};
-use common::log::{self, LogFile};
-use common::runtime;
+use runtime::control::{self, PendingRequest, Question};
+use runtime::event_loop;
+use runtime::host_paths::HostPaths;
+use runtime::log::{self, LogFile};
+use runtime::witness::{Health, Reply, Request, WitnessView};
 use tokio::sync::{mpsc, watch};
 use tracing::{info, warn};
-use witness::internal::session;
+use witness::session;
 
 use self::device::Device;
 use self::policy::{Hello, Vote};
@@ -77,7 +77,7 @@ struct Node {
     hello: watch::Sender<Option<Hello>>,
     /// The nodes on which this program runs.
     present: watch::Receiver<Vec<u32>>,
-    view: watch::Sender<View>,
+    view: watch::Sender<WitnessView>,
     /// The last vote that the daemon has accepted, with the generation of its ring.
     cast: Option<(u64, bool)>,
     logged: Vote,
@@ -88,12 +88,12 @@ async fn serve() -> Result<(), Box<dyn StdError>> {
     let paths = HostPaths::of_process();
     let path = paths.log_dir.join("cluster-witness.log");
     log::start("witness", Some(LogFile { path, daemon: "cluster-witness" }))?;
-    let mut stop = runtime::signals(&runtime::STOP)?;
+    let mut stop = event_loop::signals(&event_loop::STOP)?;
     let socket = paths.run_dir.join(Request::SOCKET);
     let listening = control::listen(socket.clone()).await;
     let mut requests = listening.map_err(|why| format!("{}: {why}", socket.display()))?;
     let (mut node, mut hellos) = Node::start(paths);
-    runtime::notify_ready();
+    event_loop::notify_ready();
     loop {
         let sleep = node.deadline().saturating_sub(node.start.elapsed());
         let Node { device, voter, loaded, .. } = &mut node;
@@ -328,13 +328,13 @@ impl Node {
     /// Updates the view, and replies to the requests that waited for it.
     fn publish(&mut self) {
         let mut view = match &self.voter {
-            Some(Voter { session, policy, .. }) => session.read(|it| View {
+            Some(Voter { session, policy, .. }) => session.read(|it| WitnessView {
                 identities: policy.identities(&it.arbiter),
                 ..requests::view(it)
             }),
             None => {
                 let health = self.problem.clone().map_or(Health::Unknown, Health::Unavailable);
-                View { health, ..View::default() }
+                WitnessView { health, ..WitnessView::default() }
             }
         };
         // A member whose program has ended stays current, but could not take over.

@@ -13,7 +13,7 @@ use crate::votes::Votes;
 
 /// Whether this node is quorate, and the numbers behind it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Verdict {
+pub struct Tally {
     /// This node is quorate.
     pub quorate: bool,
     /// Votes of the members and the quorum device ("total votes").
@@ -28,7 +28,7 @@ pub struct Verdict {
     pub why: DecidingRule,
 }
 
-impl Verdict {
+impl Tally {
     /// The verdict before the first member joins.
     pub(crate) const fn none(expected: Votes) -> Self {
         Self {
@@ -42,7 +42,7 @@ impl Verdict {
     }
 }
 
-impl fmt::Display for Verdict {
+impl fmt::Display for Tally {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { quorate, present, needed, expected, device, why } = self;
         let word = if *quorate { "quorate" } else { "not quorate" };
@@ -57,7 +57,7 @@ pub enum Output {
     /// Multicast this message to all members, including this one.
     Multicast(Message),
     /// The verdict changed.
-    VerdictChanged(Verdict),
+    VerdictChanged(Tally),
     /// The configuration of a node differs from the one in force. The difference has no effect on
     /// how the node is counted.
     ConfigDiffers {

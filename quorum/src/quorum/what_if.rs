@@ -8,7 +8,7 @@ use alloc::vec::Vec;
 
 use totem::{Instant, NodeId, NodeSet};
 
-use super::{Departure, Quorum, Verdict};
+use super::{Departure, Quorum, Tally};
 use crate::config::Config;
 use crate::error::Refused;
 use crate::message::{Message, State};
@@ -38,9 +38,9 @@ pub enum WhatIfStep {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct FaultTolerance {
     /// The present verdict.
-    pub now: Verdict,
+    pub now: Tally,
     /// The verdict of the remaining members after the failure of one member, for each member.
-    pub single_failures: Vec<(NodeId, Verdict)>,
+    pub single_failures: Vec<(NodeId, Tally)>,
     /// Number of members that may fail one after the other, in the worst case, while the remaining
     /// ones stay quorate.
     pub max_failures: usize,
@@ -52,7 +52,7 @@ impl Quorum {
     /// # Errors
     /// The index of the first impossible step, and why it is impossible: it names an unknown node,
     /// or a number that would be refused.
-    pub fn what_if(&self, steps: &[WhatIfStep]) -> Result<Vec<Verdict>, (usize, Refused)> {
+    pub fn what_if(&self, steps: &[WhatIfStep]) -> Result<Vec<Tally>, (usize, Refused)> {
         let mut copy = self.for_prediction();
         let mut after = |(index, step)| {
             copy.apply_step(step).map_err(|refused| (index, refused))?;
@@ -67,7 +67,7 @@ impl Quorum {
     /// # Panics
     /// As [`Quorum::reconfigure`].
     #[must_use]
-    pub fn what_if_configured(&self, config: &Config) -> Verdict {
+    pub fn what_if_configured(&self, config: &Config) -> Tally {
         let mut copy = self.clone();
         copy.mode.waiting = false;
         copy.reconfigure(config);

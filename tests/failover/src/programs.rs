@@ -27,7 +27,7 @@ pub(crate) const NAMES: [&str; 6] =
 pub(crate) fn find(name: &str) -> Option<fn() -> ExitCode> {
     let part = match name {
         "clusterd" => clusterd,
-        "cluster-witness" => witness_program::internal::main,
+        "cluster-witness" => witness_program::main,
         "fenced" => fenced,
         "rgmanager" => rgmanager,
         fence_agent::AGENT => fence_agent::main,

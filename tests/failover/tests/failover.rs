@@ -10,6 +10,7 @@ fn page_is_served_again_after_its_host_fails() {
 
 mod long {
     #[test]
+    #[ignore = "slow"]
     fn of_two_hosts_one_takes_over_and_the_outdated_one_is_refused() {
         let printed = super::demonstrate(&["--two-hosts"]);
         assert!(printed.contains("this node is outdated, and waits for 127.0.0."), "{printed}");

@@ -6,7 +6,7 @@ use confdb::edit::Document;
 use confdb::xpath::Query;
 use confdb::{Configuration, Handle, Path, Problem, Tree, ldif, load};
 use files::rules::Rules;
-use text::internal::secrets::{self, Secrets};
+use text::secrets::{self, Secrets};
 
 use crate::{Seeds, Target, texts};
 
@@ -52,7 +52,7 @@ fn is_valid(result: Result<Configuration, Vec<Problem>>) -> bool {
             check_lines(&warnings);
             let _ = fence::plan::Plan::read(&tree);
             for service in resources::Plan::read(&tree, &resources::Types::new()).services {
-                let _ = resources::internal::checks_of(&service);
+                let _ = resources::checks_of(&service);
             }
             if let Some(section) = &cluster.files {
                 for group in &section.groups {

@@ -3,14 +3,14 @@
 use std::io::{self, Read, Write};
 
 use client::corosync::{CorosyncState, ToolOutput};
-use host::internal::channel::{self, Token};
 use monitor::clusters::Monitors;
 use monitor::hooks::Hook;
 use monitor::password::HashedPassword;
+use os::channel::{self, Token};
 use tempfile::NamedTempFile;
-use tools::internal;
-use witness::internal::Address;
-use witness::internal::credentials::Credentials;
+use tools::fuzz;
+use witness::Address;
+use witness::credentials::Credentials;
 
 use crate::codec::{Codec, kind_seeds, round_trip};
 use crate::{Seeds, Target, texts};
@@ -46,7 +46,7 @@ const ADDRESSES: [&str; 5] = [
     TOKEN,
 ];
 
-const INVITATION: &[Codec] = &[internal::invitation_message];
+const INVITATION: &[Codec] = &[fuzz::invitation_message];
 
 const PROBE_PLAN: &str = r#"{"me": "a", "word": "token", "port": 5405, "group": null, "size": 1400,
     "hosts": {"b": "192.0.2.2"}, "listeners": []}"#;
@@ -64,15 +64,15 @@ const COROSYNC_TOOLS: [&str; 4] = [
 ];
 
 fn defaults(data: &[u8]) -> bool {
-    internal::variable(&String::from_utf8_lossy(data), "NAME").is_some()
+    fuzz::variable(&String::from_utf8_lossy(data), "NAME").is_some()
 }
 
 fn objctl(data: &[u8]) -> bool {
-    internal::objctl_file(&String::from_utf8_lossy(data)).is_some_and(|keys| !keys.is_empty())
+    fuzz::objctl_file(&String::from_utf8_lossy(data)).is_some_and(|keys| !keys.is_empty())
 }
 
 fn password(data: &[u8]) -> bool {
-    let Ok(password) = text::internal::password::read(data) else { return false };
+    let Ok(password) = text::password::read(data) else { return false };
     assert!(!password.is_empty() && !password.contains(['\n', '\r', '\0']));
     true
 }
@@ -143,11 +143,11 @@ fn invitation(data: &[u8]) -> bool {
 }
 
 fn probe(data: &[u8]) -> bool {
-    internal::is_probe(PROBE_PLAN, data)
+    fuzz::is_probe(PROBE_PLAN, data)
 }
 
 fn ssh_keys(data: &[u8]) -> bool {
-    internal::has_ssh_keys(&String::from_utf8_lossy(data))
+    fuzz::has_ssh_keys(&String::from_utf8_lossy(data))
 }
 
 /// The output of four tools, separated by null bytes.

@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 
 use hyper::HeaderMap;
 use hyper::header::{HeaderName, HeaderValue};
-use monitor::internal::is_private;
+use monitor::fuzz::is_private;
 
 use crate::codec::round_trip;
 use crate::{Target, texts};
@@ -51,12 +51,12 @@ fn visit(data: &[u8]) -> bool {
 }
 
 fn form(data: &[u8]) -> bool {
-    round_trip(&[monitor::internal::form], data)
+    round_trip(&[monitor::fuzz::form], data)
 }
 
 fn witness_request(data: &[u8]) -> bool {
     let (path, headers) = split(data);
-    let Some(name) = witness_program::internal::cluster_of_write(&path, &headers) else {
+    let Some(name) = witness_program::fuzz::cluster_of_write(&path, &headers) else {
         return false;
     };
     assert!(!name.contains(['/', '\0']) && !name.starts_with('.'), "{name} is no plain file name");

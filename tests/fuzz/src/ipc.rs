@@ -27,7 +27,7 @@ fn messages(data: &[u8]) -> bool {
     let content = Bytes::copy_from_slice(data);
     let _ = unknown_field(content.clone(), &[1, 2, 3]);
     if let Ok(Request { what: Some(what), .. }) = decode::<Request>(content) {
-        let _ = daemon::internal::is_valid_request(what);
+        let _ = daemon::ipc::fuzz::is_valid_request(what);
     }
     round_trip(MESSAGES, data)
 }

@@ -2,7 +2,7 @@
 //!
 //! Formats with a CRC are also read with corrected checksums, so that changed fields are decoded.
 
-use clusterd::internal::{self, MESSAGES};
+use clusterd::fuzz::{self, MESSAGES};
 use crc32fast::{Hasher, hash};
 
 use crate::codec::{field, number, protobuf_seeds, round_trip};
@@ -36,13 +36,13 @@ fn messages(data: &[u8]) -> bool {
 }
 
 fn frames(data: &[u8]) -> bool {
-    let Ok(frame) = block_on(internal::open_frame(data)) else { return false };
+    let Ok(frame) = block_on(fuzz::open_frame(data)) else { return false };
     assert_eq!(&frame[..], b"frame", "only the seed was encrypted with this key");
     true
 }
 
 fn frames_seeds() -> Seeds {
-    vec![internal::seal_frame(b"frame").expect("it is short")]
+    vec![fuzz::seal_frame(b"frame").expect("it is short")]
 }
 
 fn journal(data: &[u8]) -> bool {
@@ -50,7 +50,7 @@ fn journal(data: &[u8]) -> bool {
     for (sector, offset) in corrected.chunks_exact_mut(SECTOR).zip((0..).step_by(SECTOR)) {
         correct_sector(sector, offset);
     }
-    let found = [internal::read_journal(data), internal::read_journal(&corrected)];
+    let found = [fuzz::read_journal(data), fuzz::read_journal(&corrected)];
     for payloads in found.iter().flatten() {
         assert!(payloads.iter().map(|it| it.len()).sum::<usize>() <= data.len());
     }
@@ -68,7 +68,7 @@ fn correct_sector(sector: &mut [u8], offset: usize) {
 
 fn journal_seeds() -> Seeds {
     let directory = directory_with(&[], b"");
-    internal::write_journal(directory.path(), &[7; 600]).expect("the disk has room");
+    fuzz::write_journal(directory.path(), &[7; 600]).expect("the disk has room");
     let present = std::fs::read(directory.path().join("journal")).expect("it was written");
     let mut corrected = present.clone();
     correct_sector(&mut corrected[4096 + SECTOR..][..SECTOR], 4096 + SECTOR);
@@ -80,7 +80,7 @@ fn journal_seeds() -> Seeds {
 }
 
 fn recode_backup(data: &[u8]) -> Option<Vec<u8>> {
-    block_on(internal::backup(data))
+    block_on(fuzz::backup(data))
 }
 
 fn backup(data: &[u8]) -> bool {
@@ -105,13 +105,13 @@ fn backup_seeds() -> Seeds {
 
 /// The file `voters.json`, or the address of one voter.
 fn voters(data: &[u8]) -> bool {
-    let is_address = internal::is_voter(&String::from_utf8_lossy(data));
-    round_trip(&[internal::voters], data) || is_address
+    let is_address = fuzz::is_voter(&String::from_utf8_lossy(data));
+    round_trip(&[fuzz::voters], data) || is_address
 }
 
 fn voters_seeds() -> Seeds {
     let old = r#"{"version": 2, "voters": {"1": "a", "2": "b:7001"}}"#;
     let mut seeds = texts(&[old, "a:7001", "[::1]:7001"]);
-    seeds.push(internal::voters(old.as_bytes()).expect("release 0.4 wrote no checksum"));
+    seeds.push(fuzz::voters(old.as_bytes()).expect("release 0.4 wrote no checksum"));
     seeds
 }

@@ -3,8 +3,8 @@
 use agents::{Call, Metadata};
 use crc32fast::hash;
 use qdisk::format::{Header, MIN_SECTOR, State, Status};
-use witness::internal::rule::{Claim, Memory, Record};
-use witness::internal::seal::{self, Key};
+use witness::rule::{Claim, Memory, Record};
+use witness::seal::{self, Key};
 
 use crate::codec::round_trip;
 use crate::{Seeds, Target, texts};
@@ -25,7 +25,7 @@ pub(crate) const TARGETS: &[Target] = &[
         seeds: || texts(&["keeper 7\ncgroup /a\n8\n-1\n"]),
     },
     Target { name: "dlm", run: dlm, seeds: || texts(&["action=off\nnode=2\nfail_time=100\n"]) },
-    Target { name: "cib", run: fence::internal::is_usable_cib, seeds: || texts(&[CIB]) },
+    Target { name: "cib", run: fence::fuzz::is_usable_cib, seeds: || texts(&[CIB]) },
 ];
 
 const METADATA: &str = include_str!("../samples/agent.xml");
@@ -114,11 +114,11 @@ fn secrets(data: &[u8]) -> bool {
     let mut parts = data.splitn(3, |byte| *byte == 0);
     let [input, output @ ..] = [(); 3].map(|()| parts.next().unwrap_or_default().to_vec());
     let call = Call { input, ..Call::new("agent") };
-    agents::internal::hide_secrets(&call, output.clone()) != output
+    agents::fuzz::hide_secrets(&call, output.clone()) != output
 }
 
 fn lock_record(data: &[u8]) -> bool {
-    let group = fence::internal::recorded_group(&String::from_utf8_lossy(data));
+    let group = fence::fuzz::recorded_group(&String::from_utf8_lossy(data));
     group.inspect(|id| assert!(*id > 0, "a signal would reach other processes")).is_some()
 }
 

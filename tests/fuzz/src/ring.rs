@@ -28,7 +28,7 @@ const MEMBERS: &[Codec] = &[
     |it| Some(quorum::Message::decode(it).ok()?.encode()),
     |it| Some(replica::Message::decode(it).ok()?.encode()),
     |it| Some(ReplicaState::decode(it).ok()?.0.encode()),
-    client::internal::strict_message,
+    client::strict::fuzz::strict_message,
 ];
 
 const CLUSTER: u32 = 7;

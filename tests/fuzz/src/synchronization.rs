@@ -3,8 +3,8 @@
 use std::fs;
 
 use files::entry::{self, Entry, Kind};
+use files::fuzz;
 use files::index::Index;
-use files::internal;
 use prost::Message;
 use sha2::{Digest, Sha256};
 
@@ -23,7 +23,7 @@ pub(crate) const TARGETS: &[Target] = &[
     Target { name: "csync2", run: csync2, seeds: || texts(&CSYNC2) },
 ];
 
-const MESSAGES: &[Codec] = &[internal::request, internal::reply];
+const MESSAGES: &[Codec] = &[fuzz::request, fuzz::reply];
 
 /// One byte, compressed with LZ4.
 const BLOCK: &[u8] = b"\x10a";
@@ -45,21 +45,21 @@ fn messages(data: &[u8]) -> bool {
 }
 
 fn part(data: &[u8]) -> bool {
-    let Some(content) = internal::part(data) else { return false };
-    assert!(content.len() <= host::internal::channel::MAX_MESSAGE);
+    let Some(content) = fuzz::part(data) else { return false };
+    assert!(content.len() <= os::channel::MAX_MESSAGE);
     true
 }
 
 /// A file of the store after the installation of a version.
 fn written(name: &str) -> Seeds {
     let directory = directory_with(&[], b"");
-    internal::write_version(directory.path(), hosts()).expect("the disk has room");
+    fuzz::write_version(directory.path(), hosts()).expect("the disk has room");
     vec![fs::read(directory.path().join(name)).expect("it was written")]
 }
 
 fn installed(data: &[u8]) -> bool {
     let directory = directory_with(&["installed"], data);
-    internal::installed_entries(directory.path()).is_some_and(|count| count > 0)
+    fuzz::installed_entries(directory.path()).is_some_and(|count| count > 0)
 }
 
 /// A change at the end of the file `installed`, with a correct digest.
@@ -73,7 +73,7 @@ fn change_seeds() -> Seeds {
 
 fn prepared(data: &[u8]) -> bool {
     let directory = directory_with(&["prepared"], data);
-    internal::prepared_entries(directory.path()).is_some_and(|count| count > 0)
+    fuzz::prepared_entries(directory.path()).is_some_and(|count| count > 0)
 }
 
 fn index(data: &[u8]) -> bool {
@@ -87,7 +87,7 @@ fn index_seeds() -> Seeds {
 }
 
 fn history(data: &[u8]) -> bool {
-    internal::has_history(directory_with(&["1.log", "1.pack"], data).path())
+    fuzz::has_history(directory_with(&["1.log", "1.pack"], data).path())
 }
 
 fn history_seeds() -> Seeds {
@@ -103,7 +103,7 @@ fn names(data: &[u8]) -> bool {
     assert!(!shown.contains(char::is_control));
     assert_eq!(entry::parse(&shown), data);
     let _ = entry::parse(&String::from_utf8_lossy(data));
-    internal::accounts(data) > 0
+    fuzz::accounts(data) > 0
 }
 
 fn csync2(data: &[u8]) -> bool {

@@ -1,7 +1,7 @@
-//! One of three nodes of hiqlite, for the benchmark `clusterd/benches/processes.rs`. Like a node of
+//! One of three nodes of hiqlite, for the benchmark `library/benches/processes.rs`. Like a node of
 //! the library, it is its own client, and replies to each line of standard input with a figure.
 
-#[path = "../../../clusterd/benches/processes/calls.rs"]
+#[path = "../../../library/benches/processes/calls.rs"]
 mod calls;
 
 use std::net::Ipv4Addr;

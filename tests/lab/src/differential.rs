@@ -52,7 +52,7 @@ impl Engines {
 
 /// Result of one file or history.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Verdict {
+pub enum Comparison {
     /// Both engines behave alike.
     Same,
     /// Corosync does not run the file or the history. Has its last messages.

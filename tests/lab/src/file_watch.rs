@@ -48,3 +48,11 @@ impl FileWatch {
         Ok(())
     }
 }
+
+/// Waits until a file in this directory is written, but at most half a second.
+///
+/// # Panics
+/// If inotify fails.
+pub fn await_write(directory: &Path) {
+    FileWatch::new([directory].into_iter()).and_then(|it| it.wait()).expect("inotify works");
+}

@@ -1,7 +1,7 @@
 //! Test lab with real daemons: each host is a network namespace on a common bridge, where links can
 //! be cut and daemons killed or paused.
 //!
-//! No packet leaves the namespaces. Without `CLUSTER_LIVE=1` the tests are skipped with a message.
+//! No packet leaves the namespaces. These tests need root, and are marked `#[ignore = "root"]`.
 //! With it, they fail if namespaces cannot be created. Tests wait for events and never sleep for a
 //! fixed time.
 //!
@@ -18,15 +18,13 @@
 //!
 //! | variable | meaning |
 //! |---|---|
-//! | `CLUSTER_LIVE` | `1`: run live tests, and fail if namespaces cannot be created |
 //! | `CLUSTER_BIN` | directory of `clusterd` and `cman_tool`; by default that of the running test |
 
 pub mod differential;
 mod file_watch;
 pub mod groups;
 mod host;
-#[doc(hidden)]
-pub mod internal;
+pub mod keys;
 pub mod kills;
 pub mod machines;
 pub mod managers;
@@ -56,9 +54,12 @@ use testbed::process::{self, Process};
 use testbed::scratch::Scratch;
 
 use self::file_watch::FileWatch;
+pub use self::file_watch::await_write;
 use self::host::{Host, Mounts};
 pub use self::pause::{Pause, suspend};
+pub use self::systemd::power::{Hardware, Plug, Template};
 pub use self::watch::{Watch, id};
+pub use self::witness::Witnessed;
 
 /// Timeout for a single step of a test.
 pub const TIMEOUT: Duration = Duration::from_secs(60);
@@ -146,17 +147,13 @@ pub struct Ran {
     pub stderr: String,
 }
 
-/// Directory of the programs under test. Without `CLUSTER_LIVE=1`, prints a line and returns
-/// `None`.
+/// Directory of the programs under test.
 ///
 /// # Panics
-/// If a program is missing.
+/// Without root, or if a program is missing.
 #[must_use]
-pub fn programs() -> Option<PathBuf> {
-    let is_live = std::env::var("CLUSTER_LIVE").as_deref() == Ok("1");
-    if !kit::need(is_live, "live tests run with CLUSTER_LIVE=1") {
-        return None;
-    }
+pub fn programs() -> PathBuf {
+    kit::need(rustix::process::geteuid().is_root(), "run as root, to create hosts");
     let own = std::env::current_exe().expect("a running program has a file");
     // `target/debug/deps/it-0123456789abcdef`
     let beside = own.ancestors().nth(2).unwrap_or(Path::new("/")).to_owned();
@@ -165,7 +162,7 @@ pub fn programs() -> Option<PathBuf> {
         let file = dir.join(program);
         assert!(file.is_file(), "{} is missing: cargo build -p daemon -p tools", file.display());
     }
-    Some(dir)
+    dir
 }
 
 /// Prevents other tests that measure times from running at the same time.
@@ -175,14 +172,13 @@ pub fn alone() -> MutexGuard<'static, ()> {
 }
 
 impl Lab {
-    /// Creates the hosts without starting their daemons. If live tests are disabled, prints a line
-    /// and returns `None`.
+    /// Creates the hosts without starting their daemons.
     ///
     /// # Panics
     /// If the hosts cannot be created.
     #[must_use]
-    pub fn new(setup: &Setup) -> Option<Self> {
-        let programs = programs()?;
+    pub fn new(setup: &Setup) -> Self {
+        let programs = programs();
         let alone = alone();
         let scratch = Scratch::new("cluster-lab").expect("the temporary directory is writable");
         let Setup { hosts: names, networks, mtu, .. } = setup;
@@ -198,7 +194,7 @@ impl Lab {
         };
         let nodes = hosts.into_iter().map(node).collect();
         let variables = setup.variables.clone();
-        Some(Self { nodes, scratch, variables, _alone: alone })
+        Self { nodes, scratch, variables, _alone: alone }
     }
 
     #[must_use]

@@ -1,7 +1,6 @@
 //! Programs of an older release, for tests of rolling upgrades.
 //!
-//! `tests/former` builds them from the history of the project. `CLUSTER_FORMER` selects the
-//! release; the default is the last one, [`LAST`].
+//! `tests/former` builds them from the history of the project.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -21,7 +20,7 @@ pub const SECOND: &str = "0.2.0";
 pub const THIRD: &str = "0.3.0";
 
 /// The last release before the current version.
-pub const LAST: &str = "0.4.0";
+pub const LAST: &str = "0.5.0";
 
 #[derive(Clone, Debug)]
 pub struct OldRelease {
@@ -38,33 +37,30 @@ impl OldRelease {
     }
 }
 
-/// The programs of the selected release. See [`built`].
+/// The programs of the last release. See [`built`].
 #[must_use]
-pub fn former() -> Option<OldRelease> {
-    built(&std::env::var("CLUSTER_FORMER").unwrap_or_else(|_| LAST.to_owned()))
+pub fn former() -> OldRelease {
+    built(LAST)
 }
 
-/// The programs of a release, built if necessary. Returns `None` and prints a line if the project's
-/// history is not available.
+/// The programs of a release, built if necessary.
 ///
 /// # Panics
-/// If they do not build.
+/// If they do not build, or the project's history is not available.
 #[must_use]
-pub fn built(release: &str) -> Option<OldRelease> {
+pub fn built(release: &str) -> OldRelease {
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../former");
     let mut command = Command::new(script);
     let ran = command.arg(release).stderr(Stdio::inherit()).output().expect("it is a script");
-    if !kit::need(ran.status.code() != Some(NO_HISTORY), "git fetch --unshallow") {
-        return None;
-    }
+    kit::need(ran.status.code() != Some(NO_HISTORY), "git fetch --unshallow");
     assert!(ran.status.success(), "release {release} does not build");
     let place = PathBuf::from(String::from_utf8_lossy(&ran.stdout).trim());
     let (programs, source) = (place.join("programs/debug"), place.join("source"));
-    Some(OldRelease { release: release.to_owned(), programs, source })
+    OldRelease { release: release.to_owned(), programs, source }
 }
 
 /// The programs of [`FIRST`]. See [`built`].
 #[must_use]
-pub fn first_release() -> Option<OldRelease> {
+pub fn first_release() -> OldRelease {
     built(FIRST)
 }

@@ -259,13 +259,14 @@ impl<'l> Rack<'l> {
     }
 }
 
-/// Whether all of these programs are installed. If not, a line on the terminal reports what is
-/// skipped.
-#[must_use]
-pub fn has(programs: &[&str]) -> bool {
+/// Fails the test unless all of these programs are installed.
+pub fn need(programs: &[&str]) {
     let path = format!("{}:/usr/sbin:/sbin", std::env::var("PATH").unwrap_or_default());
     let is_there = |name: &&&str| path.split(':').any(|dir| Path::new(dir).join(name).is_file());
     let missing: Vec<&str> = programs.iter().filter(|it| !is_there(it)).copied().collect();
     let packages = "fence-agents openipmi ipmitool snmp snmpd";
-    kit::need(missing.is_empty(), format!("{} missing: apt install {packages}", missing.join(", ")))
+    kit::need(
+        missing.is_empty(),
+        format!("{} missing: apt install {packages}", missing.join(", ")),
+    );
 }

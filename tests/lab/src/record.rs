@@ -7,7 +7,7 @@ use std::path::Path;
 
 /// One measurement: names and values in the order of insertion.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Record {
+pub struct Measurement {
     what: &'static str,
     fields: Vec<(&'static str, Value)>,
 }
@@ -20,7 +20,7 @@ enum Value {
     Text(&'static str),
 }
 
-impl Record {
+impl Measurement {
     #[must_use]
     pub const fn new(what: &'static str) -> Self {
         Self { what, fields: Vec::new() }
@@ -112,7 +112,7 @@ impl Journal {
     ///
     /// # Errors
     /// The file cannot be written.
-    pub fn note(&mut self, record: &Record) -> Result<(), String> {
+    pub fn note(&mut self, record: &Measurement) -> Result<(), String> {
         let json = record.json();
         println!("{}\n{json}", record.line());
         match &mut self.file {

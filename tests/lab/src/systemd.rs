@@ -9,14 +9,13 @@ pub(crate) mod power;
 mod tree;
 
 use std::ffi::OsString;
-use std::fs;
-use std::io;
 use std::os::fd::OwnedFd;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Stdio};
 use std::sync::MutexGuard;
 use std::time::{Duration, Instant};
+use std::{fs, io};
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::fs::{Mode, OFlags, mkfifoat};
@@ -132,19 +131,18 @@ pub struct Machines {
 
 impl Machines {
     /// Creates the hosts `iscsi1`, `iscsi2` and so on, switched off. Prints a line and returns
-    /// `None` if live tests are disabled or such hosts are not supported.
     ///
     /// # Panics
     /// If hosts are supported, but these ones cannot be created.
     #[must_use]
-    pub fn new(image: &Image, hosts: usize) -> Option<Self> {
-        super::programs()?;
+    pub fn new(image: &Image, hosts: usize) -> Self {
+        kit::need(rustix::process::geteuid().is_root(), "run as root, to create hosts");
         let alone = super::alone();
         let trees = Trees::find(image).and_then(|trees| trees.proven(boots));
-        let trees = kit::need_ok(trees.map_err(|why| format!("no hosts with systemd: {why}")))?;
+        let trees = kit::need_ok(trees.map_err(|why| format!("no hosts with systemd: {why}")));
         let mut machines = Self::of(&trees.layers(), image, hosts).expect("hosts are supported");
         machines._alone = Some(alone);
-        Some(machines)
+        machines
     }
 
     fn of(layers: &str, image: &Image, hosts: usize) -> io::Result<Self> {

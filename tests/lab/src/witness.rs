@@ -42,10 +42,10 @@ impl Witnessed {
     }
 
     /// Creates the hosts, and starts only the witness. In `conf`, `@KEY@` becomes the path of a key
-    /// file, and `@URL@` the address of the witness. `None` if live tests are disabled.
+    /// file, and `@URL@` the address of the witness.
     #[must_use]
-    pub fn new(conf: &str, nodes: usize) -> Option<Self> {
-        let lab = Lab::new(&Setup::new(conf, nodes + 1))?;
+    pub fn new(conf: &str, nodes: usize) -> Self {
+        let lab = Lab::new(&Setup::new(conf, nodes + 1));
         let mut it = Self { votes: BTreeMap::new(), server: None, relays: Vec::new(), lab };
         let key = it.file("key");
         let conf = conf.replace("@KEY@", &key.display().to_string()).replace("@URL@", &it.url());
@@ -57,16 +57,16 @@ impl Witnessed {
         it.set_delay(Duration::ZERO);
         it.relay(PORTS.0, PORTS.1);
         it.start_server();
-        Some(it)
+        it
     }
 
     /// The same with running nodes, which are all current and have the vote.
     #[must_use]
-    pub fn running(conf: &str, nodes: usize) -> Option<Self> {
-        let mut it = Self::new(conf, nodes)?;
+    pub fn running(conf: &str, nodes: usize) -> Self {
+        let mut it = Self::new(conf, nodes);
         (0..nodes).for_each(|host| it.start(host));
         it.until_current(&Vec::from_iter(0..nodes));
-        Some(it)
+        it
     }
 
     /// The host of the witness.
@@ -267,7 +267,7 @@ impl Witnessed {
                 self.lab.log(host)
             );
             let log = dir.join("log");
-            crate::internal::await_write(if log.exists() { &log } else { dir });
+            crate::await_write(if log.exists() { &log } else { dir });
         }
     }
 

@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 use testbed::process::Process;
 
 use super::meter::{self, Usage, hundredths};
-use lab::record::{Record, median};
+use lab::record::{Measurement, median};
 
 /// Time for the formation of the cluster and the end of the counting, in addition to the run.
 const TIMEOUT: Duration = Duration::from_secs(130);
@@ -59,7 +59,7 @@ pub type Delays = [u64; DELAYS.len()];
 
 impl Outcome {
     /// Adds the values to a record.
-    pub fn describe(&self, record: &mut Record) {
+    pub fn describe(&self, record: &mut Measurement) {
         record
             .hundredths("megabytes_per_second", self.megabytes)
             .count("messages_per_second", self.messages)

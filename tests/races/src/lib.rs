@@ -30,7 +30,7 @@ pub mod watch;
 use std::time::Duration;
 
 use self::gather::Outcome;
-use lab::record::{Journal, Record, median};
+use lab::record::{Journal, Measurement, median};
 use lab::site;
 use testbed::lan::ETHERNET_MTU;
 
@@ -71,7 +71,7 @@ pub fn rings(effort: Effort, journal: &mut Journal) -> Result<(), String> {
                 }
                 speeds.sort_unstable_by_key(|speed| speed.messages);
                 let speed = speeds[speeds.len() / 2];
-                let mut record = Record::new("rings");
+                let mut record = Measurement::new("rings");
                 record
                     .count("nodes", nodes)
                     .count("size", size)
@@ -96,7 +96,7 @@ pub fn seal(effort: Effort, journal: &mut Journal) -> Result<(), String> {
         let load = meter::load();
         let costs: Vec<_> =
             (0..effort.rounds).map(|_| seal::run(size, effort.length / 10)).collect();
-        let mut record = Record::new("seal");
+        let mut record = Measurement::new("seal");
         record
             .count("size", size)
             .count("seal_ns", median(costs.iter().map(|cost| cost.seal)))
@@ -119,7 +119,7 @@ pub fn hop(effort: Effort, journal: &mut Journal) -> Result<(), String> {
         let load = meter::load();
         let rotations = live::rotations(&site, effort.length)?;
         let rotation = median(rotations.iter().copied());
-        let mut record = Record::new("hop");
+        let mut record = Measurement::new("hop");
         record
             .count("nodes", HOSTS)
             .count("samples", rotations.len())
@@ -129,7 +129,7 @@ pub fn hop(effort: Effort, journal: &mut Journal) -> Result<(), String> {
         journal.note(&record)?;
         hops.push(rotation / MEMBERS);
     }
-    let mut record = Record::new("hop-median");
+    let mut record = Measurement::new("hop-median");
     record.count("nodes", HOSTS).count("hop_ns", median(hops)).count("runs", effort.rounds);
     journal.note(&record)
 }
@@ -153,7 +153,7 @@ fn repeat(
     let mut outcomes: Vec<Outcome> = Vec::new();
     for _ in 0..effort.rounds {
         let load = meter::load();
-        let mut record = Record::new("live");
+        let mut record = Measurement::new("live");
         record.text("engine", "clusterd").count("size", size);
         match live::run(site, size, effort.length) {
             Ok(outcome) => {
@@ -168,7 +168,7 @@ fn repeat(
         record.hundredths("load", load);
         journal.note(&record)?;
     }
-    let mut record = Record::new("live-median");
+    let mut record = Measurement::new("live-median");
     record.text("engine", "clusterd").count("size", size);
     let of = || outcomes.iter().map(|outcome| outcome.megabytes);
     if !outcomes.is_empty() {

@@ -9,7 +9,7 @@ use super::engine::{Engine, RaceCluster, Start, Tools};
 use super::gather::Outcome;
 use super::load::{Load, SendMode};
 use super::meter;
-use lab::record::{Journal, Record};
+use lab::record::{Journal, Measurement};
 use lab::site::TestHosts;
 
 pub mod failure;
@@ -122,7 +122,7 @@ fn record_outcome(
     journal: &mut Journal,
 ) -> Result<Option<Outcome>, String> {
     let Run { start, load, mtu, load_average } = run;
-    let mut record = Record::new(what);
+    let mut record = Measurement::new(what);
     record
         .text("engine", start.engine.name())
         .count("nodes", start.nodes)

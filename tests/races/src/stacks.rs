@@ -197,8 +197,7 @@ impl<W: Wiring> Node<W> {
 
 #[cfg(test)]
 mod tests {
-    use daemon::stack::Stack;
-    use daemon::stack::internal::LinkedStack;
+    use daemon::stack::{LinkedStack, Stack};
 
     use super::{Traffic, deliver};
 

@@ -10,7 +10,7 @@ mod linked;
 use std::process::Command;
 
 use super::mesh;
-use lab::record::{Journal, Record};
+use lab::record::{Journal, Measurement};
 
 /// Tolerated increase over a baseline, in percent.
 const TOLERANCE: u64 = 2;
@@ -120,7 +120,7 @@ fn compare(
     baselines: impl IntoIterator<Item = (&'static str, u64)>,
     journal: &mut Journal,
 ) -> Result<Vec<String>, String> {
-    let (mut record, mut regressions) = (Record::new("guard"), Vec::new());
+    let (mut record, mut regressions) = (Measurement::new("guard"), Vec::new());
     record.text("path", name).count("instructions_per_message", count);
     for (label, baseline) in baselines {
         record.count(label, baseline);

@@ -15,7 +15,7 @@ use totem::{
 };
 
 use self::instructions::{counted, end_period};
-use lab::record::{Journal, Record};
+use lab::record::{Journal, Measurement};
 
 pub mod instructions;
 
@@ -309,13 +309,13 @@ impl Cluster {
     }
 
     /// Ends the measured period, and starts the next one.
-    fn record(&mut self, what: &'static str) -> Record {
+    fn record(&mut self, what: &'static str) -> Measurement {
         end_period();
         let took = self.now.since(std::mem::replace(&mut self.began, self.now));
         let count = u64::try_from(self.nodes.len()).unwrap_or(u64::MAX);
         let sent = std::mem::take(&mut self.sent);
         let rings = self.nodes.iter_mut().map(|node| std::mem::take(&mut node.rings)).max();
-        let mut record = Record::new("swarm");
+        let mut record = Measurement::new("swarm");
         record
             .count("nodes", self.nodes.len())
             .text("what", what)

@@ -16,10 +16,9 @@ use bytes::Bytes;
 use confdb::replica::Ticket;
 use daemon::stack::command::{Command, GroupCommand, RequestId, SessionId, VoteCommand};
 use daemon::stack::effect::{Address, Effect, Reply};
-use daemon::stack::internal::LinkedStack;
 use daemon::stack::lookup::Shown;
 use daemon::stack::reconfigure::Reconfiguration;
-use daemon::stack::{Config, Stack, StoredConfiguration};
+use daemon::stack::{Config, LinkedStack, Stack, StoredConfiguration};
 use totem::{
     ConfigError, Deadline, Features, Identity, Input, Instant, NodeId, PacketError, RingId,
     RingSeq, Transport, Tuning,

@@ -45,8 +45,9 @@ fn entries(conf: &str) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "package slapd"]
 fn a_configuration_loaded_with_ldapadd_round_trips() {
-    let Some(server) = Server::start("full", "") else { return };
+    let server = Server::start("full", "");
     let conf = server.file("full.conf");
     fs::write(&conf, FULL).expect("the file is writable");
     server.add(&tool(to_ldif, &[BASE, "--from", &conf, "--fold"]));
@@ -58,8 +59,9 @@ fn a_configuration_loaded_with_ldapadd_round_trips() {
 
 /// A witness, new arguments of fence agents, and names and values that no schema can foresee.
 #[test]
+#[ignore = "package slapd"]
 fn the_directory_holds_every_valid_configuration() {
-    let Some(server) = Server::start("open", "") else { return };
+    let server = Server::start("open", "");
     let conf = server.file("open.conf");
     fs::write(&conf, include_str!("directory/open.conf")).expect("the file is writable");
     let convert = |tool: fn(Vec<OsString>, &mut Streams<'_>) -> u8, from: &str| {
@@ -87,8 +89,9 @@ fn the_directory_holds_every_valid_configuration() {
 }
 
 #[test]
+#[ignore = "package slapd"]
 fn the_schema_can_be_added_to_the_server_configuration() {
-    let Some(server) = Server::start("config", "") else { return };
+    let server = Server::start("config", "");
     let conf = server.file("plain.conf");
     let plain = "include /etc/ldap/schema/core.schema\ndatabase config\n";
     fs::write(&conf, plain).expect("the file is writable");

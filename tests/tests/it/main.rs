@@ -1,5 +1,5 @@
-//! Integration tests in a single binary. Without `CLUSTER_LIVE=1`, the tests need no network access
-//! or privileges, and do not wait.
+//! Integration tests in a single binary. Those that need root, a package or much time are marked
+//! `#[ignore]`, with that reason.
 //!
 //! - `scenarios`, `random`, `voting`, `crash_points` and `regressions` run the simulator.
 //! - `planted` checks that the simulator finds deliberate bugs.

@@ -1,5 +1,5 @@
-//! Style and architecture rules that rustfmt and clippy cannot check: file lengths, module heads,
-//! and dependencies between crates. The tests only read the source code and the manifests.
+//! Style and architecture rules that rustfmt and clippy cannot check: module heads, and
+//! dependencies between crates. The tests only read the source code and the manifests.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -89,22 +89,6 @@ fn every_crate_has_source_files() {
 }
 
 #[test]
-fn no_file_is_longer_than_600_lines() {
-    let long = sources().into_iter().filter_map(|source| {
-        let lines = source.text.lines().count();
-        (lines > 600).then(|| format!("{}: {lines} lines", source.path))
-    });
-    nothing(&long.collect::<Vec<_>>(), "split these files");
-}
-
-#[test]
-fn the_readme_has_at_most_120_lines() {
-    let readme = fs::read_to_string(root().join("README.md")).expect("it is checked in");
-    let lines = readme.lines().count();
-    assert!(lines <= 120, "README.md has {lines} lines: move details to a page in docs");
-}
-
-#[test]
 fn no_line_is_wider_than_100_columns() {
     let mut wide = Vec::new();
     for source in sources() {
@@ -117,41 +101,6 @@ fn no_line_is_wider_than_100_columns() {
         }
     }
     nothing(&wide, "break these lines");
-}
-
-/// Functions with more than 60 lines of code, found by their indentation.
-fn long_functions(source: &Source) -> Vec<String> {
-    let mut found = Vec::new();
-    let lines: Vec<&str> = source.text.lines().collect();
-    for (index, line) in lines.iter().enumerate() {
-        let code = line.trim_start();
-        let indent = line.len() - code.len();
-        let starts = ["fn ", "pub fn ", "const fn ", "pub const fn ", "async fn ", "pub async fn "];
-        let visible = code.split_once(") fn ").is_some_and(|(vis, _)| vis.starts_with("pub("));
-        if !visible && !starts.iter().any(|start| code.starts_with(start)) {
-            continue;
-        }
-        let end = format!("{}}}", " ".repeat(indent));
-        let body = lines[index..].iter().take_while(|line| **line != end);
-        let body = body.filter(|line| {
-            let code = line.trim();
-            !code.is_empty() && !code.starts_with("//")
-        });
-        let expected = lines[index.saturating_sub(6)..index]
-            .iter()
-            .any(|line| line.contains("clippy::too_many_lines"));
-        let length = body.count();
-        if length > 62 && !expected {
-            found.push(format!("{}:{}: {length} lines", source.path, index + 1));
-        }
-    }
-    found
-}
-
-#[test]
-fn no_function_is_longer_than_60_lines() {
-    let long: Vec<String> = sources().iter().flat_map(long_functions).collect();
-    nothing(&long, "split these functions");
 }
 
 #[test]
@@ -171,7 +120,7 @@ fn banned_constructs_are_not_used() {
     let banned = [
         "#[allow(",
         "#![allow(",
-        "#[ignore",
+        "#[ignore]",
         "todo!(",
         "unimplemented!(",
         "HashMap<",

@@ -9,10 +9,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use services::clones::ClonePolicy;
-use services::internal::{CONSENT, Promotions, Record, Records};
 use services::machine::{Job, Operation, Outcome};
 use services::node_agent::Input;
 use services::policy::{ClusterPolicy, Domain, Policy};
+use services::{CONSENT, LastPrimary, Promotions, Records};
 
 use crate::agents::{Agent, Running};
 use crate::witness::{self, Witness};
@@ -91,7 +91,7 @@ impl Database {
 
     /// Whether a promotion has failed, or was interrupted before its success was on the disk.
     fn has_unfinished_promotion(&self) -> bool {
-        self.disks.values().flat_map(|it| it.records.values()).any(Record::is_tentative)
+        self.disks.values().flat_map(|it| it.records.values()).any(LastPrimary::is_tentative)
     }
 
     pub(crate) fn records(&self, id: u32) -> Records {

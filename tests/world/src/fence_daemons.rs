@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use common::replica::Standing;
 use fence::domain::{self, Command, Domain, Report, Seen};
 use fence::node_agent::{Action, Claimed, Delays, Input, NodeAgent};
 use fence::plan::{Device, Method, NodePlan, Plan};
+use runtime::replica::Standing;
 
 use crate::devices::{BMC, Caller, STRIP, VALIDATION_TIMEOUT};
 use crate::group::Manager;

@@ -10,10 +10,10 @@ mod manager;
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 
-use client::internal::strict::Input;
+use client::strict::core::Input;
 use client::{GroupEvent, GroupMessage, Guarantee, Member, View, Why};
-use common::internal::replica::encode;
-use common::replica::{Shared, announce};
+use runtime::replica::rules::encode;
+use runtime::replica::{Shared, announce};
 
 pub(crate) use self::manager::Manager;
 use crate::ring::Ring;

@@ -11,7 +11,7 @@
 
 mod world;
 
-use common::planted::plant;
+use runtime::planted::plant;
 
 use self::world::World;
 

@@ -1,10 +1,10 @@
 //! Runs `rgmanager` on each simulated host, with the fencing proofs that it gets from `fenced`.
 
-use common::replica::{Shared, Standing};
-use services::internal::{Message, Promotions};
+use runtime::replica::{Shared, Standing};
 use services::machine::{LocalState, Operation, Phase, Request, Services, Ticket};
 use services::node_agent::{Action, Input, NodeAgent};
 use services::proof::{lost, proofs, unguarded};
+use services::{Message, Promotions};
 
 use crate::devices::Caller;
 use crate::hosts::NEVER;
@@ -111,7 +111,7 @@ impl World {
     pub(crate) fn switched_for(&mut self, id: u32, node: u32, stays: bool) {
         let host = self.hosts.get_mut(&id).expect("it exists");
         if let Some(node_agent) = &mut host.manager.node_agent {
-            services::internal::set_fenced_in_vain(node_agent, node, stays);
+            services::set_fenced_in_vain(node_agent, node, stays);
         }
         self.fenced_for(id, node, stays.then(|| fence::domain::STILL_MEMBER.to_owned()));
     }

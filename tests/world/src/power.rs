@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use fence::internal::Trust;
+use fence::Trust;
 use fence::node_agent::Input;
 use fence::plan::{Agents, Device, Method, NodePlan};
 

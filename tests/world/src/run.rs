@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use common::planted::plant;
+use runtime::planted::plant;
 
 use crate::databases::FIRST_SEED;
 use crate::scripts::{self, SCRIPTS};

@@ -8,10 +8,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use common::replica::Standing;
 use fence::watchdog::feeder::Feeder;
 use fence::watchdog::judge::Judge;
 use fence::watchdog::table::{Command, Table};
+use runtime::replica::Standing;
 
 use crate::group::Group;
 use crate::hosts::NEVER;

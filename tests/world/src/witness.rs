@@ -4,8 +4,8 @@
 
 use std::collections::BTreeMap;
 
-use common::internal::witness::{Request, View};
-use services::internal::Promotions;
+use runtime::witness::{Request, WitnessView};
+use services::Promotions;
 use services::node_agent::Input;
 
 use crate::voters::Voters;
@@ -22,7 +22,7 @@ pub(crate) struct Witness {
     voters: Voters,
     /// The requests of each manager that have not arrived yet.
     pub(crate) requests: BTreeMap<u32, Vec<Request>>,
-    views: BTreeMap<u32, View>,
+    views: BTreeMap<u32, WitnessView>,
     pub(crate) next_at: u64,
     /// For each primary and other host: the first and the last time of an interval in which the
     /// loss of that host's instance could be noted.

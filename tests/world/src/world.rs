@@ -6,25 +6,23 @@ use std::fmt::Arguments;
 use std::panic::resume_unwind;
 use std::time::Duration;
 
-use common::now::Now;
 use fence::domain::Domain;
-use services::internal::Replicated;
+use runtime::now::Now;
+use services::Replicated;
 use services::policy::ClusterPolicy;
 
-use crate::configurations;
 use crate::databases::{self, Database};
 use crate::devices::Call;
 use crate::faults::Theme;
 use crate::group::Group;
 use crate::hangs::{self, Hang};
 use crate::hosts::Host;
-use crate::left_out;
 use crate::oracle::Ledger;
 use crate::power::PowerStates;
 use crate::ring::Ring;
-use crate::scripts;
 use crate::stalls::Stall;
 use crate::watchdogs::{self, Watchdogs};
+use crate::{configurations, left_out, scripts};
 
 /// End of the start phase, end of the fault phase, and length of the recovery phase, in
 /// milliseconds.

@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use confdb::edit::Document;
 use confdb::edit::own_file::{self, Separated};
-use host::internal::file::{open_lock, replace_with, with_suffix};
+use os::file::{open_lock, replace_with, with_suffix};
 use rustix::fs::{FlockOperation, flock};
 
 use super::Failure;

@@ -20,7 +20,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use confdb::load::{Configuration, configuration};
-use health::internal::{Code, CodedProblem};
+use health::{Code, CodedProblem};
 use nix::sys::signal::{SigSet, Signal};
 use rustix::fs::FlockOperation::NonBlockingLockExclusive;
 use rustix::fs::flock;
@@ -92,7 +92,7 @@ impl Session<'_, '_, '_> {
             });
         }
         // A user without access to the file takes no lock here. The steps still take theirs.
-        let lock = host::internal::file::open_lock(LOCK.as_ref()).ok();
+        let lock = os::file::open_lock(LOCK.as_ref()).ok();
         if lock
             .as_ref()
             .is_some_and(|it| flock(it, NonBlockingLockExclusive) == Err(Errno::WOULDBLOCK))

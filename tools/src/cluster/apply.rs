@@ -12,7 +12,6 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use api::{Goal, Operation};
 use clap::Args;
 use confdb::boolean::parse_bool;
 use confdb::cluster::alerts;
@@ -22,9 +21,9 @@ use confdb::edit::{Document, EditError, Element};
 use confdb::load::{Configuration, configuration};
 use confdb::resources::TOP_LEVEL;
 use confdb::{Handle, Problem, Tree};
+use control::{Goal, Operation};
 use health::Remedy;
-use text::internal::password;
-use text::quote;
+use text::{password, quote};
 
 use super::access::AccessList;
 use super::backend::RealCluster;

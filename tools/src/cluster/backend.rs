@@ -4,10 +4,9 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use api::internal::common_rules;
-use api::{Code, Facts, Managers, Operation, Unknown};
 use client::{Connection, Error, NodeState, Step};
 use confdb::load::configuration;
+use control::{Code, Facts, Managers, Operation, Unknown, common_rules};
 
 use super::edit::Editor;
 use super::execute::{FailedStep, run_tasks};

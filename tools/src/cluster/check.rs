@@ -11,9 +11,9 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use api::Unknown;
 use confdb::load::Configuration;
-use health::internal::hang_remedy;
+use control::Unknown;
+use health::hang_remedy;
 
 use super::backend::{Backend, Inspect, RealCluster};
 use super::collect::{self, Unreached, apply_corosync_conf, request};
@@ -232,7 +232,7 @@ pub(super) fn stopped_services(cluster: &dyn Backend) -> Vec<Finding> {
     };
     let services = view.services.services().iter();
     let down = services.filter(|(name, it)| {
-        it.phase == api::Phase::Failed
+        it.phase == control::Phase::Failed
             || live::is_due(view, name, it) && !live::is_running(view, name, it)
     });
     let finding = |(name, _): (&String, _)| {

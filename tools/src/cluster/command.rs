@@ -5,8 +5,8 @@
 
 use std::io;
 
-use api::Operation;
-use api::forecast::Effect;
+use control::Operation;
+use control::forecast::Effect;
 
 use super::backend::Inspect;
 use super::condition::Condition;

@@ -5,10 +5,9 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use api::forecast::jobs;
-use api::internal::{Job, Verdict, check_verdict, may_change, stray};
-use api::{Facts, Goal, Phase, ServiceRecord, ServiceView, Unknown};
 use client::NodeState;
+use control::forecast::jobs;
+use control::{CheckOutcome, Facts, Goal, Job, Phase, ServiceRecord, ServiceView, Unknown};
 
 use super::doubt::{Doubt, Doubts};
 use super::finding::list;
@@ -117,7 +116,7 @@ impl Condition {
             Self::SecondariesReady => {
                 let view = view()?;
                 current(facts, view)?;
-                let unsettled = api::internal::unsettled(&view.services);
+                let unsettled = view.services.unsettled();
                 pending_if(view.acting && !unsettled.is_empty(), list(&unsettled))
             }
             Self::Running(names) => running(facts, view()?, names),
@@ -134,7 +133,8 @@ impl Condition {
                 let late = nodes.iter().find(|node| !is_managed(view, node));
                 let hint = |it| format!("on {}: systemctl status rgmanager", text::quote(it));
                 late.map_or(Ok(()), |node| Err(Unmet::Pending(hint(node))))?;
-                let is_probing = |node: &&String| api::forecast::is_probing(&view.services, node);
+                let is_probing =
+                    |node: &&String| control::forecast::is_probing(&view.services, node);
                 let probing: Vec<String> = nodes.iter().filter(is_probing).cloned().collect();
                 pending_if(!probing.is_empty(), format!("the probes on {}", list(&probing)))
             }
@@ -175,7 +175,7 @@ fn at_rest(facts: &Facts, view: &ServiceView, names: &[String]) -> Result<(), Un
     settled(facts, view, names)?;
     let answers = |id| view.acting && !view.services.unresponsive().contains(&id);
     let changing = view.services.services().iter().find(|(name, it)| {
-        may_change(&view.services, name)
+        view.services.may_change(name)
             && it.owner.is_some_and(answers)
             && (names.is_empty() || names.contains(name))
     });
@@ -216,7 +216,7 @@ fn running(facts: &Facts, view: &ServiceView, names: &[String]) -> Result<(), Un
             return Err(Unmet::Pending(format!("rgmanager does not answer on {node}")));
         }
         let mut all = names.iter().flat_map(|name| parts(view, name));
-        if let Some((name, _)) = all.find(|(name, _)| may_change(&view.services, name)) {
+        if let Some((name, _)) = all.find(|(name, _)| view.services.may_change(name)) {
             return Err(Unmet::Pending(being_changed(name)));
         }
         probed(view, names)?;
@@ -258,7 +258,7 @@ fn probed(view: &ServiceView, names: &[String]) -> Result<(), Unmet> {
 
 /// Whether a node could not stop its copy of a service that it does not own.
 pub(super) fn has_stuck_copy(view: &ServiceView, node: &str) -> bool {
-    let mut copies = view.services.services().keys().filter_map(|it| stray(&view.services, it));
+    let mut copies = view.services.services().keys().filter_map(|it| view.services.stray(it));
     copies.any(|it| it.node == node && it.error.is_some())
 }
 
@@ -268,7 +268,7 @@ fn no_remains(view: &ServiceView, service: &str) -> Result<(), Unmet> {
         if record.phase == Phase::Failed {
             return Err(Unmet::Failed(what));
         }
-        if let Some(copy) = stray(&view.services, name) {
+        if let Some(copy) = view.services.stray(name) {
             let what = format!("{name} is removed, but may still run on {}", copy.node);
             let failed = copy.error.map(|error| Unmet::Failed(format!("{what}: {error}")));
             return Err(failed.unwrap_or(Unmet::Pending(what)));
@@ -282,7 +282,7 @@ fn no_remains(view: &ServiceView, service: &str) -> Result<(), Unmet> {
 fn single(facts: &Facts, view: &ServiceView, names: &[String]) -> Result<(), Unmet> {
     let all = names.iter().flat_map(|name| parts(view, name));
     let mut due = all.filter(|(name, it)| is_due(view, name, it));
-    let found = due.find_map(|(name, _)| Some((name, stray(&view.services, name)?)));
+    let found = due.find_map(|(name, _)| Some((name, view.services.stray(name)?)));
     let Some((name, copy)) = found else { return Ok(()) };
     let what = format!("{name} may also run on {}", copy.node);
     let is_fenced = being_fenced(facts).any(|id| view.services.policies().name(id) == copy.node);
@@ -301,8 +301,8 @@ fn resumed(
     settled(facts, view, names)?;
     let is_open = |name: &&String| {
         !failing.contains(name)
-            || check_verdict(&view.services, name) == Some(Verdict::Pending)
-            || may_change(&view.services, name)
+            || view.services.check_verdict(name) == Some(CheckOutcome::Pending)
+            || view.services.may_change(name)
             || parts(view, name).any(|(name, it)| !is_running(view, name, it))
     };
     running(facts, view, &names.iter().filter(is_open).cloned().collect::<Vec<_>>())
@@ -310,10 +310,10 @@ fn resumed(
 
 /// A service with a failed check that is still running will not be recovered.
 fn passes_checks(view: &ServiceView, name: &str, record: &ServiceRecord) -> Result<(), Unmet> {
-    match check_verdict(&view.services, name).filter(|_| is_due(view, name, record)) {
-        None | Some(Verdict::Passes) => Ok(()),
-        Some(Verdict::Pending) => Err(Unmet::Pending(format!("the checks of {name}"))),
-        Some(Verdict::Unknown(why) | Verdict::Fails(why)) => {
+    match view.services.check_verdict(name).filter(|_| is_due(view, name, record)) {
+        None | Some(CheckOutcome::Passes) => Ok(()),
+        Some(CheckOutcome::Pending) => Err(Unmet::Pending(format!("the checks of {name}"))),
+        Some(CheckOutcome::Unknown(why) | CheckOutcome::Fails(why)) => {
             Err(Unmet::Failed(format!("{name} runs, but does not pass {why}")))
         }
     }
@@ -334,7 +334,7 @@ fn is_busy(facts: &Facts, view: &ServiceView) -> bool {
     current(facts, view).is_err()
         || being_fenced(facts).any(|id| services.awaits(id))
         || services.present().any(is_arriving)
-        || view.acting && api::internal::awaits_evidence(services)
+        || view.acting && services.awaits_evidence()
         || view.acting && !jobs(services).is_empty()
 }
 

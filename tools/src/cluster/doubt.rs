@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use api::forecast::jobs;
-use api::internal::{
-    Caveat, Job, LocalState, Verdict, caveat, check_verdict, missing_part_problem, stray_problem,
+use control::forecast::jobs;
+use control::{
+    Caveat, CheckOutcome, Facts, Job, LocalState, Operation, Phase, ServiceRecord, ServiceView,
+    missing_part_problem, stray_problem,
 };
-use api::{Facts, Operation, Phase, ServiceRecord, ServiceView};
 use health::Remedy;
 
 use super::command::Step;
@@ -70,10 +70,10 @@ impl<'v> Doubts<'v> {
         } else if record.frozen {
             Some(Doubt::Frozen)
         } else if record.unanswered.is_empty() {
-            match check_verdict(services, name)? {
-                Verdict::Passes => None,
-                Verdict::Pending => Some(Doubt::OpenCheck),
-                Verdict::Fails(_) | Verdict::Unknown(_) => Some(Doubt::FailedCheck),
+            match services.check_verdict(name)? {
+                CheckOutcome::Passes => None,
+                CheckOutcome::Pending => Some(Doubt::OpenCheck),
+                CheckOutcome::Fails(_) | CheckOutcome::Unknown(_) => Some(Doubt::FailedCheck),
             }
         } else {
             Some(Doubt::FailedCheck)
@@ -149,7 +149,7 @@ pub(super) fn check_caveats(name: String, operation: Operation) -> Step {
             _ => return Ok(vec![warn_of_unknown(&facts)]),
         };
         let names = Vec::from_iter(parts(view, &name).map(|(part, _)| part.clone()));
-        let Some(caveat) = caveat(view, &names, operation) else { return Ok(Vec::new()) };
+        let Some(caveat) = view.caveat(&names, operation) else { return Ok(Vec::new()) };
         let (here, what, remedy) = ([facts.here()], caveat.to_string(), caveat.remedy());
         match caveat {
             Caveat::MayRun(_) | Caveat::NotStopped(_) | Caveat::Runs(_) => {

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Duration;
 
-use api::Facts;
+use control::Facts;
 
 use confdb::load::configuration;
 use confdb::load::normalize::normalize;

@@ -5,9 +5,9 @@
 //! and every source of the configuration, and if the command is interrupted, the node returns to
 //! service with its next start. `cluster standby` is for longer absences.
 
-use api::forecast::Change;
-use api::{Facts, ServiceView, Unknown};
 use client::Node;
+use control::forecast::Change;
+use control::{Facts, ServiceView, Unknown};
 use text::quote;
 
 use super::backend::Inspect;

@@ -345,7 +345,7 @@ pub(super) fn findings(
     refuses: impl Fn(&Problem) -> bool,
 ) -> Vec<Finding> {
     // These are no errors only so that a node with such a configuration still starts.
-    let excess = confdb::internal::excess_fencing(tree).into_iter();
+    let excess = confdb::cluster::fencing::limits::excess_fencing(tree).into_iter();
     let excess: Vec<String> = excess.map(|it| tree.path(it).to_string()).collect();
     let finding = |problem: Problem| {
         let is_wrong = problem.severity == Severity::Error

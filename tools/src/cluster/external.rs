@@ -19,7 +19,7 @@ impl Program {
         let Self(name, remedy) = *self;
         let why = Command::new(name).args(json.then_some("--json")).args(arguments).exec();
         if why.kind() == ErrorKind::NotFound {
-            return io::Error::other(text::internal::for_this_system(remedy));
+            return io::Error::other(text::for_this_system(remedy));
         }
         io::Error::other(format!("cannot start {name}: {why}"))
     }

@@ -16,11 +16,10 @@ use std::sync::OnceLock;
 
 use agents::metadata::Parameter;
 use confdb::Tree;
+use confdb::cluster::fencing::off::{self, Off};
 use confdb::cluster::fencing::trust::TRUST_STATUS;
-use confdb::internal::off::{self, Off};
 use serde_json::json;
-use text::internal::password;
-use text::quote;
+use text::{password, quote};
 
 use self::agent::Agent;
 use self::options::{DeviceOptions, FenceCommand};
@@ -72,7 +71,7 @@ impl Session<'_, '_, '_> {
             }
             FenceCommand::Check => self.check_devices(),
             FenceCommand::History => self.fence_history(),
-            FenceCommand::Watch => Err(api::questions::watch_power().into()),
+            FenceCommand::Watch => Err(control::questions::watch_power().into()),
         }
     }
 
@@ -147,7 +146,7 @@ pub(super) fn ignored_trust(tree: &Tree) -> Vec<Finding> {
         Finding::warning(&nodes, what, "remove the attribute: release 0.4 may still follow it")
     };
     // Without open files, the test of the devices reports the error.
-    api::internal::ignored_trust(tree).unwrap_or_default().into_iter().map(finding).collect()
+    control::ignored_trust(tree).unwrap_or_default().into_iter().map(finding).collect()
 }
 
 fn add<'a>(

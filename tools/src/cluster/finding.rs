@@ -30,7 +30,7 @@ impl Finding {
         remedy: impl Into<String>,
     ) -> Self {
         let nodes = nodes.into_iter().map(|node| node.to_string()).collect();
-        let remedy = text::internal::for_this_system(&remedy.into());
+        let remedy = text::for_this_system(&remedy.into());
         Self { level: Level::Problem, nodes, what: what.into(), remedy }
     }
 

@@ -8,12 +8,10 @@ pub(crate) mod config;
 pub(super) mod handover;
 mod releases;
 
-use api::forecast::{Change, Effect, EffectKind, forecast};
-use api::internal::stray_problem;
-use api::{Code, Facts, Operation, Phase, ServiceView, Unknown};
 use client::{Node, NodeState};
-use health::Remedy;
-use health::internal::hang_remedy;
+use control::forecast::{Change, Effect, EffectKind, forecast};
+use control::{Code, Facts, Operation, Phase, ServiceView, Unknown, stray_problem};
+use health::{Remedy, hang_remedy};
 use text::quote;
 
 use super::backend::Inspect;
@@ -246,7 +244,7 @@ pub(super) fn await_earlier_run(facts: &Facts) -> Vec<Step> {
 
 /// Warnings about services that no node could start. An earlier run may have moved them.
 pub(super) fn failed_starts(facts: &Facts, view: &ServiceView) -> Vec<Finding> {
-    let failed = view.services.services().iter().filter(|(_, it)| it.goal == api::Goal::Pause);
+    let failed = view.services.services().iter().filter(|(_, it)| it.goal == control::Goal::Pause);
     failed
         .map(|(name, _)| Finding::warning([facts.here()], describe(view, name), show_command(name)))
         .collect()

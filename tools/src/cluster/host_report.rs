@@ -7,8 +7,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-pub(super) use api::questions::{DeviceCheck as FenceCheck, MemoryRootProblem};
 use confdb::Configuration;
+pub(super) use control::questions::{DeviceCheck as FenceCheck, MemoryRootProblem};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 

@@ -9,11 +9,11 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use api::{FenceRequest, Managers, ServiceRequest};
 use client::names::look_up;
 use confdb::cluster::ring::Key;
 use confdb::edit::Document;
 use confdb::load::corosync;
+use control::{FenceRequest, Managers, ServiceRequest};
 
 use super::access::ring::stored_keys;
 use super::host_report::{
@@ -79,10 +79,10 @@ pub(super) fn inspect(request: &ReportRequest, environment: &Environment) -> Hos
         alerts_installed: Some(is_installed("cluster-monitor")),
         qdiskd_installed: Some(is_installed("qdiskd")),
         witness_installed: Some(is_installed("cluster-witness")),
-        witness_runs: managers.is_running::<api::internal::vote::Request>(),
+        witness_runs: managers.is_running::<control::vote::Request>(),
         dlm_tcp: super::diagnosis::dlm::uses_tcp(),
         fencing: Vec::new(),
-        memory_root: api::questions::memory_root(),
+        memory_root: control::questions::memory_root(),
         engine: request.engine.then(|| engine::report(environment, request.keeps_engine)),
         unwritable: DIRECTORIES.iter().filter_map(|path| unwritable(path)).collect(),
         // Read last, because the other values may take a while. The clock offset is measured with

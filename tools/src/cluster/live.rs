@@ -1,8 +1,7 @@
 //! Finds nodes and services in the facts of the running cluster, and describes them.
 
-use api::internal::after_all_jobs;
-use api::{Facts, Goal, Phase, ServiceRecord, ServiceView};
 use client::{Node, NodeState};
+use control::{Facts, Goal, Phase, ServiceRecord, ServiceView};
 use health::Remedy;
 use health::services::split_instance;
 
@@ -67,7 +66,7 @@ pub(super) fn query(
 pub(super) fn require<'r, V>(
     facts: &Facts,
     manager: &str,
-    reply: &'r Result<V, api::Unknown>,
+    reply: &'r Result<V, control::Unknown>,
 ) -> Result<&'r V, Finding> {
     let remedy = "run this on a node where it works";
     reply
@@ -131,7 +130,7 @@ pub(super) fn is_due(view: &ServiceView, name: &str, record: &ServiceRecord) -> 
 
 /// The services that do not run yet, and will when the jobs of `rgmanager` are done.
 pub(super) fn underway(view: &ServiceView) -> Vec<String> {
-    let after = after_all_jobs(&view.services);
+    let after = view.services.after_all_jobs();
     let starts =
         |name: &str| after.services().get(name).is_some_and(|it| it.phase == Phase::Started);
     let found =

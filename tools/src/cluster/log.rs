@@ -3,8 +3,10 @@
 
 use std::collections::BTreeSet;
 
-use api::internal::{FENCING_LOG, HostPaths, LogEntry, SERVICE_LOG, log_entry, read_events};
-use api::{Facts, FenceView, Unknown};
+use control::{
+    FENCING_LOG, Facts, FenceView, HostPaths, LogEntry, SERVICE_LOG, Unknown, log_entry,
+    read_events,
+};
 use jiff::tz::TimeZone;
 use serde::Serialize;
 use serde_json::json;

@@ -3,10 +3,9 @@
 
 use std::collections::BTreeSet;
 
-use api::forecast::Change;
-use api::internal::{Verdict, check_verdict};
-use api::{Facts, Goal, Phase, ServiceView};
 use confdb::directory::names;
+use control::forecast::Change;
+use control::{CheckOutcome, Facts, Goal, Phase, ServiceView};
 use text::quote;
 
 use super::backend::{Inspect, Source};
@@ -196,9 +195,9 @@ fn waiting_to_start(view: &ServiceView) -> BTreeSet<String> {
 
 /// The health check that a service does not pass, with the reason.
 fn failed_check(view: &ServiceView, name: &str) -> Option<String> {
-    match check_verdict(&view.services, name)? {
-        Verdict::Unknown(why) | Verdict::Fails(why) => Some(why),
-        Verdict::Passes | Verdict::Pending => None,
+    match view.services.check_verdict(name)? {
+        CheckOutcome::Unknown(why) | CheckOutcome::Fails(why) => Some(why),
+        CheckOutcome::Passes | CheckOutcome::Pending => None,
     }
 }
 

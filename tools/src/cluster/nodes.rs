@@ -3,8 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use api::forecast::Change;
 use confdb::load::Configuration;
+use control::forecast::Change;
 use text::quote;
 
 use super::access::ssh::Survey;

@@ -5,7 +5,7 @@
 
 use std::io;
 
-use api::{Managers, Unknown, questions};
+use control::{Managers, Unknown, questions};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};

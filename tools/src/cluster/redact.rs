@@ -2,9 +2,7 @@
 
 use confdb::Handle;
 use confdb::edit::Document;
-use text::internal::secrets::{
-    HIDDEN, Secrets, has_secret, hide_entities, inside, is_secret_name, redact,
-};
+use text::secrets::{HIDDEN, Secrets, has_secret, hide_entities, inside, is_secret_name, redact};
 
 use super::CONF;
 use super::edit::{descendants, value};

@@ -11,8 +11,8 @@ mod reload;
 pub(super) mod resource;
 pub(super) mod verbs;
 
-use api::{Goal, Operation};
 use confdb::{Handle, Tree};
+use control::{Goal, Operation};
 use serde_json::json;
 
 use self::options::{ServiceCommand, Target};
@@ -23,10 +23,9 @@ use super::condition::Condition;
 use super::draft::Draft;
 use super::edit::{descendants, value};
 use super::finding::Finding;
-use super::gate;
 use super::gate::config::Words;
 use super::gate::handover::{check_stoppable, refuse_new_failures};
-use super::{Session, live};
+use super::{Session, gate, live};
 
 impl Session<'_, '_, '_> {
     pub(super) fn service(&mut self, command: &ServiceCommand) -> Status {

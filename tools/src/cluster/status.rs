@@ -10,9 +10,11 @@ use std::io::{self, Write};
 use client::picture::{is_there, several};
 use client::{Connection, Error, Link};
 use health::access::no_key_warning;
-use health::internal::{Code, CodedProblem, MoreFacts, headline, node_state};
 use health::nodes::has_failed;
-use health::{Facts, FencedNode, Headline, Service, Severity, Times, duration};
+use health::{
+    Code, CodedProblem, Facts, FencedNode, Headline, MoreFacts, Service, Severity, Times, duration,
+    headline, node_state,
+};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use serde_json::{Value, json};
@@ -90,7 +92,7 @@ fn corosync() -> Option<Overview> {
 fn without_daemon(why: &Error) -> Vec<CodedProblem> {
     let (environment, why) = (loader::Environment::from_env(), why.to_string());
     let facts = Facts { away: Some((&why, None)), ..Facts::default() };
-    let mut problems = health::internal::problems(&facts, &MoreFacts::default());
+    let mut problems = health::problems(&facts, &MoreFacts::default());
     let is_node = environment.file().exists() || uses_corosync_conf(&environment);
     if !is_node && !environment.uses_directory() {
         problems.iter_mut().for_each(|it| it.problem.remedy = no_cluster());

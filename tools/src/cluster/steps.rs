@@ -8,8 +8,8 @@ use std::fmt;
 use std::io::Write;
 use std::time::{Duration, Instant};
 
-use api::questions::resource_changes;
-use api::{Code, Facts, Operation, Unknown};
+use control::questions::resource_changes;
+use control::{Code, Facts, Operation, Unknown};
 use serde_json::json;
 use text::printable_lines;
 

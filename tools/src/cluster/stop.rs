@@ -6,9 +6,9 @@
 //! would react to that. With the last resource manager, locks and stops are forgotten. After an
 //! interruption, `cluster start --all` undoes both; services that were disabled before stay so.
 
-use api::forecast::{Change, forecast};
-use api::{Facts, Goal, Operation, Phase, ServiceRecord, Unknown};
 use client::NodeState;
+use control::forecast::{Change, forecast};
+use control::{Facts, Goal, Operation, Phase, ServiceRecord, Unknown};
 use health::services::split_instance;
 use text::quote;
 

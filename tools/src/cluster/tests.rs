@@ -7,10 +7,10 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use api::forecast::{jobs, policy};
-use api::{Code, Facts, Operation, ServiceView, Unknown};
 use client::NodeState;
 use client::picture::Picture;
+use control::forecast::{jobs, policy};
+use control::{Code, Facts, Operation, ServiceView, Unknown};
 use services::machine::{Command, Done, Job, Outcome, Request, Services, Ticket};
 
 use super::backend::{Backend, Inspect, Source};

@@ -6,8 +6,7 @@ use std::path::Path;
 use client::corosync::CorosyncState;
 use client::picture::Picture;
 use client::{Connection, Error, HistoryEvent};
-use health::internal::{CodedProblem, MoreFacts, without_codes};
-use health::{Facts, Problem, Severity};
+use health::{CodedProblem, Facts, MoreFacts, Problem, Severity};
 use jiff::Timestamp;
 
 use super::line::Line;
@@ -34,12 +33,12 @@ pub(crate) struct Overview {
 impl Overview {
     /// Queries the daemon at `socket`, and the managers.
     pub(crate) fn query(daemon: &mut Connection, socket: &Path) -> Result<Self, Error> {
-        let facts = api::Facts::collect(daemon, &api::Managers::beside(socket))?;
+        let facts = control::Facts::collect(daemon, &control::Managers::beside(socket))?;
         let assessment = facts.assess(Timestamp::now().as_second());
         let managers = Managers::of(&facts, &assessment, managers::warnings(daemon));
-        let problems = api::internal::problems(&assessment).to_vec();
-        let has_pacemaker = !api::internal::pacemaker_nodes(&facts).is_empty();
-        let witness = api::internal::witness_of(&facts).map(|it| it.summary(&facts.picture));
+        let problems = assessment.problems().to_vec();
+        let has_pacemaker = !facts.pacemaker_nodes().is_empty();
+        let witness = facts.witness().map(|it| it.summary(&facts.picture));
         let view = ClusterView { picture: facts.picture, history: facts.history, managers };
         Ok(Self { view, problems, has_pacemaker, witness })
     }
@@ -47,7 +46,7 @@ impl Overview {
     /// See [`ClusterView::corosync`].
     pub(crate) fn corosync() -> Option<Self> {
         let view = ClusterView::corosync()?;
-        let problems = health::internal::problems(&view.facts(), &MoreFacts::default());
+        let problems = health::problems(&view.facts(), &MoreFacts::default());
         Some(Self { view, problems, has_pacemaker: false, witness: None })
     }
 }
@@ -73,14 +72,14 @@ impl ClusterView {
     pub fn with_problems(
         daemon: &mut Connection,
         socket: &Path,
-    ) -> Result<(Self, Vec<Problem>), Error> {
-        Overview::query(daemon, socket).map(|it| (it.view, without_codes(&it.problems)))
+    ) -> Result<(Self, Vec<CodedProblem>), Error> {
+        Overview::query(daemon, socket).map(|it| (it.view, it.problems))
     }
 
     /// Like [`ClusterView::corosync`], with all problems.
     #[must_use]
-    pub fn corosync_with_problems() -> Option<(Self, Vec<Problem>)> {
-        Overview::corosync().map(|it| (it.view, without_codes(&it.problems)))
+    pub fn corosync_with_problems() -> Option<(Self, Vec<CodedProblem>)> {
+        Overview::corosync().map(|it| (it.view, it.problems))
     }
 
     /// The state of a host that runs Corosync, as far as its tools report it. `None` if it does

@@ -68,7 +68,7 @@ fn request_leave(
     daemon: &mut Connection,
     deadline: Option<Instant>,
 ) -> Result<(), Error> {
-    daemon.set_patience(deadline.map(|at| at.saturating_duration_since(Instant::now())));
+    daemon.set_reply_timeout(deadline.map(|at| at.saturating_duration_since(Instant::now())));
     daemon.leave(options.remove, options.force)
 }
 

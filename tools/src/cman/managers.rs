@@ -6,11 +6,11 @@
 use std::io::{self, Write};
 use std::path::Path;
 
-use api::{Assessment, Facts};
 use client::Connection;
 use client::map::{Map, Value};
 use client::picture::Picture;
 use confdb::cluster::modes::Modes;
+use control::{Assessment, Facts};
 use health::{FencedNode, MissingProgram, Service};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -55,7 +55,7 @@ pub struct FenceRecord {
 impl Managers {
     pub(super) fn of(facts: &Facts, assessment: &Assessment, warnings: Vec<String>) -> Self {
         let last = facts.fencing.as_ref().ok().and_then(|view| view.domain.history().iter().last());
-        let record = |it: &api::FenceRecord| FenceRecord {
+        let record = |it: &control::FenceRecord| FenceRecord {
             name: it.name.clone(),
             by: it.by,
             stopped: it.stopped,
@@ -81,7 +81,7 @@ pub fn query(
     _program_dir: Option<&Path>,
     picture: &Picture,
 ) -> Managers {
-    let facts = Facts::collect(daemon, &api::Managers::beside(socket));
+    let facts = Facts::collect(daemon, &control::Managers::beside(socket));
     let mut facts = facts.unwrap_or_else(|_| Facts::new(picture.clone()));
     facts.picture.clone_from(picture);
     Managers::of(&facts, &facts.assess(Timestamp::now().as_second()), warnings(daemon))
@@ -109,10 +109,10 @@ pub(super) fn warnings(daemon: &mut Connection) -> Vec<String> {
 
 /// Prints the fence domain. Fencing is optional, so without a reply of `fenced` there is none.
 pub(super) fn services(context: &Context, json: bool, out: &mut dyn Write) -> io::Result<()> {
-    let view = api::Managers::beside(&context.socket).fencing().ok();
+    let view = control::Managers::beside(&context.socket).fencing().ok();
     if !json {
-        return view.map_or(Ok(()), |view| api::print_fence_domain(&view, false, false, out));
+        return view.map_or(Ok(()), |view| control::print_fence_domain(&view, false, false, out));
     }
-    let services = view.iter().map(|view| json!({ "fence": api::fence_domain_object(view) }));
+    let services = view.iter().map(|view| json!({ "fence": control::fence_domain_object(view) }));
     print_json(out, &json!({ "services": services.collect::<Vec<_>>() }))
 }

@@ -27,7 +27,7 @@ pub(super) fn start(daemon: &mut Connection, err: &mut dyn Write) -> io::Result<
         return Ok(());
     }
     let conf = daemon.running().ok().and_then(|it| configuration("", &it.text).ok());
-    let has_store = conf.is_some_and(|it| confdb::internal::witness::of(&it.tree).is_some());
+    let has_store = conf.is_some_and(|it| confdb::witness::of(&it.tree).is_some());
     if !has_store && daemon.map_get(Map::Keys, KEY).is_err() {
         return Ok(());
     }

@@ -10,8 +10,7 @@ use std::process::Command;
 
 use client::picture::{Picture, is_there};
 use client::{Node, NodeState};
-use health::internal::{CodedProblem, without_codes};
-use health::{Problem, Service, Severity};
+use health::{CodedProblem, Service, Severity};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use serde_json::{Value, json};
@@ -45,8 +44,7 @@ pub(super) fn run(
     if options.json {
         return Ok(print_json(out, &object(&view, &problems, witness.is_some()))?);
     }
-    let shown =
-        lines_with(&view, &without_codes(&problems), &context.zone, Timestamp::now().as_second());
+    let shown = lines(&view, &problems, &context.zone, Timestamp::now().as_second());
     Ok(shown.iter().try_for_each(|line| writeln!(out, "{}", line.text))?)
 }
 
@@ -59,7 +57,7 @@ fn exec_cman_top(context: &Context) -> Failure {
 
 pub(crate) fn object(view: &ClusterView, problems: &[CodedProblem], has_witness: bool) -> Value {
     let ClusterView { picture, managers, .. } = view;
-    let path = |path: &client::Way| {
+    let path = |path: &client::PeerPath| {
         json!({
             "id": path.node, "answers": path.answers, "copies": path.copies,
             "unheard": path.unheard, "largest_packet": path.fits,
@@ -83,15 +81,9 @@ pub(crate) fn object(view: &ClusterView, problems: &[CodedProblem], has_witness:
 
 /// All lines of the screen, with times in this zone. `now` is the Unix time.
 #[must_use]
-pub fn lines(view: &ClusterView, zone: &TimeZone, now: i64) -> Vec<Line> {
-    lines_with(view, &health::problems(&view.facts()), zone, now)
-}
-
-/// Like [`lines`], with the problems from [`ClusterView::with_problems`].
-#[must_use]
-pub fn lines_with(
+pub fn lines(
     view: &ClusterView,
-    problems: &[Problem],
+    problems: &[CodedProblem],
     zone: &TimeZone,
     now: i64,
 ) -> Vec<Line> {

@@ -9,12 +9,12 @@
 
 use std::io::{self, IsTerminal, Write};
 
-use api::questions::resource_changes;
 use client::proto::Reason;
 use client::{Connection, Error, Reloaded};
 use confdb::load::configuration;
 use confdb::load::corosync::is_corosync;
 use confdb::{Problem, Severity};
+use control::questions::resource_changes;
 use serde_json::{Value, json};
 
 use super::failure::{Failure, Summary};

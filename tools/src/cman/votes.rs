@@ -8,7 +8,7 @@ use std::io::Write;
 
 use client::proto::Reason;
 use client::{Connection, Error};
-use confdb::internal::witness::MAP_KEY;
+use confdb::witness::MAP_KEY;
 use serde_json::json;
 
 use super::failure::Failure;

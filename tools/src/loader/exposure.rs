@@ -6,7 +6,7 @@ use std::path::Path;
 
 use confdb::cluster::ring::Key;
 use confdb::{Handle, Problem, Severity, Tree};
-use text::internal::secrets::has_secret;
+use text::secrets::has_secret;
 
 use super::{Defaults, LoadedConfig};
 

@@ -16,7 +16,7 @@ use ratatui::widgets::Paragraph;
 use ratatui::{DefaultTerminal, Frame};
 use tools::cman::Environment;
 
-use self::view::View;
+use self::view::Screen;
 
 const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -49,7 +49,7 @@ fn main() -> ExitCode {
         }
     }
     let ended = ratatui::try_init().and_then(|mut terminal| {
-        let ended = show(View::new(&Environment::from_env()), &mut terminal);
+        let ended = show(Screen::new(&Environment::from_env()), &mut terminal);
         ratatui::restore();
         ended
     });
@@ -62,7 +62,7 @@ fn main() -> ExitCode {
     }
 }
 
-fn show(mut view: View, terminal: &mut DefaultTerminal) -> io::Result<()> {
+fn show(mut view: Screen, terminal: &mut DefaultTerminal) -> io::Result<()> {
     let mut offset: u16 = 0;
     loop {
         view.refresh();
@@ -83,7 +83,7 @@ fn show(mut view: View, terminal: &mut DefaultTerminal) -> io::Result<()> {
 
 /// Draws the lines from `offset` on, above a status line at the bottom. Returns the offset, reduced
 /// so that the lines fill the screen.
-fn draw(view: &View, offset: u16, frame: &mut Frame<'_>) -> u16 {
+fn draw(view: &Screen, offset: u16, frame: &mut Frame<'_>) -> u16 {
     let parts = Layout::vertical([Constraint::Fill(1), Constraint::Length(1)]);
     let [body, foot] = parts.areas(frame.area());
     let lines = view.lines(body.width.into());

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use client::Connection;
-use health::Problem;
+use health::CodedProblem;
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, Zoned};
 use ratatui::style::{Color, Modifier, Style};
@@ -21,11 +21,11 @@ const REPLY_TIMEOUT: Duration = Duration::from_secs(2);
 const MAX_EVENTS: usize = 100;
 
 #[derive(Debug)]
-pub(crate) struct View {
+pub(crate) struct Screen {
     socket: PathBuf,
     daemon: Option<Connection>,
     cluster: Option<ClusterView>,
-    problems: Vec<Problem>,
+    problems: Vec<CodedProblem>,
     /// Set while the daemon does not reply.
     away: Option<String>,
     /// The newest first.
@@ -34,7 +34,7 @@ pub(crate) struct View {
     at: String,
 }
 
-impl View {
+impl Screen {
     pub(crate) fn new(environment: &Environment) -> Self {
         Self {
             socket: environment.socket(),
@@ -79,7 +79,7 @@ impl View {
     }
 
     /// Replaces the state. `first` marks the first reply of a daemon.
-    fn show(&mut self, cluster: ClusterView, problems: Vec<Problem>, first: bool) {
+    fn show(&mut self, cluster: ClusterView, problems: Vec<CodedProblem>, first: bool) {
         // A restarted daemon has no history, so a comparison would report all nodes as new.
         if let Some(before) = self.cluster.as_ref().filter(|_| !first) {
             for news in cluster.picture.news(&before.picture) {
@@ -104,7 +104,7 @@ impl View {
         }
         if let Some(cluster) = &self.cluster {
             let now = Timestamp::now().as_second();
-            lines.extend(top::lines_with(cluster, &self.problems, &TimeZone::system(), now));
+            lines.extend(top::lines(cluster, &self.problems, &TimeZone::system(), now));
         }
         lines.push(top::Line::new("", false));
         lines.extend(self.events.iter().map(|event| top::Line::new(event, false)));

@@ -236,7 +236,7 @@ fn address(from: IpAddr) -> NodeAddress {
 mod tests {
     use std::mem::offset_of;
 
-    use client::Way;
+    use client::PeerPath;
 
     use super::*;
 
@@ -294,7 +294,7 @@ mod tests {
         let rows = [node(1, NodeState::Member, &here), node(2, NodeState::Member, &there)];
         // Packets of the other node arrive on both links.
         let link = |number, works| {
-            let status = Way {
+            let status = PeerPath {
                 node: 2,
                 answers: works,
                 copies: false,

@@ -8,7 +8,7 @@ use std::io;
 use std::path::Path;
 
 use client::{HistoryEvent, LinkEvent};
-use host::internal::file::{DEFAULT, replace_with, write_new};
+use os::file::{DEFAULT, replace_with, write_new};
 
 use crate::error::Cs;
 use crate::session::Session;

@@ -3,8 +3,8 @@
 use super::super::reader::Reader;
 use super::Voting;
 use crate::error::Fault;
-use crate::internal::witness::{address, elements, has_model};
 use crate::tree::Handle;
+use crate::witness::{address, elements, has_model};
 
 /// Checks the witness and the other quorum devices. Returns whether a witness is configured.
 pub(super) fn read(reader: &mut Reader<'_>, device: Option<Handle>) -> bool {
@@ -74,8 +74,8 @@ pub(super) fn check_votes(
 #[cfg(test)]
 mod tests {
     use crate::cluster::Cluster;
-    use crate::internal::witness::of;
     use crate::load::xml;
+    use crate::witness::of;
 
     const WITNESS: &str = r#"<witness url="http://nas/web"/>"#;
 

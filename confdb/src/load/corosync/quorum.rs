@@ -4,8 +4,8 @@
 use super::keys::{DEVICE, QUORUM, WITNESS};
 use super::translation::Translation;
 use crate::error::quoted;
-use crate::internal::witness::MODEL;
 use crate::tree::Handle;
+use crate::witness::MODEL;
 
 /// Default of `device.timeout`, milliseconds.
 const DEVICE_TIMEOUT: &str = "10000";

@@ -13,7 +13,7 @@ fn columns_are_aligned_with_their_headings() {
         screen.head()?;
         let at = begin + Duration::from_millis(131);
         let members = vec![1, 3];
-        screen.row(&View {
+        screen.row(&NodeView {
             ring: 12,
             members,
             quorate: true,
@@ -23,7 +23,7 @@ fn columns_are_aligned_with_their_headings() {
             at,
         })?;
         let members = vec![3];
-        screen.row(&View {
+        screen.row(&NodeView {
             ring: 16,
             members,
             quorate: false,

@@ -14,7 +14,7 @@ fn few_survivors_are_named_and_many_are_counted() {
 
 #[test]
 fn the_summary_distinguishes_kept_regained_and_lost_quorum() {
-    let view = |quorate| View {
+    let view = |quorate| NodeView {
         ring: 8,
         members: vec![1],
         quorate,

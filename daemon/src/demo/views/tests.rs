@@ -2,9 +2,9 @@ use std::time::Duration;
 
 use super::*;
 
-fn view(ring: u64, members: &[u32], quorate: bool) -> View {
+fn view(ring: u64, members: &[u32], quorate: bool) -> NodeView {
     let at = Instant::now();
-    View { ring, members: members.to_vec(), quorate, present: 0, needed: 0, expected: 0, at }
+    NodeView { ring, members: members.to_vec(), quorate, present: 0, needed: 0, expected: 0, at }
 }
 
 #[test]
@@ -40,7 +40,7 @@ fn a_later_quorum_verdict_keeps_the_time_of_the_membership() {
     let first = view(4, &[1], false);
     let at = first.at;
     views.note(1, first);
-    views.note(1, View { at: at + Duration::from_secs(1), ..view(4, &[1], true) });
+    views.note(1, NodeView { at: at + Duration::from_secs(1), ..view(4, &[1], true) });
     assert_eq!(views.view(1).map(|v| (v.at, v.quorate)), Some((at, true)));
 }
 

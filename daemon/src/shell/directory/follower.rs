@@ -44,7 +44,7 @@ struct Refused {
 
 /// How to react to the version found in the directory.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub(in crate::shell) struct Verdict {
+pub(in crate::shell) struct Reaction {
     /// Propose it to the cluster.
     pub(in crate::shell) propose: bool,
     /// Message for the log.
@@ -100,7 +100,7 @@ impl Follower {
         found: Edition,
         running: Edition,
         speaks: bool,
-    ) -> Verdict {
+    ) -> Reaction {
         let mut recovered = std::mem::take(&mut self.failing);
         self.missed = 0;
         if found.version >= running.version {
@@ -110,41 +110,41 @@ impl Follower {
         let text = match (has.cmp(&runs), found.digest == running.digest) {
             (core::cmp::Ordering::Less, _) => {
                 let text = format!("the directory has version {has}, the cluster runs {runs}");
-                return Verdict { propose: false, line: self.log_once(Level::WARN, text) };
+                return Reaction { propose: false, line: self.log_once(Level::WARN, text) };
             }
             (core::cmp::Ordering::Equal, false) => {
                 let text = format!(
                     "the directory has another version {has} than the cluster: raise \
                      rhcsConfig-version there"
                 );
-                return Verdict { propose: false, line: self.log_once(Level::WARN, text) };
+                return Reaction { propose: false, line: self.log_once(Level::WARN, text) };
             }
             (core::cmp::Ordering::Equal, true) if recovered => {
                 format!("the directory answers, with version {has} that is in force")
             }
             (core::cmp::Ordering::Equal, true) => {
                 self.logged = None;
-                return Verdict::default();
+                return Reaction::default();
             }
             (core::cmp::Ordering::Greater, _) if !self.following.enabled => format!(
                 "the directory has version {has}, the cluster runs {runs}: activate it with \
                  cman_tool version -r"
             ),
-            (core::cmp::Ordering::Greater, _) if !speaks => return Verdict::default(),
+            (core::cmp::Ordering::Greater, _) if !speaks => return Reaction::default(),
             (core::cmp::Ordering::Greater, _) => return self.newer(found),
         };
-        Verdict { propose: false, line: self.log_once(Level::INFO, text) }
+        Reaction { propose: false, line: self.log_once(Level::INFO, text) }
     }
 
     /// Proposes a newer version, unless it is in backoff after a refusal.
-    fn newer(&mut self, found: Edition) -> Verdict {
+    fn newer(&mut self, found: Edition) -> Reaction {
         if let Some(refused) = self.refused.as_mut().filter(|refused| refused.edition == found) {
             refused.left = refused.left.saturating_sub(1);
             if refused.left > 0 {
-                return Verdict::default();
+                return Reaction::default();
             }
         }
-        Verdict { propose: true, line: None }
+        Reaction { propose: true, line: None }
     }
 
     /// Records that the proposed version is in force.

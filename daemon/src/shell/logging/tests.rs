@@ -22,8 +22,8 @@ fn settings() -> LogSettings {
     }
 }
 
-fn record(level: Level, subsystem: &str, text: &str) -> Record {
-    Record {
+fn record(level: Level, subsystem: &str, text: &str) -> QueuedLine {
+    QueuedLine {
         at: Duration::from_secs(1),
         level,
         subsystem: subsystem.to_owned(),
@@ -66,7 +66,7 @@ fn texts(path: &Path) -> Vec<String> {
 }
 
 /// The lines that a writer with this configuration writes to its log file.
-fn written(change: impl FnOnce(&mut Plan), records: &[Record]) -> Vec<String> {
+fn written(change: impl FnOnce(&mut Plan), records: &[QueuedLine]) -> Vec<String> {
     let dir = scratch();
     let mut plan = plan(dir.path());
     change(&mut plan);

@@ -19,7 +19,7 @@ use tracing::level_filters::LevelFilter;
 use super::file_writer::FileWriter;
 use super::syslog::{Syslog, severity};
 use super::terminal::{Terminal, is_journal};
-use super::{LogCommand, Plan, Record, Shared, priority};
+use super::{LogCommand, Plan, QueuedLine, Shared, priority};
 
 /// Program name in log lines.
 pub(super) const PROGRAM: &str = "clusterd";
@@ -131,7 +131,7 @@ impl Writer {
         self.plan = plan;
     }
 
-    fn write(&mut self, record: &Record) {
+    fn write(&mut self, record: &QueuedLine) {
         let plan = Arc::clone(&self.plan);
         let settings = plan.settings(&record.subsystem);
         let time = self.time(record.at);
@@ -169,7 +169,7 @@ impl Writer {
     }
 
     fn complain(&mut self, text: String) {
-        self.write(&Record {
+        self.write(&QueuedLine {
             at: super::clock::wall(),
             level: Level::WARN,
             subsystem: "MAIN".to_owned(),
@@ -185,6 +185,6 @@ impl Writer {
 }
 
 /// Line in the format of Corosync, `[TOTEM ] text`.
-pub(super) fn body(record: &Record) -> String {
+pub(super) fn body(record: &QueuedLine) -> String {
     format!("[{:<6}] {}", record.subsystem, record.text)
 }

@@ -29,7 +29,7 @@ use confdb::edit::own_file::{self, Separated};
 use confdb::replica::edition::MAX_ACCEPTED;
 use confdb::replica::version::{has_revision, name, number, parse, rank};
 use confdb::replica::{Digest, Edition, MAX_TEXT_LEN};
-use host::internal::file::{PRIVATE, commit, replace_with, stage, sync_directory_of};
+use os::file::{PRIVATE, commit, replace_with, stage, sync_directory_of};
 use rustix::fs::{Access, access};
 
 use crate::options::{Loader, Options};

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use tokio::sync::{mpsc, watch};
 
 use super::{Done, JOBS, Job, Reload, limited};
-use crate::internal::configuration::SOURCE;
+use crate::configuration::SOURCE;
 use crate::names::Known;
 use crate::settings::Settings;
 use crate::shell::start::evaluate::{Evaluation, fits};

@@ -9,14 +9,13 @@
 //! After a start with a lower `config_version`, `corosync.highest` has the version before. The next
 //! change ranks above it, since a node that was down may still have that version.
 
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use confdb::load::corosync::common_digest;
 use confdb::replica::version::{after, has_revision, name, number, parse, rank, revised};
 use confdb::replica::{Digest, Edition};
-use host::internal::file;
+use os::file;
 
 use crate::shell::disk::{DiskError, make_dir};
 

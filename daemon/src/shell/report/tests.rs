@@ -111,7 +111,7 @@ fn a_clean_departure_is_not_logged_as_a_failure() {
 
 #[test]
 fn quorum_changes_are_logged_and_every_verdict_has_a_reason() {
-    let verdict = |quorate| Verdict {
+    let verdict = |quorate| Tally {
         quorate,
         present: quorum::Votes::new(2),
         needed: quorum::Votes::new(2),

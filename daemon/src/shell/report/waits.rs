@@ -3,7 +3,7 @@
 //! A condition never outlasts its reason: all are reset when the ring changes.
 
 use confdb::replica::output::Event;
-use quorum::Verdict;
+use quorum::Tally;
 use totem::{PauseEvent, RingId};
 
 use super::Line;
@@ -34,9 +34,9 @@ impl Waits {
             }
             Report::Silence(PauseEvent::Resumed { .. }) => self.silent = None,
             // Only members are quorate, so the cluster has admitted this node.
-            Report::Quorum(Verdict { quorate: true, .. }) => self.apart = None,
+            Report::Quorum(Tally { quorate: true, .. }) => self.apart = None,
             Report::Installed(_)
-            | Report::Quorum(Verdict { quorate: false, .. })
+            | Report::Quorum(Tally { quorate: false, .. })
             | Report::Conflict { .. }
             | Report::NoEntry { .. }
             | Report::Killed { .. }

@@ -23,7 +23,7 @@ use super::evaluate::Evaluation;
 use super::persistent_state::{PersistentState, recall};
 use super::voter::Voter;
 use super::{Lock, Prepared, StartError, announce, open};
-use crate::internal::configuration::SOURCE;
+use crate::configuration::SOURCE;
 use crate::ipc::credentials::Policy;
 use crate::ipc::listener::ListeningSocket;
 use crate::ipc::translate::context::ReplyContext;

@@ -74,7 +74,7 @@ impl Lock {
         }
         // The file is truncated only after it is locked, because it may contain the process id of
         // the current owner.
-        let file = host::internal::file::open_lock(&path).map_err(fail("open"))?;
+        let file = os::file::open_lock(&path).map_err(fail("open"))?;
         let mut lock = match Flock::lock(file, FlockArg::LockExclusiveNonblock) {
             Ok(lock) => lock,
             Err((_, Errno::EWOULDBLOCK)) => return Err(StartError::Running(path)),

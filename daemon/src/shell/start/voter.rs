@@ -13,7 +13,7 @@ use totem::NodeId;
 
 use super::evaluate::{Evaluation, for_node};
 use super::{StartError, names};
-use crate::internal::configuration::SOURCE;
+use crate::configuration::SOURCE;
 use crate::names::Known;
 use crate::net::address::AddressError;
 use crate::options::Options;

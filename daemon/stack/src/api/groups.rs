@@ -110,7 +110,7 @@ pub struct GroupList {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum GroupNotice {
     /// The membership of the group from here on.
-    View(View),
+    View(GroupView),
     /// A message, or a fragment of one.
     Message {
         /// Sender.
@@ -130,7 +130,7 @@ pub enum GroupNotice {
 
 /// Membership of a group, with the changes since the last notification.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct View {
+pub struct GroupView {
     /// Name of the group.
     pub group: Bytes,
     /// Current members, ascending.

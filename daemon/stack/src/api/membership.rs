@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use quorum::Verdict;
+use quorum::Tally;
 use totem::{Instant, NodeId, NodeSet, RingId};
 
 use super::nodes::Departure;
@@ -20,7 +20,7 @@ pub struct MembershipEvent {
     /// Nodes that left since the last event, with the reason if it is known.
     pub left: BTreeMap<NodeId, Option<Departure>>,
     /// The quorum state.
-    pub verdict: Verdict,
+    pub verdict: Tally,
 }
 
 impl MembershipEvent {

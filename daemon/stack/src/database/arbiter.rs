@@ -24,7 +24,7 @@ const MAX_PIECE: usize = LARGEST - 64;
 pub struct Arbiter {
     pub claim: Bytes,
     /// Gets the id of this node and all nodes of the ring. `None` keeps the usual rules.
-    pub judge: fn(u32, &BTreeMap<u32, Candidate>) -> Option<Verdict>,
+    pub judge: fn(u32, &BTreeMap<u32, Candidate>) -> Option<Roles>,
 }
 
 /// A node of the ring.
@@ -38,7 +38,7 @@ pub struct Candidate {
 
 /// The roles of the nodes. Each set is a subset of the previous one.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Verdict {
+pub struct Roles {
     /// The nodes of this cluster. They share the process groups.
     pub cluster: BTreeSet<u32>,
     /// The nodes that may become members, and may receive the configuration.
@@ -51,7 +51,7 @@ pub struct Verdict {
 pub(crate) struct Arbitration {
     pub(crate) arbiter: Option<Arbiter>,
     /// The verdict on the current ring.
-    verdict: Option<Verdict>,
+    verdict: Option<Roles>,
 }
 
 impl Arbitration {
@@ -87,7 +87,7 @@ impl Arbitration {
 
     /// Changes the states so that the replica, which prefers quorate nodes, follows the verdict.
     pub(super) fn apply(&self, me: NodeId, ring: &mut BTreeMap<u32, ReplicaState>) {
-        let Some(Verdict { eligible, sources, .. }) = &self.verdict else { return };
+        let Some(Roles { eligible, sources, .. }) = &self.verdict else { return };
         ring.retain(|node, _| eligible.contains(node) && eligible.contains(&me.get()));
         ring.iter_mut().for_each(|(node, state)| state.quorate = sources.contains(node));
     }

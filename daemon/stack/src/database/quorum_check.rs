@@ -6,7 +6,7 @@
 //! [guarded](confdb::replica::ProposalOptions::guarded) proposals the result holds until all
 //! members switch.
 
-use quorum::{Config, Quorum, Rivals, Verdict, Votes};
+use quorum::{Config, Quorum, Rivals, Tally, Votes};
 use totem::NodeSet;
 
 /// How refusals by [`check`] begin. The node that has proposed the version recognizes them
@@ -38,7 +38,7 @@ pub(crate) fn check(
     }
     let quorum = &quorum.with_members(able);
     let verdict = if keeps { *now } else { quorum.what_if_configured(new) };
-    let Verdict { quorate, present, needed, expected, .. } = verdict;
+    let Tally { quorate, present, needed, expected, .. } = verdict;
     if !quorate {
         return Err(format!(
             "{COSTS_QUORUM}: {needed} of {expected} votes needed, {present} present. Start more \
@@ -70,7 +70,7 @@ pub(crate) fn check_gain(quorum: &Quorum, new: &Config, keeps: bool) -> Result<(
 fn splits(
     quorum: &Quorum,
     config: &Config,
-    Verdict { present, needed, .. }: &Verdict,
+    Tally { present, needed, .. }: &Tally,
     Rivals { votes, needed: theirs }: Rivals,
 ) -> String {
     let counts_device = config.has_device() && quorum.verdict().device == Votes::ZERO;

@@ -190,7 +190,7 @@ impl Database {
         new: &Configuration,
         forced: bool,
     ) -> ProposalOptions {
-        let witness = confdb::internal::witness::of;
+        let witness = confdb::witness::of;
         let same = running.is_some_and(|it| {
             it.cluster.counts_votes_like(&new.cluster) && witness(&it.tree) == witness(&new.tree)
         });

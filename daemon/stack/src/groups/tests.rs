@@ -157,7 +157,7 @@ impl Cluster {
     /// Views that this session received: members, joined, left.
     fn views(&mut self, id: u32, session: u64) -> Vec<Changes> {
         let view = |notice: GroupNotice| match notice {
-            GroupNotice::View(View { members, joined, left, .. }) => (members, joined, left),
+            GroupNotice::View(GroupView { members, joined, left, .. }) => (members, joined, left),
             GroupNotice::Message { .. } | GroupNotice::Ring(_) => panic!("{notice:?}"),
         };
         self.notices(id, session).into_iter().map(view).collect()

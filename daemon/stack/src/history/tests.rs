@@ -1,6 +1,6 @@
 use std::collections::BTreeMap;
 
-use quorum::{DecidingRule, Verdict, Votes};
+use quorum::{DecidingRule, Tally, Votes};
 use totem::{Evidence, Instant, NodeId, NodeSet, RingId, RingSeq};
 
 use super::super::api::nodes::Departure;
@@ -21,14 +21,7 @@ fn event(second: u64, joined: &[u32], is_change: bool, quorate: bool) -> Members
         members: NodeSet::from([node(1)]),
         joined: joined.iter().copied().map(node).collect(),
         left: left.into_iter().collect::<BTreeMap<_, _>>(),
-        verdict: Verdict {
-            quorate,
-            present,
-            needed,
-            expected,
-            device,
-            why: DecidingRule::Majority,
-        },
+        verdict: Tally { quorate, present, needed, expected, device, why: DecidingRule::Majority },
     }
 }
 

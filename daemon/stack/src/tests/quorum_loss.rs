@@ -1,7 +1,7 @@
 //! Configuration changes that would cost the members their quorum, or make other nodes quorate too.
 
 use confdb::edit::batch::PathEdit;
-use quorum::Verdict;
+use quorum::Tally;
 
 use super::super::command::{TreeCommand, VoteCommand, Wanted};
 use super::super::effect::{NotReloaded, Reloaded};
@@ -98,7 +98,7 @@ fn a_node_that_waits_on_the_ring_counts_for_a_new_version() {
                 world.until("two members", |world| world.shown(id) == (2, 3, 2, 1, 2, false));
             }
             let lost = |effect: &Effect| {
-                matches!(effect, Effect::Report(Report::Quorum(Verdict { quorate: false, .. })))
+                matches!(effect, Effect::Report(Report::Quorum(Tally { quorate: false, .. })))
             };
             assert!(!world.has(1, lost), "the survivor lost its quorum");
         }

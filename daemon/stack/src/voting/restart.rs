@@ -1,8 +1,7 @@
 //! Keeps the expected votes when the members switch to a `corosync.conf` that one of them was
 //! restarted with. `database/files/restart.rs` has the protocol.
 
-use quorum::internal::restart;
-use quorum::{Config, Message, Votes};
+use quorum::{Config, Message, Votes, restart};
 use totem::NodeId;
 
 use super::Voting;

@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use quorum::{DecidingRule, Refused, Verdict, Votes, WhatIfStep};
+use quorum::{DecidingRule, Refused, Tally, Votes, WhatIfStep};
 use totem::NodeSet;
 
 use super::super::command::{DeviceCommand, SessionId};
@@ -26,16 +26,16 @@ fn states(ids: &[u32]) -> BTreeMap<NodeId, State> {
     ids.iter().map(|&id| (node(id), state.clone())).collect()
 }
 
-fn verdict(quorate: bool, present: u32) -> Verdict {
+fn verdict(quorate: bool, present: u32) -> Tally {
     let [present, needed, expected] = [present, 2, 3].map(Votes::new);
-    Verdict { quorate, present, needed, expected, device: Votes::ZERO, why: DecidingRule::Majority }
+    Tally { quorate, present, needed, expected, device: Votes::ZERO, why: DecidingRule::Majority }
 }
 
 fn take_effects(outbox: &mut Outbox) -> Vec<Effect> {
     std::iter::from_fn(|| outbox.poll()).collect()
 }
 
-fn published(verdict: Verdict) -> Effect {
+fn published(verdict: Tally) -> Effect {
     Effect::Notify { to: WATCHER, notice: Notice::Quorum(verdict) }
 }
 

@@ -84,6 +84,7 @@ fn timeouts_of_agents_may_have_units() {
 /// Agents of the Debian package fence-agents and the two of Pacemaker. `fence_ack_manual` is not an
 /// agent.
 #[tokio::test]
+#[ignore = "package fence-agents"]
 async fn all_fence_agents_of_debian_have_metadata() {
     let files = std::fs::read_dir("/usr/sbin").into_iter().flatten().flatten();
     let names = files.map(|file| file.file_name().to_string_lossy().into_owned());
@@ -93,9 +94,7 @@ async fn all_fence_agents_of_debian_have_metadata() {
         .filter(is_agent)
         .filter(|it| !["fence_tool", "fence_node"].contains(&&**it))
         .collect();
-    if !kit::need(agents.iter().any(|agent| agent == "fence_ipmilan"), "apt install fence-agents") {
-        return;
-    }
+    kit::need(agents.iter().any(|agent| agent == "fence_ipmilan"), "apt install fence-agents");
     let mut automatic = Vec::new();
     // Each agent starts a Python interpreter: run only four at a time.
     for few in agents.chunks(4) {

@@ -5,5 +5,5 @@ use std::process::ExitCode;
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {
     let arguments = std::env::args_os().skip(1).collect();
-    ExitCode::from(fence::internal::cluster_lock(arguments).await)
+    ExitCode::from(fence::cluster_lock(arguments).await)
 }

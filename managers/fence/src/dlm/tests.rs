@@ -1,4 +1,4 @@
-use super::{Lost, Membership, Verdict};
+use super::{Lost, Membership, NextStep};
 use crate::domain::{Command, Domain, Host, Proof, RULES, Report, Seen, Wait};
 use crate::shell::control::View;
 
@@ -43,18 +43,20 @@ fn confirm(view: &mut View, how: Proof, at: u64) {
 const HERE: Membership = Membership { member: true, joined: Some(5000), left: None };
 const GONE: Membership = Membership { member: false, joined: Some(5000), left: Some(FAILED) };
 
-fn is_stopped(verdict: &Verdict) -> bool {
-    matches!(verdict, Verdict::Stopped(_))
+fn is_stopped(verdict: &NextStep) -> bool {
+    matches!(verdict, NextStep::Stopped(_))
 }
 
 #[test]
 fn only_a_proof_ends_the_wait() {
     let (mut view, mut lost) = (two(), lost());
-    assert!(matches!(lost.judge(&view, HERE), Verdict::Wait(why) if why.contains("start dlm")));
-    assert!(matches!(lost.judge(&view, GONE), Verdict::Wait(why) if why.contains("notice")));
+    assert!(matches!(lost.judge(&view, HERE), NextStep::Wait(why) if why.contains("start dlm")));
+    assert!(matches!(lost.judge(&view, GONE), NextStep::Wait(why) if why.contains("notice")));
     view.domain.on_view([(1, 1)]);
     report(&mut view, 8, seen(2, false, false));
-    assert!(matches!(lost.judge(&view, GONE), Verdict::Wait(why) if why.contains("confirm node2")));
+    assert!(
+        matches!(lost.judge(&view, GONE), NextStep::Wait(why) if why.contains("confirm node2"))
+    );
     confirm(&mut view, Proof::Acknowledged, 10_005);
     assert!(is_stopped(&lost.judge(&view, GONE)));
     view.acting = false;
@@ -83,10 +85,10 @@ fn a_node_with_locks_is_fenced_without_waiting_for_a_restart_of_its_daemon() {
     let wait =
         |view: &View| view.domain.duty(1).orders.iter().map(|order| order.wait).collect::<Vec<_>>();
     assert!(matches!(wait(&view)[..], [Wait::Restart(_)]));
-    assert!(matches!(lost().judge(&view, GONE), Verdict::Return(_)));
+    assert!(matches!(lost().judge(&view, GONE), NextStep::Return(_)));
     view.domain.on_command(1, Command::NeedsReboot { node: 2 });
     assert_eq!(wait(&view), [Wait::Failure]);
-    assert!(matches!(lost().judge(&view, GONE), Verdict::Wait(_)));
+    assert!(matches!(lost().judge(&view, GONE), NextStep::Wait(_)));
 }
 
 #[test]
@@ -111,7 +113,7 @@ fn a_clean_departure_is_a_proof_only_for_nodes_that_were_away_before() {
     view.domain.on_view([(1, 1)]);
     report(&mut view, 8, seen(2, false, true));
     let verdict = lost().judge(&view, GONE);
-    assert!(matches!(&verdict, Verdict::Fence { boot, .. } if boot == "first"), "{verdict:?}");
+    assert!(matches!(&verdict, NextStep::Fence { boot, .. } if boot == "first"), "{verdict:?}");
     let before = Membership { left: Some(9000), ..GONE };
     assert!(is_stopped(&lost().judge(&view, before)));
     // The domain fences the node when it is asked to.

@@ -3,7 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::table::{Proof, Record};
+use super::table::{FenceRecord, Proof};
 
 /// A command that all replicas apply at the same position of the total order.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -24,7 +24,7 @@ pub enum Command {
     End {
         /// The attempt that the sender had begun.
         shooting: FenceAttempt,
-        verdict: Verdict,
+        verdict: RoundResult,
         /// Unix time in seconds.
         at: u64,
         /// Duration in milliseconds.
@@ -58,7 +58,7 @@ pub enum Command {
         trouble: String,
     },
     /// A fencing record that only the sender has, because both sides of a partition fenced nodes.
-    Recall(Record),
+    Recall(FenceRecord),
     /// Cost of losing the sender.
     Weigh {
         /// Higher values are worse.
@@ -164,7 +164,7 @@ pub struct Call {
 
 /// Result of a round.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Verdict {
+pub struct RoundResult {
     /// Whether a method succeeded.
     pub stopped: bool,
     /// Name of the successful method; empty if none succeeded.

@@ -5,7 +5,7 @@
 //! without a reboot: then the fence device did not do what it reported. Missing information is
 //! never a proof. A daemon that was restarted reports "unknown", not "nothing".
 
-use common::planted;
+use runtime::planted;
 use serde::{Deserialize, Serialize};
 
 use super::{Domain, Node, Proof, Safe};

@@ -4,7 +4,7 @@
 //! device that reports success for a node which is still a member controls another machine, so that
 //! success is revoked.
 
-use common::planted;
+use runtime::planted;
 
 use super::{Attempt, Domain, FenceReason, Node, Proof, RULES_3, Safe, Victim};
 

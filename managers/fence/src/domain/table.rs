@@ -1,8 +1,8 @@
 //! State of the fence domain for each node (membership, boot, fencing in progress), and records of
 //! fencing attempts.
 
-use common::planted;
 use health::FencedNode;
+use runtime::planted;
 use serde::{Deserialize, Serialize};
 
 use super::CRASH_GRACE;
@@ -127,7 +127,7 @@ pub struct How(pub &'static str);
 
 /// Record of one fencing attempt.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Record {
+pub struct FenceRecord {
     pub victim: u32,
     pub name: String,
     /// The node that made the attempt.
@@ -219,7 +219,7 @@ impl Node {
     }
 }
 
-impl Record {
+impl FenceRecord {
     /// Returns the record as the history shows it. The domain stores no reason if `fence_node`
     /// began before the node was lost, and older releases must apply the same rules.
     #[must_use]

@@ -1,6 +1,6 @@
 //! Assigns fencing tasks to nodes, based on the domain state alone.
 
-use common::planted;
+use runtime::planted;
 
 use super::{Domain, FenceAttempt, FenceReason};
 

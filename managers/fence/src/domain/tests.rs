@@ -1,6 +1,6 @@
 use super::{
-    Call, Command, Domain, FenceAttempt, FenceReason, Host, Order, Proof, Report, Seen, Verdict,
-    Wait,
+    Call, Command, Domain, FenceAttempt, FenceReason, Host, Order, Proof, Report, RoundResult,
+    Seen, Wait,
 };
 
 const NONE: &[u32] = &[];
@@ -40,7 +40,7 @@ fn call(shooting: FenceAttempt) -> Call {
 }
 
 fn finish(domain: &mut Domain, by: u32, shooting: FenceAttempt, stopped: bool) {
-    let verdict = Verdict { stopped, method: "power".into(), words: "words".into() };
+    let verdict = RoundResult { stopped, method: "power".into(), words: "words".into() };
     domain.on_command(by, Command::End { shooting, verdict, at: 100, millis: 700 });
 }
 

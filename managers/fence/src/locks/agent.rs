@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use common::planted;
+use runtime::planted;
 
 use super::table::{Command, Entry, Report, Request, Table};
 use crate::domain::{Domain, Proof, Safe};
@@ -221,12 +221,8 @@ impl Agent {
     /// Adds the Unix time in milliseconds to the commands of a step. Commands that end the wait for
     /// an absent node get a report before them, because its numbers are unknown. That report can
     /// be lost, so they are withheld until the table has its time.
-    pub(crate) fn stamp(
-        &mut self,
-        table: &Table,
-        mut commands: Vec<Command>,
-        unix: u64,
-    ) -> Vec<Command> {
+    #[must_use]
+    pub fn stamp(&mut self, table: &Table, mut commands: Vec<Command>, unix: u64) -> Vec<Command> {
         let frees = |it: &Command| matches!(it, Command::Stopped { .. } | Command::Nodes(_));
         if commands.iter().any(frees) && !matches!(commands.first(), Some(Command::Report(_))) {
             commands.insert(0, Command::Report(self.report()));

@@ -4,7 +4,6 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
 use super::table::Request;
-pub use crate::renamed::locks::*;
 
 /// Name of the socket in the run directory of the cluster daemon.
 pub(super) const SOCKET: &str = "locks.sock";
@@ -86,18 +85,18 @@ pub struct Line {
 }
 
 /// A request on its way to the lock service.
-pub(super) type PendingRequest = common::control::PendingRequest<ControlRequest>;
+pub(super) type PendingRequest = runtime::control::PendingRequest<ControlRequest>;
 
 /// Client side of a control connection.
-pub type Asker = common::control::Asker<ControlRequest>;
+pub type Asker = runtime::control::Asker<ControlRequest>;
 
-impl common::control::Question for ControlRequest {
+impl runtime::control::Question for ControlRequest {
     type Answer = Answer;
     const DAEMON: &'static str = "fenced";
     const SOCKET: &'static str = SOCKET;
 }
 
-impl common::control::Answer for Answer {
+impl runtime::control::Answer for Answer {
     type View = State;
 
     fn refused(why: String) -> Self {

@@ -15,7 +15,7 @@ use std::io::{self, Write};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
-use host::internal::file;
+use os::file;
 use rustix::fs::{FlockOperation, flock};
 use rustix::io::{Errno, FdFlags, fcntl_setfd};
 use rustix::process::{Pid, getpid, test_kill_process_group};
@@ -41,13 +41,13 @@ pub(crate) struct Scope {
 
 /// Record of this process, and later of its command.
 #[derive(Debug)]
-pub(crate) struct Record {
+pub(crate) struct HolderFile {
     file: File,
     path: PathBuf,
     pub(crate) id: String,
 }
 
-impl Record {
+impl HolderFile {
     /// Creates the record of a new request.
     pub(crate) fn create(run_dir: &Path, id: &str) -> io::Result<Self> {
         let path = path(run_dir, id);

@@ -13,9 +13,9 @@ use std::io::ErrorKind;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use client::Error;
-use common::control::listen_with_reserve;
-use common::replica::{ReplicaHandle, Shared, Standing, State as Replicated};
-use common::runtime::{Event, Sources, boot_id};
+use runtime::control::listen_with_reserve;
+use runtime::event_loop::{Event, Sources, boot_id};
+use runtime::replica::{ReplicaHandle, Shared, Standing, State as Replicated};
 use rustix::process::Signal;
 use tokio::sync::{mpsc, oneshot, watch};
 

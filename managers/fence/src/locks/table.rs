@@ -8,8 +8,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use common::planted;
-use common::replica::{HANG_TIMEOUT, Shared};
+use runtime::planted;
+use runtime::replica::{HANG_TIMEOUT, Shared};
 use serde::{Deserialize, Serialize};
 
 /// Time per request for which changes are collected: see [`Shared::snapshot_interval`].

@@ -10,10 +10,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use common::now::Now;
-use common::planted;
+use runtime::now::Now;
+use runtime::planted;
 
-use crate::domain::{Command, Domain, Proof, Record, Report};
+use crate::domain::{Command, Domain, FenceRecord, Proof, Report};
 
 /// Time after the delivery of a report until a node that is still listed as a member counts as
 /// alive. The ring has already changed by then, and only the membership notification may be late.
@@ -193,7 +193,7 @@ impl PendingClaim {
             // The node has restarted since the report.
             return Some(Claimed::Stopped);
         }
-        let failed = |record: &Record| {
+        let failed = |record: &FenceRecord| {
             (record.victim, record.by, record.at) == (id, me, self.at) && !record.stopped
         };
         let refuted = if domain.is_new() {

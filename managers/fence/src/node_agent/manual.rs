@@ -8,10 +8,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use common::now::Now;
+use runtime::now::Now;
 
 use super::Claim;
-use crate::domain::{Call, Command, Domain, FENCE_NODE, FenceAttempt, Node, Proof, Verdict};
+use crate::domain::{Call, Command, Domain, FENCE_NODE, FenceAttempt, Node, Proof, RoundResult};
 
 /// Result of `fence_node`, with the reason of a failure.
 pub type Outcome = Result<(), String>;
@@ -139,7 +139,7 @@ impl ManualRuns {
                 return None;
             }
             let (stopped, method) = (outcome.is_ok(), FENCE_NODE.to_owned());
-            let verdict = Verdict { stopped, method, words: outcome.err().unwrap_or_default() };
+            let verdict = RoundResult { stopped, method, words: outcome.err().unwrap_or_default() };
             let millis = u64::try_from(run.took.as_millis()).unwrap_or(u64::MAX);
             Some(Command::End { shooting, verdict, at: now.unix, millis })
         };

@@ -6,9 +6,9 @@
 
 use std::time::Duration;
 
-use common::planted;
+use runtime::planted;
 
-use crate::domain::{Call, Domain, FenceAttempt, Verdict};
+use crate::domain::{Call, Domain, FenceAttempt, RoundResult};
 use crate::fencing_sequence::{FencingSequence, Next};
 use crate::plan::{Device, Method};
 
@@ -99,7 +99,7 @@ impl Round {
     }
 
     /// Result and duration of the round, once it is over.
-    pub(super) fn end(&self, now: Duration) -> Option<(Verdict, Duration)> {
+    pub(super) fn end(&self, now: Duration) -> Option<(RoundResult, Duration)> {
         let method = match self.sequence.next() {
             _ if self.busy => return None,
             Next::Ask(_) => return None,
@@ -117,7 +117,7 @@ impl Round {
         }
         let words = words.trim_start().to_owned();
         let verdict =
-            Verdict { stopped: method.is_some(), method: method.unwrap_or_default(), words };
+            RoundResult { stopped: method.is_some(), method: method.unwrap_or_default(), words };
         Some((verdict, now.saturating_sub(self.since)))
     }
 }

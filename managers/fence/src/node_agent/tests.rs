@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use common::now::Now;
+use runtime::now::Now;
 
 use super::{Action, Claim, Delays, Input, NodeAgent};
 use crate::domain::{Command, Domain, Host, Proof, RULES, Report, STILL_MEMBER, Seen};
@@ -330,7 +330,7 @@ fn services_that_start_or_stop_during_a_fence_race_do_not_change_the_winner() {
 
 #[test]
 fn a_report_that_counts_as_a_proof_is_found() {
-    common::planted::plant(Some("OffIsProof"));
+    runtime::planted::plant(Some("OffIsProof"));
     let test = a_node_that_is_reported_off_gets_a_short_head_start_in_a_fence_race;
     assert!(std::panic::catch_unwind(test).is_err());
 }

@@ -47,7 +47,7 @@ struct LastCheck {
 /// The cluster daemon does not run, or has ended.
 pub async fn serve(paths: &HostPaths) -> Result<Infallible, Error> {
     // Fails only if the program has a log of its own.
-    let _ = common::log::start("fence", None);
+    let _ = runtime::log::start("fence", None);
     let trusted = watch::Sender::new(Trusted::new());
     tokio::select! {
         ended = super::watch(&paths.socket, trusted.subscribe(), drop) => ended,

@@ -7,8 +7,8 @@
 use std::path::{Path, PathBuf};
 use std::{env, fs, iter};
 
-use common::planted;
-use confdb::internal::off::{self, Off};
+use confdb::cluster::fencing::off::{self, Off};
+use runtime::planted;
 
 use crate::plan::{Agents, Device, Method, NodePlan};
 use crate::shell::agent_metadata;

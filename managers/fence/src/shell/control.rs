@@ -4,7 +4,6 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
 use crate::domain::{Domain, Proof};
-pub use crate::renamed::shell::*;
 
 /// A request.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -105,21 +104,21 @@ pub struct View {
 }
 
 /// A request on its way to the main loop.
-pub type PendingRequest = common::control::PendingRequest<ControlRequest>;
+pub type PendingRequest = runtime::control::PendingRequest<ControlRequest>;
 
 /// Client side of a control connection.
-pub type Asker = common::control::Asker<ControlRequest>;
+pub type Asker = runtime::control::Asker<ControlRequest>;
 
 /// Name of the socket in the run directory of the cluster daemon.
 pub const SOCKET: &str = "fenced.sock";
 
-impl common::control::Question for ControlRequest {
+impl runtime::control::Question for ControlRequest {
     type Answer = Answer;
     const DAEMON: &'static str = "fenced";
     const SOCKET: &'static str = SOCKET;
 }
 
-impl common::control::Answer for Answer {
+impl runtime::control::Answer for Answer {
     type View = View;
 
     fn refused(why: String) -> Self {

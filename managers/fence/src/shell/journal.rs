@@ -4,8 +4,8 @@ use std::collections::VecDeque;
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use common::log::{self, LogFile};
-use common::now::unix_time;
+use runtime::log::{self, LogFile};
+use runtime::now::unix_time;
 use tracing::info;
 
 use super::call::Called;

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use client::tasks::Daemon;
 use client::{Error, NodeState};
-use common::outage;
+use runtime::outage;
 use tokio::sync::{mpsc, watch};
 use tokio::task::AbortHandle;
 

@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 
 use client::Error;
-use common::now::{Now, unix_time};
-use common::service_marker;
+use runtime::now::{Now, unix_time};
+use runtime::service_marker;
 use tokio::sync::oneshot;
 
 use super::control::{self, Answer, ControlRequest};
@@ -170,7 +170,7 @@ impl Fenced {
     }
 
     pub(super) async fn join(&mut self) -> Result<(), Error> {
-        let boot = common::runtime::boot_id()?;
+        let boot = runtime::event_loop::boot_id()?;
         let host = Host { name: self.name.clone(), boot: boot.clone(), at: unix_time() };
         let Settings { delays, plan, .. } = &self.settings;
         let mut node_agent = NodeAgent::new(self.me, host, *delays, plan.clone());

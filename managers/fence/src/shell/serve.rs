@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use common::control::{RESERVED_DESCRIPTORS, listen_with_reserve};
-use common::runtime;
+use runtime::control::{RESERVED_DESCRIPTORS, listen_with_reserve};
+use runtime::event_loop;
 
 use super::outage::resume;
 use super::{End, Fenced, Options, Setup, control};
@@ -20,14 +20,14 @@ pub(crate) const RESERVE: u64 = RESERVED_DESCRIPTORS + 64;
 /// # Errors
 /// The cluster daemon is not running or has exited, or another `fenced` is running.
 pub async fn serve(options: Options) -> Result<(), Box<dyn std::error::Error>> {
-    common::descriptors::raise_limit();
+    runtime::descriptors::raise_limit();
     let paths = HostPaths::of_process();
     let mut requests = listen_with_reserve(paths.run_dir.join(control::SOCKET), RESERVE).await?;
     let watchdog = Arc::new(Watchdog::new(paths.clone()));
     let setup = Setup { paths, options, watchdog, restarts: Arc::default() };
     let mut fenced = Fenced::start(&setup).await?;
-    let mut stop = runtime::signals(&runtime::STOP)?;
-    runtime::notify_ready();
+    let mut stop = event_loop::signals(&event_loop::STOP)?;
+    event_loop::notify_ready();
     let ended = loop {
         match fenced.run(&mut requests, &mut stop).await {
             End::Stopped => break Ok(()),

@@ -9,12 +9,12 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use client::NodeState;
-use common::log::{self, LogFile};
 use lexopt::prelude::*;
+use runtime::log::{self, LogFile};
 use tracing::info;
 
 use super::HostPaths;
-use crate::dlm::{Lost, Membership, Verdict};
+use crate::dlm::{Lost, Membership, NextStep};
 use crate::shell::control::{Answer, Asker, ControlRequest, View};
 
 const NAME: &str = "dlm_fenced";
@@ -143,16 +143,16 @@ fn follow(lost: &mut Lost, paths: &HostPaths, logged: &mut String) -> io::Result
             Err(why) => return Err(why),
         }
         match lost.judge(&view, membership(paths, lost.node)?) {
-            Verdict::Stopped(proof) => return Ok(proof),
-            Verdict::Wait(why) => note(lost.node, logged, why),
-            Verdict::Return(why) => {
+            NextStep::Stopped(proof) => return Ok(proof),
+            NextStep::Wait(why) => note(lost.node, logged, why),
+            NextStep::Return(why) => {
                 note(lost.node, logged, why);
                 if has_locks(Path::new(LOCK_SPACES), lost.node) && is_due(&mut requested) {
                     let ask = ControlRequest::NeedsReboot { node: lost.node };
                     Asker::open(&paths.run_dir)?.look(&ask)?;
                 }
             }
-            Verdict::Fence { boot, why } => {
+            NextStep::Fence { boot, why } => {
                 note(lost.node, logged, why);
                 if is_due(&mut requested) {
                     Asker::open(&paths.run_dir)?

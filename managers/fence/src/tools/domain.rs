@@ -5,12 +5,12 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use client::Change;
-use common::terminal::Printable;
 use lexopt::prelude::*;
+use runtime::terminal::Printable;
 use serde_json::json;
 
 use super::{HostPaths, check};
-use crate::domain::{Proof, Record};
+use crate::domain::{FenceRecord, Proof};
 use crate::shell::control::{Answer, Asker, ControlRequest, View};
 
 const NAME: &str = "fence_tool";
@@ -266,7 +266,8 @@ pub fn list(view: &View, all: bool, json: bool, out: &mut dyn Write) -> io::Resu
 }
 
 fn history(view: &View, options: &Options, out: &mut impl Write) -> Result<(), Failure> {
-    let records: Vec<Record> = view.domain.history().iter().map(Record::with_reason).collect();
+    let records: Vec<FenceRecord> =
+        view.domain.history().iter().map(FenceRecord::with_reason).collect();
     if options.json {
         return Ok(writeln!(out, "{}", json!({ "history": records }))?);
     }

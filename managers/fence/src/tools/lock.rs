@@ -23,7 +23,7 @@ use self::signals::Signals;
 use super::HostPaths;
 use crate::locks::MAX_COMMAND_LEN;
 use crate::locks::control::{Answer, Asker, ControlRequest, Line, State};
-use crate::locks::record::Record;
+use crate::locks::record::HolderFile;
 use crate::locks::table::Request;
 
 const NAME: &str = "cluster-lock";
@@ -96,7 +96,7 @@ async fn locked(options: &Options, paths: &HostPaths) -> Result<u8, Failure> {
     let mut signals = Signals::new().map_err(unavailable)?;
     let connected = Asker::open(&paths.run_dir)
         .map_err(|why| unavailable(format!("fenced does not answer ({why}): is it running?")))?;
-    let record = Record::create(&paths.run_dir, &request.id).map_err(|why| {
+    let record = HolderFile::create(&paths.run_dir, &request.id).map_err(|why| {
         if why.kind() == ErrorKind::PermissionDenied {
             return unavailable("only root may lock");
         }

@@ -15,7 +15,7 @@ use serde_json::{Value as Json, json};
 
 use self::exclusion::Exclusion;
 use self::member::Member;
-use self::verdict::Verdict;
+use self::verdict::FenceOutcome;
 use super::{HostPaths, check};
 use crate::domain::{Proof, STILL_MEMBER};
 use crate::fencing_sequence::{FencingSequence, Next};
@@ -79,7 +79,7 @@ pub async fn run(
     out: &mut impl Write,
     err: &mut impl Write,
 ) -> u8 {
-    let err = &mut common::terminal::Printable(err);
+    let err = &mut runtime::terminal::Printable(err);
     match execute(arguments, paths, out, err).await {
         Ok(code) => code,
         Err(why) => {
@@ -163,11 +163,11 @@ async fn execute(
     let calls = std::mem::take(&mut reporter.calls);
     let still = format!("success, but {name} {STILL_MEMBER}");
     let (text, verdict, code) = match result {
-        Outcome::Success => ("success", Verdict::Success, 0),
-        Outcome::Alive => (still.as_str(), Verdict::StillMember, 1),
-        Outcome::State(state) => (state, Verdict::Success, 0),
-        Outcome::Failed => ("failed", Verdict::Failed, 1),
-        Outcome::Undefined => ("undefined", Verdict::Undefined, 2),
+        Outcome::Success => ("success", FenceOutcome::Success, 0),
+        Outcome::Alive => (still.as_str(), FenceOutcome::StillMember, 1),
+        Outcome::State(state) => (state, FenceOutcome::Success, 0),
+        Outcome::Failed => ("failed", FenceOutcome::Failed, 1),
+        Outcome::Undefined => ("undefined", FenceOutcome::Undefined, 2),
     };
     writeln!(err, "{word} {name} {text}")?;
     if json {

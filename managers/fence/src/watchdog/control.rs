@@ -1,7 +1,6 @@
 //! Protocol between `fenced` and its fence agent `fenced_watchdog`: JSON lines on a socket of its
 //! own.
 
-pub use crate::renamed::watchdog::*;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
@@ -34,18 +33,18 @@ pub enum Answer {
 }
 
 /// A request on its way to the service.
-pub(super) type PendingRequest = common::control::PendingRequest<ControlRequest>;
+pub(super) type PendingRequest = runtime::control::PendingRequest<ControlRequest>;
 
 /// Client side of a control connection.
-pub type Asker = common::control::Asker<ControlRequest>;
+pub type Asker = runtime::control::Asker<ControlRequest>;
 
-impl common::control::Question for ControlRequest {
+impl runtime::control::Question for ControlRequest {
     type Answer = Answer;
     const DAEMON: &'static str = "fenced";
     const SOCKET: &'static str = SOCKET;
 }
 
-impl common::control::Answer for Answer {
+impl runtime::control::Answer for Answer {
     type View = ();
 
     fn refused(why: String) -> Self {

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use common::planted;
+use runtime::planted;
 
 use super::limit::Timers;
 use super::table::{Command, Node, Table};
@@ -148,7 +148,7 @@ impl Feeder {
 
 #[cfg(test)]
 mod tests {
-    use common::replica::Shared;
+    use runtime::replica::Shared;
 
     use super::*;
 

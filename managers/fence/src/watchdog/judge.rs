@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use common::planted;
+use runtime::planted;
 
 use super::limit::Timers;
 use super::table::{Command, Node, Table};
@@ -206,8 +206,8 @@ fn running(node: &Node) -> Result<(), String> {
 
 #[cfg(test)]
 mod tests {
-    use common::planted::plant;
-    use common::replica::Shared;
+    use runtime::planted::plant;
+    use runtime::replica::Shared;
 
     use super::*;
 

@@ -7,7 +7,7 @@
 
 use std::time::Duration;
 
-use common::planted;
+use runtime::planted;
 
 use super::{millis, validity};
 

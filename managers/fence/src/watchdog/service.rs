@@ -8,10 +8,10 @@ use std::io;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use common::control::listen;
-use common::replica::{ReplicaHandle, Standing, State};
-use common::runtime::{Event, Sources, boot_id};
-use common::{outage, service_marker};
+use runtime::control::listen;
+use runtime::event_loop::{Event, Sources, boot_id};
+use runtime::replica::{ReplicaHandle, Standing, State};
+use runtime::{outage, service_marker};
 use tokio::sync::{mpsc, oneshot, watch};
 use tracing::warn;
 

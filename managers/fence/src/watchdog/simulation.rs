@@ -12,8 +12,8 @@ use std::collections::VecDeque;
 use std::ops::Range;
 use std::time::Duration;
 
-use common::planted::plant;
-use common::replica::Shared;
+use runtime::planted::plant;
+use runtime::replica::Shared;
 
 use super::feeder::Feeder;
 use super::judge::Judge;

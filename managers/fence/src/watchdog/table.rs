@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use common::planted;
-use common::replica::Shared;
+use runtime::planted;
+use runtime::replica::Shared;
 use serde::{Deserialize, Serialize};
 
 /// State that all replicas share.

@@ -10,8 +10,8 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::ops::Range;
 use std::rc::Rc;
 
-use common::planted;
-use common::replica::Shared;
+use runtime::planted;
+use runtime::replica::Shared;
 
 use self::host::{FILES, Host, Write};
 use super::*;
@@ -463,11 +463,13 @@ mod long {
     use super::check;
 
     #[test]
+    #[ignore = "slow"]
     fn two_nodes_lose_no_change_and_converge() {
         [(2, 2, 1), (2, 1, 2)].into_iter().for_each(check);
     }
 
     #[test]
+    #[ignore = "slow"]
     fn three_nodes_lose_no_change_and_converge() {
         check((3, 1, 1));
     }

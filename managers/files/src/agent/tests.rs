@@ -1,6 +1,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
-use common::replica::Shared;
+use runtime::replica::Shared;
 
 use super::*;
 use crate::table::{Command, Report};

@@ -2,9 +2,8 @@
 //! generated trees.
 
 use std::collections::BTreeSet;
-use std::fs;
-use std::io;
 use std::process::Command;
+use std::{fs, io};
 
 use fastrand::Rng;
 use tempfile::TempDir;
@@ -113,8 +112,8 @@ impl Site {
 
 const CSYNC2: &str = "/usr/sbin/csync2";
 
-fn has_csync2() -> bool {
-    kit::need(fs::exists(CSYNC2).unwrap(), "apt install csync2")
+fn need_csync2() {
+    kit::need(fs::exists(CSYNC2).unwrap(), "apt install csync2");
 }
 
 fn pick(rng: &mut Rng, words: &[&'static str]) -> &'static str {
@@ -151,10 +150,9 @@ fn statements(rng: &mut Rng, files: &[String], home: &str, has_prefix: bool) -> 
 }
 
 #[test]
+#[ignore = "package csync2"]
 fn generated_configurations_select_the_same_files_or_are_refused() {
-    if !has_csync2() {
-        return;
-    }
+    need_csync2();
     let seeds = kit::seeds(0..100);
     let total = seeds.end - seeds.start;
     let (mut with_files, mut refused) = (0, 0);
@@ -186,10 +184,9 @@ fn generated_configurations_select_the_same_files_or_are_refused() {
 }
 
 #[test]
+#[ignore = "package csync2"]
 fn usual_configurations_are_translated() {
-    if !has_csync2() {
-        return;
-    }
+    need_csync2();
     let files = "a/b/cache/f a/cache/f log/access1.log log/error.log db1/f dbx/f x/wtmp x/y/tmp \
                  p/a.conf p/a/b/c.conf p/b/c.conf .ssh/config .ssh/.old .config/app/a .config/.b";
     let site = Site::new(&files.split(' ').map(str::to_owned).collect::<Vec<_>>());

@@ -11,7 +11,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use common::planted;
+use runtime::planted;
 
 use super::{Fact, Field, Lineage, Stamp};
 use crate::entry::{Entry, Kind};

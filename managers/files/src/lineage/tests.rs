@@ -12,7 +12,7 @@ struct Line {
     number: u64,
     manifest: Manifest,
     lineage: Lineage,
-    logs: BTreeMap<u64, (Record, Vec<Item>)>,
+    logs: BTreeMap<u64, (VersionLog, Vec<Item>)>,
 }
 
 impl Line {
@@ -30,7 +30,8 @@ impl Line {
         };
         let entries: Vec<Entry> = words.split(' ').map(entry).collect();
         let item = |it: &Entry| Item { before: self.manifest.version(&it.path), is_removed: false };
-        let record = Record { number: self.number + 1, previous: self.number, ..Record::default() };
+        let record =
+            VersionLog { number: self.number + 1, previous: self.number, ..VersionLog::default() };
         self.logs.insert(record.number, (record, entries.iter().map(item).collect()));
         self.manifest = self.manifest.with(&entries);
         let (stamp, paths) =

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use common::planted;
 use confdb::cluster::files::Action;
+use runtime::planted;
 
 use super::{Member, Roles};
 use crate::store::Changed;

@@ -5,7 +5,7 @@ use std::fs;
 use std::slice::from_ref;
 use std::sync::Arc;
 
-use common::planted;
+use runtime::planted;
 
 use super::{Member, Network};
 use crate::entry::{Entry, Kind, argument, display};

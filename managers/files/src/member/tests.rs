@@ -2,8 +2,8 @@
 
 use std::fs;
 
-use common::replica::Shared;
 use confdb::cluster::files::{Group, Pattern, Prefix};
+use runtime::replica::Shared;
 
 use super::*;
 use crate::backup::Backups;
@@ -154,7 +154,8 @@ fn the_log_of_a_catch_up_of_release_0_4_does_not_make_a_dropped_version_an_ances
     }
     let [before, after] = [&node, &agreed].map(|it| &it.member.store.base().manifest);
     let item = |it: Arc<Entry>| Item { before: before.version(&it.path), is_removed: false };
-    let record = Record { id: "update3".to_owned(), number: 3, previous: 2, ..Record::default() };
+    let record =
+        VersionLog { id: "update3".to_owned(), number: 3, previous: 2, ..VersionLog::default() };
     history.import(&record, before.differences(after).into_iter().map(item).collect()).unwrap();
     let third = Export { history: Some(Arc::new(history)), ..agreed.old_export() };
 

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use common::planted;
+use runtime::planted;
 use tracing::warn;
 
 use super::{Member, Network};
 use crate::agent::is_ahead;
 use crate::entry::Entry;
-use crate::history::{Item, Record};
+use crate::history::{Item, VersionLog};
 use crate::lineage::{Lineage, Side, Stamp, Successor};
 use crate::manifest::{Format, Manifest};
 use crate::store::{Mode, Update};
@@ -56,7 +56,7 @@ impl Member {
                  of the cluster; files in conflict: {conflicts}",
                 version.number
             );
-            self.log_merge(&agreed, Record { number: before, ..own }, network.me);
+            self.log_merge(&agreed, VersionLog { number: before, ..own }, network.me);
         } else if is_assumed {
             warn!(
                 group,
@@ -148,7 +148,7 @@ impl Member {
         let is_change = |entry: &Arc<Entry>| !base.version_shared(&entry.path).is_same(entry);
         entries.retain(|it| is_change(it) || scope.includes(&scope.local(&it.path)));
         let (id, time) = (format!("{CATCH_UP}{number}"), jiff::Timestamp::now().as_second());
-        let record = Record { id, number, time, ..Record::default() };
+        let record = VersionLog { id, number, time, ..VersionLog::default() };
         let update =
             Update { contested, facts, ..Update::new(record, entries, Mode::Keep, &agreed.digest) };
         let mut peers = Peers::new(peers);
@@ -158,14 +158,14 @@ impl Member {
 
     /// Describes a merge as a change of the agreed version, so that all nodes have the same logs.
     /// `own` is the last version of this node before it.
-    fn log_merge(&self, agreed: &Side<'_>, own: Record, me: u32) {
+    fn log_merge(&self, agreed: &Side<'_>, own: VersionLog, me: u32) {
         let base = self.store.base();
         let item = |after: Arc<Entry>| Item {
             before: agreed.manifest.version(&after.path),
             is_removed: after.is_missing(),
         };
         let items = agreed.manifest.differences(&base.manifest).into_iter().map(item).collect();
-        let record = Record {
+        let record = VersionLog {
             id: format!("merge{}", self.store.installed().digest),
             number: base.number,
             previous: agreed.number,

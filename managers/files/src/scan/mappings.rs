@@ -114,7 +114,7 @@ mod tests {
     }
 
     /// Writes one byte to a file, and starts a program with its path.
-    fn python(program: &str, file: &Path) -> Option<Child> {
+    fn python(program: &str, file: &Path) -> Child {
         fs::write(file, "0").unwrap();
         let mut python = Command::new("python3");
         python.args(["-c", program]).arg(file);
@@ -141,6 +141,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "package python3"]
     fn the_mappings_of_a_process_are_found_after_its_main_thread_has_exited() {
         let program = "import ctypes, mmap, os, sys, threading\n\
                        file = open(sys.argv[1], 'r+b'); page = mmap.mmap(file.fileno(), 0)\n\
@@ -149,7 +150,7 @@ mod tests {
                        \x20os.write(1, b'1'); os.read(0, 1); os._exit(0)\n\
                        threading.Thread(target=wait).start(); ctypes.CDLL(None).pthread_exit(0)";
         let file = tempfile::NamedTempFile::new().unwrap();
-        let Some(mut process) = python(program, file.path()) else { return };
+        let mut process = python(program, file.path());
         process.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
         let found = Mappings::read(Path::new("/proc"));
         process.wait().unwrap();
@@ -157,13 +158,14 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "package python3"]
     fn the_second_write_of_an_unknown_process_to_a_page_is_not_hidden() {
         let program = "import mmap, os, sys\n\
                        file = open(sys.argv[1], 'r+b'); page = mmap.mmap(file.fileno(), 0)\n\
                        while byte := os.read(0, 1): page[:1] = byte; os.write(1, byte)";
         for directory in [std::env::temp_dir(), "/dev/shm".into()] {
             let file = tempfile::NamedTempFile::new_in(directory).unwrap();
-            let Some(mut writer) = python(program, file.path()) else { return };
+            let mut writer = python(program, file.path());
             let mut write = |byte| {
                 writer.stdin.as_mut().unwrap().write_all(&[byte]).unwrap();
                 writer.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();

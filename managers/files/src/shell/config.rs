@@ -12,13 +12,13 @@ use std::time::Instant;
 
 use client::tasks::Daemon;
 use client::{Connection, Error};
-use common::host_paths::HostPaths;
-use common::internal::copies::Link;
-use common::outbox::Outbox;
-use common::replica::{ReplicaHandle, State};
 use confdb::cluster::Cluster;
 use confdb::cluster::files::{Files, Group, Policies};
-use host::internal::channel::Token;
+use os::channel::Token;
+use runtime::copies::Link;
+use runtime::host_paths::HostPaths;
+use runtime::outbox::Outbox;
+use runtime::replica::{ReplicaHandle, State};
 use tokio::sync::{mpsc, watch};
 use tracing::{info, warn};
 
@@ -115,7 +115,7 @@ impl Manager {
                 return Ok(());
             }
         };
-        self.witness.configure(&self.paths.run_dir, confdb::internal::witness::of(&tree).is_some());
+        self.witness.configure(&self.paths.run_dir, confdb::witness::of(&tree).is_some());
         let policies = Policies::read(&tree);
         if settings == self.settings && policies == self.policies && self.names == self.worker_names
         {

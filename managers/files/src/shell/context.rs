@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use common::replica::{HANG_TIMEOUT, Standing, State};
 use confdb::cluster::files;
+use runtime::replica::{HANG_TIMEOUT, Standing, State};
 use tokio::sync::{Mutex, mpsc, oneshot, watch};
 use tokio::time::{Instant, timeout, timeout_at};
 

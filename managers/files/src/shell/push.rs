@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use confdb::cluster::files;
-use host::internal::channel::Token;
+use os::channel::Token;
 use tokio::time::Instant;
 use tracing::info;
 
@@ -17,7 +17,7 @@ use super::context::Context;
 use super::witness;
 use super::worker::Job;
 use crate::entry::{display, parse};
-use crate::history::Record;
+use crate::history::VersionLog;
 use crate::member::{Plan, Request};
 use crate::requests::{Push, Pushed, Reply};
 use crate::table::{Refusal, Table, Version};
@@ -191,8 +191,11 @@ async fn plan(context: &mut Context, push: &Push) -> Result<Vec<Planned>, String
                 return Err(format!("the edits of {} are unknown: {why}", context.name(source)));
             }
         }
-        let record =
-            Record { user: push.user.clone(), message: push.message.clone(), ..Record::default() };
+        let record = VersionLog {
+            user: push.user.clone(),
+            message: push.message.clone(),
+            ..VersionLog::default()
+        };
         let request = Request {
             details: Details { record, may_renumber: push.allow_renumbering, ..Details::default() },
             files,

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use common::control::PendingRequest;
+use runtime::control::PendingRequest;
 
 use super::context::Context;
 use super::worker::Job;

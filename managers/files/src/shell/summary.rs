@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use common::internal::copies::Ballot;
+use runtime::copies::Ballot;
 
 use super::Manager;
 use crate::notes::{Note, Notes};

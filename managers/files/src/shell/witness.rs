@@ -3,10 +3,10 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use common::internal::copies::Verdict;
-use common::internal::witness::Request;
 use confdb::cluster::files;
-use host::internal::channel::Token;
+use os::channel::Token;
+use runtime::copies::Currency;
+use runtime::witness::Request;
 use text::quote;
 
 use super::context::Context;
@@ -71,7 +71,7 @@ impl Manager {
             requests.extend(topic.step(&mut group.ballot, view, group.identity, group.need));
             if let Some(text) = table.group(&name).map(|it| version_text(&it.agreed))
                 && group.confirmed.as_ref() != Some(&text)
-                && topic.verdict() == Verdict::Granted
+                && topic.verdict() == Currency::Granted
             {
                 // The file needs no sync: without it, a push confirms the version again.
                 let _ = std::fs::write(path(CONFIRMED), &text);
@@ -97,12 +97,12 @@ pub(super) async fn confirm(
         let topic = Topic { table, group: name, nodes: &nodes, me };
         let (verdict, absent) = (topic.verdict(), topic.absent());
         let is_final = match &verdict {
-            Verdict::Granted => true,
-            Verdict::Pending => false,
-            Verdict::Outdated(listed) => {
+            Currency::Granted => true,
+            Currency::Pending => false,
+            Currency::Outdated(listed) => {
                 !force && listed.iter().all(|it| *it == me || absent.contains(it))
             }
-            Verdict::Missing => !force && !absent.is_empty(),
+            Currency::Missing => !force && !absent.is_empty(),
         };
         (is_final, verdict, absent)
     };
@@ -112,18 +112,18 @@ pub(super) async fn confirm(
     let found = context.wait(REPLY_TIMEOUT, |it| Some(verdict(it)).filter(|it| it.0)).await;
     let _ = context.events.send(Event::Need(name.to_owned(), None));
     let (is_final, verdict, mut absent) = found.unwrap_or_else(|| verdict(&context.shared().0));
-    if let Verdict::Outdated(listed) = &verdict
+    if let Currency::Outdated(listed) = &verdict
         && absent.iter().any(|it| listed.contains(it))
     {
         absent.retain(|it| listed.contains(it));
     }
     let cause = match verdict {
-        Verdict::Granted if is_final && context.is_quorate() => return Ok(()),
-        Verdict::Outdated(_) if !force && !absent.is_empty() => "this node has missed a version",
-        Verdict::Missing if !force && !absent.is_empty() => {
+        Currency::Granted if is_final && context.is_quorate() => return Ok(()),
+        Currency::Outdated(_) if !force && !absent.is_empty() => "this node has missed a version",
+        Currency::Missing if !force && !absent.is_empty() => {
             "the witness has no record of the group"
         }
-        Verdict::Granted | Verdict::Pending | Verdict::Outdated(_) | Verdict::Missing => {
+        Currency::Granted | Currency::Pending | Currency::Outdated(_) | Currency::Missing => {
             return Err("the witness has not recorded which nodes have the newest version: see \
                         cluster status"
                 .to_owned());

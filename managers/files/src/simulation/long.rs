@@ -1,6 +1,6 @@
 //! Planted bugs, each of which the simulation must find.
 
-use common::planted;
+use runtime::planted;
 
 use super::variants::Variant;
 use super::{private_mounts, run};
@@ -35,8 +35,9 @@ const BUGS: [(&str, u64); 23] = [
 /// After a change of the simulation, `SEEDS=0..1000` finds and prints new seeds.
 /// `FILES_BUG` selects one bug.
 #[test]
+#[ignore = "root"]
 fn the_simulation_finds_planted_bugs() {
-    let Some(directory) = private_mounts() else { return };
+    let directory = private_mounts();
     let only = std::env::var("FILES_BUG").unwrap_or_default();
     let bugs: Vec<_> = BUGS.into_iter().filter(|(bug, _)| bug.contains(&only)).collect();
     assert!(!bugs.is_empty(), "FILES_BUG selects no bug");

@@ -5,8 +5,8 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use common::planted;
 use nix::mount::{MsFlags, mount};
+use runtime::planted;
 
 use super::{World, index, private_mounts, run};
 
@@ -96,7 +96,7 @@ impl World {
 
 /// Runs the seeds, and then finds a planted bug with one of 30 seeds from `first`.
 fn campaign(variant: Variant, default: Range<u64>, bug: &'static str, first: u64) {
-    let Some(directory) = private_mounts() else { return };
+    let directory = private_mounts();
     kit::check_seeds(kit::seeds(default), |seed| run(variant, seed, directory.path()).map(drop));
     let found = kit::find_bug(bug, first..first + 30, |seed, bug| {
         planted::plant(bug);
@@ -106,41 +106,48 @@ fn campaign(variant: Variant, default: Range<u64>, bug: &'static str, first: u64
 }
 
 #[test]
+#[ignore = "root"]
 fn no_edit_is_lost_when_nodes_push_alone_or_are_wiped() {
     campaign(Variant::Returning, 0..12, "HighestWins", 2);
 }
 
 #[test]
+#[ignore = "root"]
 fn no_edit_is_lost_and_no_outdated_node_pushes_with_a_witness() {
     campaign(Variant::Witness, 0..8, "WitnessIgnored", 0);
 }
 
 #[test]
+#[ignore = "root"]
 fn no_edit_is_lost_on_xfs_and_a_new_file_system_removes_nothing() {
     campaign(Variant::Xfs, 0..2, "DeviceIsIdentity", 17);
 }
 
 /// In this seed, a current node could not push alone after a restart.
 #[test]
+#[ignore = "root"]
 fn a_current_node_pushes_alone_after_faults_of_the_witness() {
-    let Some(directory) = private_mounts() else { return };
+    let directory = private_mounts();
     run(Variant::Witness, 112, directory.path()).unwrap_or_else(|trace| panic!("{trace}"));
 }
 
 #[test]
+#[ignore = "root"]
 fn a_push_waits_for_the_actions_of_a_file_that_is_repaired_during_other_actions() {
-    let Some(directory) = private_mounts() else { return };
+    let directory = private_mounts();
     run(Variant::Returning, 576, directory.path()).unwrap_or_else(|trace| panic!("{trace}"));
 }
 
 #[test]
+#[ignore = "root"]
 fn a_file_is_installed_if_its_disk_is_unmounted_during_the_rename() {
-    let Some(directory) = private_mounts() else { return };
+    let directory = private_mounts();
     run(Variant::Xfs, 1341, directory.path()).unwrap_or_else(|trace| panic!("{trace}"));
 }
 
 #[test]
+#[ignore = "root"]
 fn a_push_ends_if_a_joining_node_knows_a_version_that_is_lost() {
-    let Some(directory) = private_mounts() else { return };
+    let directory = private_mounts();
     run(Variant::Witness, 2006, directory.path()).unwrap_or_else(|trace| panic!("{trace}"));
 }

@@ -3,9 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use common::internal::witness::{Claim, ClaimState, Health, Request, Standing, View};
 use fastrand::Rng;
-use quorum::internal::witness::{self as rule, Arbiter, Memory, Permit, Record};
+use quorum::witness::{self as rule, Arbiter, Memory, Permit, Record};
+use runtime::witness::{Claim, ClaimState, Health, Request, Standing, WitnessView};
 
 struct Voter {
     arbiter: Arbiter,
@@ -87,9 +87,9 @@ impl Voters {
         true
     }
 
-    pub(crate) fn view(&self, node: u32) -> View {
+    pub(crate) fn view(&self, node: u32) -> WitnessView {
         let Some(Voter { arbiter, health, .. }) = self.running.get(&node) else {
-            return View::default();
+            return WitnessView::default();
         };
         let convert = |it: &rule::Claim| Claim { term: it.term, copies: it.copies.clone() };
         let state = |(topic, claim, standing): (&str, _, &rule::Standing)| {
@@ -103,7 +103,7 @@ impl Voters {
             let is_missing = arbiter.is_missing(topic);
             (topic.to_owned(), ClaimState { claim: convert(claim), standing, is_missing })
         };
-        View {
+        WitnessView {
             health: health.clone(),
             identities: [(node, arbiter.memory().id)].into(),
             claims: arbiter.claims().map(state).collect(),
@@ -112,7 +112,7 @@ impl Voters {
                 .iter()
                 .map(|(it, claim)| (it.clone(), convert(claim)))
                 .collect(),
-            ..View::default()
+            ..WitnessView::default()
         }
     }
 }

@@ -5,9 +5,9 @@
 
 use std::collections::BTreeMap;
 
-use common::internal::copies::{Ballot, Verdict};
-use common::internal::witness::Request;
 use fastrand::Rng;
+use runtime::copies::{Ballot, Currency};
+use runtime::witness::Request;
 
 use super::voters::Voters;
 use super::{GROUP, NODES, World, index};
@@ -87,7 +87,7 @@ impl World {
 
     fn is_granted(&self, node: u32) -> bool {
         let table = self.table.as_ref().filter(|_| self.members.contains(&node));
-        table.is_some_and(|it| topic(&it.0, node).verdict() == Verdict::Granted)
+        table.is_some_and(|it| topic(&it.0, node).verdict() == Currency::Granted)
     }
 
     /// Waits for the witness like a push. Only ballots are exchanged in that time.

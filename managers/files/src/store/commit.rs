@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind};
 use std::sync::Arc;
 
-use common::planted;
+use runtime::planted;
 use rustix::fs::{Mode, RenameFlags, fchmod};
 use rustix::io::Errno;
 

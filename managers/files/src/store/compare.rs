@@ -5,8 +5,8 @@ use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use common::planted;
 use confdb::cluster::files::Conflicts;
+use runtime::planted;
 
 use super::hold::Hold;
 use super::prepare::Update;

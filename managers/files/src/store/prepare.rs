@@ -11,7 +11,7 @@ use super::stage::{Stage, Staging};
 use super::{Source, Store};
 use crate::disk::Unsynced;
 use crate::entry::{Entry, Kind, display};
-use crate::history::Record;
+use crate::history::VersionLog;
 use crate::lineage::Fact;
 use crate::manifest::{Format, Manifest};
 
@@ -34,7 +34,7 @@ pub struct Change {
 #[derive(Clone, Debug)]
 pub(crate) struct Update {
     /// Id, number and author of the version.
-    pub(crate) record: Record,
+    pub(crate) record: VersionLog,
     /// In the order of their paths.
     pub(crate) entries: Vec<Arc<Entry>>,
     pub(crate) format: Format,
@@ -51,7 +51,12 @@ pub(crate) struct Update {
 }
 
 impl Update {
-    pub(crate) fn new(record: Record, entries: Vec<Arc<Entry>>, mode: Mode, digest: &str) -> Self {
+    pub(crate) fn new(
+        record: VersionLog,
+        entries: Vec<Arc<Entry>>,
+        mode: Mode,
+        digest: &str,
+    ) -> Self {
         let (format, contest) = (Format::of(digest), Contest::default());
         Self {
             record,
@@ -89,7 +94,7 @@ pub enum Mode {
 impl Mode {
     /// Whether the version is agreed already, so that a file that cannot be replaced stays.
     pub(super) fn keeps_obstacles(self) -> bool {
-        matches!(self, Self::Keep | Self::Adopt) && !common::planted!(StuckOnObstacle)
+        matches!(self, Self::Keep | Self::Adopt) && !runtime::planted!(StuckOnObstacle)
     }
 }
 
@@ -144,7 +149,7 @@ impl Store {
         source: &mut impl Source,
     ) -> Result<BTreeMap<Vec<u8>, String>, Refusal> {
         let Change { id, number, entries, is_own } = change;
-        let record = Record { id, number, ..Record::default() };
+        let record = VersionLog { id, number, ..VersionLog::default() };
         let entries = entries.into_iter().map(Arc::new).collect();
         self.rescan();
         self.prepare_update(Update { is_own, ..Update::new(record, entries, mode, "") }, source)
@@ -169,7 +174,7 @@ impl Store {
             .retain(|it| !self.base().kept.contains_key(it) && !self.options.is_private);
         let agreed = self.base().manifest.with_shared(&update.entries);
         let compared = self.compare(&update, &agreed)?;
-        let Record { id, number, .. } = update.record.clone();
+        let VersionLog { id, number, .. } = update.record.clone();
         let digest = agreed.digest_as(update.format);
         let mut head = Head { id, number, digest, is_own: update.is_own, anchors: Vec::new() };
         let mut stage = Stage::new(self, &update, &agreed, compared.held);
@@ -207,7 +212,7 @@ impl Store {
     /// another name or other permissions now is not stored. The history is no condition of a push.
     fn record_history(
         &self,
-        record: &Record,
+        record: &VersionLog,
         journal: &Journal,
         agreed: &Manifest,
         unsynced: &mut Unsynced,
@@ -216,7 +221,7 @@ impl Store {
         if record.number == self.base().number {
             return;
         }
-        let record = Record { previous: self.base().number, ..record.clone() };
+        let record = VersionLog { previous: self.base().number, ..record.clone() };
         let Ok(mut writer) = self.history.begin(&record, base, &journal.entries) else { return };
         let contents = |manifest: &'_ Manifest| -> Vec<Arc<Entry>> {
             let entries = journal.entries.iter().filter_map(|it| manifest.get_shared(&it.path));

@@ -8,7 +8,7 @@ use std::fs::File;
 use std::io::{self, Read, Seek};
 use std::sync::Arc;
 
-use common::planted;
+use runtime::planted;
 
 use super::hold::Hold;
 use super::journal::{Action, Head, Step, open_staging, remove_staging};

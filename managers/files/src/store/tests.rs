@@ -130,8 +130,9 @@ fn with_mount(path: &Path, bug: &'static str, mut check: impl FnMut() -> bool) -
 }
 
 #[test]
+#[ignore = "root"]
 fn a_new_link_to_a_mount_point_is_refused_in_advance() {
-    let Some(_mounts) = private_mounts() else { return };
+    let _mounts = private_mounts();
     let (mut one, mut other) = (Host::new("bound-one"), Host::new("bound-other"));
     fs::write(one.file("a"), "1").unwrap();
     other.take(&mut one, Mode::Refuse).unwrap();
@@ -143,8 +144,9 @@ fn a_new_link_to_a_mount_point_is_refused_in_advance() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_link_is_unknown_together_with_its_first_name() {
-    let Some(_mounts) = private_mounts() else { return };
+    let _mounts = private_mounts();
     let (mut one, mut other) = (Host::new("hidden-one"), Host::new("hidden-other"));
     fs::create_dir(one.file("a")).unwrap();
     fs::write(one.file("a/file"), "1").unwrap();

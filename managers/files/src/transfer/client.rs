@@ -9,7 +9,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use host::internal::channel::{self, Keys, Token};
+use os::channel::{self, Keys, Token};
 use prost::Message;
 
 use super::{
@@ -18,7 +18,7 @@ use super::{
 };
 use crate::disk::Sparse;
 use crate::entry::Entry;
-use crate::history::{Item, Record};
+use crate::history::{Item, VersionLog};
 use crate::lineage::{Lineage, Stamp};
 use crate::place::Place;
 use crate::store::{FetchError, Source};
@@ -247,7 +247,7 @@ impl Peer {
     }
 
     /// The log of a version; `None` if the node does not have it.
-    pub(crate) fn log(&mut self, number: u64) -> Result<Option<(Record, Vec<Item>)>, String> {
+    pub(crate) fn log(&mut self, number: u64) -> Result<Option<(VersionLog, Vec<Item>)>, String> {
         let (mut details, mut items) = (None, Vec::new());
         let result = self.request(Query::Log(number), |reply| {
             items.extend(reply.items);

@@ -11,7 +11,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 
-use host::internal::channel::{self, Token};
+use os::channel::{self, Token};
 
 use super::export::{Export, Proposal, Provider, answer};
 use super::{Request, Unreadable, configure, receive, send};

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use confdb::cluster::files::{Group, Pattern};
-use host::internal::channel::Token;
+use os::channel::Token;
 
 use super::client::Peer;
 use super::export::{Export, direct};

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use common::planted;
+use runtime::planted;
 use serde::{Deserialize, Serialize};
 
 use crate::format::{NodeMask, State, Status};

@@ -8,7 +8,7 @@ mod world;
 
 use std::time::Duration;
 
-use common::planted::plant;
+use runtime::planted::plant;
 
 use self::world::{Fault, World};
 

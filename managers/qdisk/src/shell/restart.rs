@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use common::outage;
+use runtime::outage;
 use tokio::sync::mpsc::Receiver;
 use tracing::{error, info};
 

@@ -10,11 +10,11 @@ use client::manager::ViewParts;
 use client::proto::Reason;
 use client::tasks::Daemon;
 use client::{Connection, Error};
-use common::log::{self, LogFile};
-use common::runtime;
 use confdb::cluster::Cluster;
 use confdb::cluster::quorum_disk::{MAX_NODE_ID, QuorumDisk};
 use confdb::tree::{Handle, Tree};
+use runtime::event_loop;
+use runtime::log::{self, LogFile};
 use rustix::fs::{FlockOperation, flock};
 use tracing::{info, warn};
 
@@ -38,14 +38,14 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// The cluster daemon is not running or has ended, or another `qdiskd` is running.
 pub async fn serve() -> Result<(), Box<dyn StdError>> {
     let paths = HostPaths::of_process();
-    let lock = host::internal::file::open_lock(&paths.run_dir.join("qdiskd.lock"))?;
+    let lock = os::file::open_lock(&paths.run_dir.join("qdiskd.lock"))?;
     flock(&lock, FlockOperation::NonBlockingLockExclusive)
         .map_err(|_| "qdiskd is already running, or its last access has not ended")?;
     let daemon = Arc::new(Daemon::open(&paths.socket, "qdiskd").await?);
     let running = daemon.ask(Connection::running).await?;
     let tree = confdb::load::parse("cluster.conf", &running.text).tree;
     log::start("qdisk", Some(LogFile { path: log_file(&tree, &paths), daemon: "qdiskd" }))?;
-    runtime::notify_ready();
+    event_loop::notify_ready();
     let cluster = config(&daemon).await?;
     let Some(config) = cluster.quorum_disk.clone() else {
         info!("cluster.conf has no quorumd, exiting");
@@ -60,7 +60,7 @@ pub async fn serve() -> Result<(), Box<dyn StdError>> {
     if is_older(&release) {
         return Err(format!("restart clusterd first, which is still release {release}").into());
     }
-    let mut stop = runtime::signals(&runtime::STOP)?;
+    let mut stop = event_loop::signals(&event_loop::STOP)?;
     let handover = Handover::new(&paths.run_dir, &config.name, me);
     let inherited = handover.take(clock::now());
     tokio::select! {

@@ -1,8 +1,8 @@
 use std::collections::BTreeSet;
 use std::panic::resume_unwind;
 
-use common::planted::plant;
 use fastrand::Rng;
+use runtime::planted::plant;
 
 use super::{Layout, Operation, Sequence};
 use crate::backend::{Attributes, ResourceBackend};

@@ -190,7 +190,7 @@ impl<'t> Builder<'t> {
             (it.required || it.primary) && attributes.get(&it.name).is_none()
         };
         // An invalid check has no result, and does not keep its service from starting.
-        let is_check = found.program.is_none() && confdb::internal::is_check(kind);
+        let is_check = found.program.is_none() && resources::checks::is_check(kind);
         let means = match found.attributes.iter().find(lacks).filter(|_| !is_check) {
             Some(lacking) => {
                 if found.program.is_some() {

@@ -23,7 +23,7 @@ impl Runner {
     /// Stops a service whose health check has got no answer. The main process of its unit has
     /// `grace` to handle its signal, and is then killed. Of several servers, it is unknown which
     /// one hangs, so none is killed early.
-    pub(crate) async fn stop_hung(&self, service: &Service, grace: Duration) -> Outcome {
+    pub async fn stop_hung(&self, service: &Service, grace: Duration) -> Outcome {
         let mut servers = service.root.all();
         servers.retain(|it| it.means != ResourceBackend::Nothing && !PASSIVE.contains(&&*it.kind));
         let units: Vec<_> = servers.into_iter().map(|it| unit_of(it, &self.host)).collect();

@@ -9,7 +9,9 @@ use crate::backend::ResourceBackend;
 use crate::plan::{Resource, Role, Service};
 
 impl Runner {
-    pub(crate) async fn probe_with(&self, service: &Service, older: &[Arc<Service>]) -> Found {
+    /// Like [`Runner::probe`], but also checks the resources that were started under the `older`
+    /// definitions. If one of them runs, the service does not count as stopped.
+    pub async fn probe_with(&self, service: &Service, older: &[Arc<Service>]) -> Found {
         let (name, current) = (&service.name, service.root.all());
         // This comes first, because the probe clears the record of a resource with the same id.
         let mut started = Vec::new();
@@ -42,16 +44,16 @@ impl Runner {
         found
     }
 
-    pub(crate) fn forget(&self, service: &Service) {
+    /// Records that no resource of this definition runs, whatever its agents report.
+    pub fn forget(&self, service: &Service) {
         self.memory().stuck.retain(|(name, _)| *name != service.name);
         service.root.all().iter().for_each(|it| self.set_ran(&service.name, &it.id(), false));
     }
 
-    pub(crate) fn without_passed_on(
-        &self,
-        older: &Service,
-        configured: Option<&Service>,
-    ) -> Service {
+    /// A definition without the agents of resources that the `configured` one lacks, and that
+    /// another service has started since.
+    #[must_use]
+    pub fn without_passed_on(&self, older: &Service, configured: Option<&Service>) -> Service {
         let kept: Vec<_> =
             configured.iter().flat_map(|it| it.root.all()).map(Resource::id).collect();
         let mut service = older.clone();

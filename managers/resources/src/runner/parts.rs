@@ -12,7 +12,8 @@ use crate::order::{Failed, Layout, Sequence};
 
 impl Runner {
     /// The non-critical resources that were given up, by service.
-    pub(crate) fn given_up(&self) -> BTreeMap<String, Vec<String>> {
+    #[must_use]
+    pub fn given_up(&self) -> BTreeMap<String, Vec<String>> {
         let memory = self.memory();
         let partial = memory.watches.iter().filter(|(_, watch)| !watch.without.is_empty());
         partial.map(|(name, it)| (name.clone(), it.without.keys().cloned().collect())).collect()

@@ -78,7 +78,7 @@ impl Runner {
     }
 
     /// Makes the next [`Runner::check`] of a service include all its resources.
-    pub(crate) fn expire_checks(&self, service: &str) {
+    pub fn expire_checks(&self, service: &str) {
         if let Some(watch) = self.memory().watches.get_mut(service) {
             watch.expire();
         }

@@ -79,7 +79,8 @@ impl Services {
     }
 
     /// The most serious copy of a service that should have stopped.
-    pub(crate) fn caveat_of_copies(&self, name: &str) -> Option<Caveat> {
+    #[must_use]
+    pub fn caveat_of_copies(&self, name: &str) -> Option<Caveat> {
         let service = self.services.get(name)?;
         let caveat = |id: &u32| {
             let state = service.local_states.get(id);

@@ -52,7 +52,8 @@ impl Services {
     }
 
     /// Describes a service that runs without some of its non-critical resources.
-    pub(crate) fn missing_parts(&self, name: &str) -> Option<String> {
+    #[must_use]
+    pub fn missing_parts(&self, name: &str) -> Option<String> {
         let service = self.services.get(name).filter(|it| it.phase == Phase::Started)?;
         let missing = self.changes.get(&service.owner?)?.missing.get(name)?;
         Some(format!("{name} runs without {}", missing.join(", ")))
@@ -69,12 +70,14 @@ impl Services {
     }
 
     /// Whether the owner of a running service is changing its resources.
-    pub(crate) fn is_changing(&self, name: &str) -> bool {
+    #[must_use]
+    pub fn is_changing(&self, name: &str) -> bool {
         self.change_report(name).is_some_and(|it| it.services.contains(name))
     }
 
     /// Whether the owner is changing the resources, or has not read the active configuration yet.
-    pub(crate) fn may_change(&self, name: &str) -> bool {
+    #[must_use]
+    pub fn may_change(&self, name: &str) -> bool {
         let is_behind = |it: &ChangeReport| it.version < self.policies.version;
         self.is_changing(name) || self.change_report(name).is_some_and(is_behind)
     }

@@ -4,8 +4,7 @@
 //! All user interfaces share this definition: `clustat`, `clusvcadm`, `cman_tool top`, the web page
 //! and the metrics.
 
-use health::Remedy;
-use health::internal::{Precondition, Wait};
+use health::{Precondition, Remedy, Wait};
 use serde::{Deserialize, Serialize};
 
 use super::{Goal, LocalState, Phase, Service, Services};
@@ -117,6 +116,12 @@ impl Services {
         let wait = self.waits(name, free, members);
         let next = wait.remedy.as_ref().map(dialect).unwrap_or_default();
         Explanation { waits: wait.to_string(), nodes, next }
+    }
+
+    /// The addresses of a service.
+    #[must_use]
+    pub fn addresses(&self, name: &str) -> &[String] {
+        self.addresses.get(name).map(Vec::as_slice).unwrap_or_default()
     }
 
     /// The event that a service waits for.

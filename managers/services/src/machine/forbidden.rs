@@ -4,7 +4,7 @@
 //! Such a service moves to an allowed node, and stops only if one can run it. Otherwise it keeps
 //! running where it is: a change of the configuration does not cost a running service.
 
-use common::planted;
+use runtime::planted;
 
 use super::{Code, Goal, Phase, RULES_1, Service, Services};
 use crate::placement::Refusal;

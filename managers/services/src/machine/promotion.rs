@@ -5,8 +5,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use common::replica::common_rules;
-use health::internal::{Precondition, Wait};
+use health::{Precondition, Wait};
+use runtime::replica::common_rules;
 use serde::{Deserialize, Deserializer, Serialize};
 use text::quote;
 
@@ -138,7 +138,9 @@ impl Services {
         clones.filter_map(|(clone, policy)| Some((clone, &policy.primary.as_ref()?.0)))
     }
 
-    pub(crate) fn is_primary(&self, name: &str) -> bool {
+    /// Whether a service is the primary of a promotable clone.
+    #[must_use]
+    pub fn is_primary(&self, name: &str) -> bool {
         let primary = |clone| self.policies.clones.get(clone)?.primary.as_ref();
         self.clone_with(name).and_then(primary).is_some_and(|(it, _)| it == name)
     }
@@ -147,6 +149,12 @@ impl Services {
     pub(crate) fn instance_nodes(&self, primary: &str) -> BTreeSet<u32> {
         let has_one = |id: &u32| self.instance_for(primary, *id).is_some();
         self.policies.nodes.keys().copied().filter(has_one).collect()
+    }
+
+    /// Whether the manager of a node is a member that accepts a consent.
+    #[must_use]
+    pub fn accepts_consent(&self, node: u32) -> bool {
+        self.presence(node) == Presence::Present
     }
 
     pub(crate) fn presence(&self, node: u32) -> Presence {
@@ -241,8 +249,23 @@ impl Services {
         Some((wait, format!("cluster service promote {} {}", quote(name), quote(&node))))
     }
 
+    /// The running instances whose agents forbid a promotion, with the reasons.
+    #[must_use]
+    pub fn vetoed_instances(&self) -> Vec<(&String, String)> {
+        let vetoed = |name: &str, node: u32| {
+            let (instance, service) = self.instance_for(name, node)?;
+            let Obstacle::Veto(reason) = self.promotion_obstacle(name, node)? else { return None };
+            (service.phase == Phase::Started).then_some((instance, reason))
+        };
+        let of_clone = |(_, name): (_, &String)| {
+            self.present().filter_map(|node| vetoed(name, node)).collect::<Vec<_>>()
+        };
+        self.primaries().flat_map(of_clone).collect()
+    }
+
     /// Whether the managers are about to report evidence on which a primary waits.
-    pub(crate) fn awaits_evidence(&self) -> bool {
+    #[must_use]
+    pub fn awaits_evidence(&self) -> bool {
         let is_pending =
             |name: &str, id| self.promotion_obstacle(name, id) == Some(Obstacle::Pending);
         self.primaries().any(|(_, name)| self.present().any(|id| is_pending(name, id)))
@@ -251,7 +274,8 @@ impl Services {
     /// The services that have to settle before the next instance or node may stop without a risk
     /// for a primary: itself and those that it needs while they start or stop, and secondaries that
     /// are not confirmed.
-    pub(crate) fn unsettled(&self) -> BTreeSet<String> {
+    #[must_use]
+    pub fn unsettled(&self) -> Vec<String> {
         let primaries = || self.primaries().map(|(_, it)| it).filter(|it| !self.is_held(it));
         // A probe may never end.
         let jobs = crate::forecast::jobs(self).into_iter().filter(|it| it.2 != Job::Look);
@@ -266,7 +290,7 @@ impl Services {
                 unsettled.extend(self.instance_for(name, id).map(|(it, _)| it.clone()));
             }
         }
-        unsettled
+        Vec::from_iter(unsettled)
     }
 
     /// The instances that do not run beside their primary: its name, and their node.
@@ -278,7 +302,8 @@ impl Services {
     }
 
     /// The primary that runs with this instance or clone.
-    pub(crate) fn primary_of(&self, name: &str) -> Option<&String> {
+    #[must_use]
+    pub fn primary_of(&self, name: &str) -> Option<&String> {
         let clone = self.policies.clone_of(name).unwrap_or(name);
         self.policies.clones.get(clone)?.primary.as_ref().map(|(primary, _)| primary)
     }
@@ -311,7 +336,7 @@ impl Services {
 fn messages_with_node_ids_as_keys_are_decoded() {
     let node = crate::policy::NodePolicy { name: "node1".to_owned(), fenced: true, standby: false };
     let policy = crate::policy::ClusterPolicy { nodes: [(1, node)].into(), ..Default::default() };
-    let mut record = crate::promotion::Record::default();
+    let mut record = crate::promotion::LastPrimary::default();
     record.promote(1);
     let confirmed = [(2, std::time::Duration::from_nanos(7))].into();
     for message in [

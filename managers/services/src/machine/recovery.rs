@@ -22,7 +22,7 @@ const LOOP_WINDOW: u64 = 900;
 /// Result of the checks of a service on one node. That of several checks is the maximum.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Verdict {
+pub enum CheckOutcome {
     Passes,
     /// There were too few attempts for a result.
     Pending,
@@ -36,9 +36,9 @@ pub enum Verdict {
 pub struct CheckStatus {
     /// Version of the configuration.
     pub version: u64,
-    pub gateway: Verdict,
+    pub gateway: CheckOutcome,
     /// The other checks with the generation of the service, while it runs on that node.
-    pub server: Option<(u64, Verdict)>,
+    pub server: Option<(u64, CheckOutcome)>,
 }
 
 /// A report of a node about the health of a service.
@@ -100,9 +100,9 @@ impl Services {
                 self.log_event(name, &format!("a part of it failed: {words}"));
             }
         }
-        let all_pass = self.check_verdict(name).is_none_or(|it| it == Verdict::Passes);
+        let all_pass = self.last_check_verdict(name).is_none_or(|it| it == CheckOutcome::Passes);
         // Without a gateway on any node, a server may still need another restart.
-        let serves = self.owner_checks(name).is_some_and(|(_, it)| *it == Verdict::Passes);
+        let serves = self.owner_checks(name).is_some_and(|(_, it)| *it == CheckOutcome::Passes);
         let healthy = self.services[name].owner.filter(|_| serves);
         let tried = &mut self.health.entry(name.to_owned()).or_default().tried;
         tried.retain(|id| !all_pass && Some(*id) != healthy);
@@ -116,7 +116,7 @@ impl Services {
         if self.supports_checks() {
             return;
         }
-        let verdict = Verdict::Unknown("a node runs an older rgmanager".to_owned());
+        let verdict = CheckOutcome::Unknown("a node runs an older rgmanager".to_owned());
         for name in names {
             let Some(service) = self.services.get(name) else { continue };
             let Some(owner) = service.owner else { continue };
@@ -158,7 +158,9 @@ impl Services {
     }
 
     /// The recent restarts of a service at the Unix time `now`.
-    pub(crate) fn recent_restarts(&self, name: &str, now: u64) -> Option<Restarts> {
+    #[must_use]
+    pub fn recent_restarts(&self, name: &str, now: i64) -> Option<Restarts> {
+        let now = u64::try_from(now).unwrap_or_default();
         let health = self.health.get(name)?;
         let within = |window: u64| {
             health.restarts.iter().copied().filter(move |at| now.saturating_sub(*at) < window)
@@ -178,17 +180,26 @@ impl Services {
         self.health.iter().filter_map(move |(name, it)| Some((name, it.checks.get(&node)?)))
     }
 
+    /// The result of the health checks of a running service; `None` if none is made.
+    #[must_use]
+    pub fn check_verdict(&self, name: &str) -> Option<CheckOutcome> {
+        let service = self.services.get(name).filter(|it| it.phase == Phase::Started)?;
+        self.present().find(|id| service.owner == Some(*id))?;
+        self.last_check_verdict(name)
+    }
+
     /// The result of all checks of a service. `None` if it has none, or is frozen.
-    pub(crate) fn check_verdict(&self, name: &str) -> Option<Verdict> {
+    pub(crate) fn last_check_verdict(&self, name: &str) -> Option<CheckOutcome> {
         self.health.get(name).filter(|it| !it.checks.is_empty())?;
         self.services.get(name).filter(|it| !it.frozen)?;
         Some(
-            self.owner_checks(name).map_or(Verdict::Pending, |(one, other)| one.max(other).clone()),
+            self.owner_checks(name)
+                .map_or(CheckOutcome::Pending, |(one, other)| one.max(other).clone()),
         )
     }
 
     /// The results for the gateways and the server of a running service, unless they are outdated.
-    fn owner_checks(&self, name: &str) -> Option<(&Verdict, &Verdict)> {
+    fn owner_checks(&self, name: &str) -> Option<(&CheckOutcome, &CheckOutcome)> {
         let service = self.services.get(name).filter(|it| it.phase == Phase::Started)?;
         let status = self.health.get(name)?.checks.get(&service.owner?)?;
         let (generation, server) = status.server.as_ref()?;
@@ -197,17 +208,18 @@ impl Services {
         is_current.then_some((&status.gateway, server))
     }
 
-    fn gateway(&self, name: &str, node: u32) -> Option<&Verdict> {
+    fn gateway(&self, name: &str, node: u32) -> Option<&CheckOutcome> {
         Some(&self.health.get(name)?.checks.get(&node)?.gateway)
     }
 
     /// Why the check of a gateway of the service fails on this node.
-    pub(crate) fn lost_gateway(&self, name: &str, node: u32) -> Option<&str> {
-        if let Verdict::Fails(words) = self.gateway(name, node)? { Some(words) } else { None }
+    #[must_use]
+    pub fn lost_gateway(&self, name: &str, node: u32) -> Option<&str> {
+        if let CheckOutcome::Fails(words) = self.gateway(name, node)? { Some(words) } else { None }
     }
 
     pub(super) fn fails_check(&self, name: &str) -> bool {
-        matches!(self.check_verdict(name), Some(Verdict::Fails(_)))
+        matches!(self.last_check_verdict(name), Some(CheckOutcome::Fails(_)))
     }
 
     /// Restarts or moves a running service whose check fails, if that may help.
@@ -238,14 +250,15 @@ impl Services {
         let able = judged.iter().filter_map(|(id, verdict)| Some((verdict.as_ref().ok()?, *id)));
         let able = able.filter(|(_, id)| !tried.contains(id) && self.lacks(name).is_none());
         let moves = matches!(policy.recovery, Recovery::Restart | Recovery::Relocate);
-        let is_ready =
-            |id: u32| self.gateway(name, id) == Some(&Verdict::Passes) && self.is_free(name, id);
+        let is_ready = |id: u32| {
+            self.gateway(name, id) == Some(&CheckOutcome::Passes) && self.is_free(name, id)
+        };
         let other = able.clone().filter(|(_, id)| moves && *id != owner && is_ready(*id)).min();
         let other = other.map(|(_, id)| id);
-        if let (Verdict::Fails(words), Some(node)) = (gateway, other) {
+        if let (CheckOutcome::Fails(words), Some(node)) = (gateway, other) {
             return Some((node, shorten(words.clone()), false));
         }
-        let Verdict::Fails(words) = server else { return None };
+        let CheckOutcome::Fails(words) = server else { return None };
         let counts =
             |at: &&u64| policy.restart_expire == 0 || **at + policy.restart_expire > self.clock;
         let count = self.services[name].restarts.iter().filter(counts).count();

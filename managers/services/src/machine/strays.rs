@@ -16,7 +16,8 @@ pub struct Stray {
 
 impl Services {
     /// The worst copy that a probe has found, and that has not been stopped since.
-    pub(crate) fn stray(&self, name: &str) -> Option<Stray> {
+    #[must_use]
+    pub fn stray(&self, name: &str) -> Option<Stray> {
         let service = self.services.get(name).filter(|it| it.phase != Phase::New)?;
         let copy = |(id, state): (&u32, &LocalState)| {
             let node = self.policies.nodes.get(id).filter(|_| service.owner != Some(*id))?;

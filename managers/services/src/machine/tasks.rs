@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use common::planted;
+use runtime::planted;
 use serde::{Deserialize, Serialize};
 
 use super::{Goal, LocalState, Node, Phase, RULES_1, Service, Services};

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use common::planted;
+use runtime::planted;
 
 use super::explain::NOT_STARTED;
 use super::{Code, Goal, LocalState, Phase, REMEMBERED, RULES_1, RULES_4, Reply, Services, Waiter};

@@ -12,7 +12,7 @@
 use std::collections::BTreeSet;
 use std::ops::Bound::{Excluded, Unbounded};
 
-use common::planted;
+use runtime::planted;
 
 use super::{Goal, LocalState, Phase, Service, Services};
 use crate::placement::Refusal;

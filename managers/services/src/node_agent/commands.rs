@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use common::now::Now;
-use common::planted;
+use runtime::now::Now;
+use runtime::planted;
 
 use super::{Action, NodeAgent, Proof};
 use crate::machine::{Command, Done, Services};

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use common::planted;
+use runtime::planted;
 
 use super::{NodeAgent, START_BACKOFF, Work};
 use crate::machine::{CheckReport, Command, Job, Phase, Services, shorten};

@@ -9,16 +9,16 @@ mod witness;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use common::internal::copies::Ballot;
-use common::internal::witness::{Request, View};
-use common::outbox::Outbox;
-use common::planted;
-use resources::internal::Vetoes;
+use resources::Vetoes;
+use runtime::copies::Ballot;
+use runtime::outbox::Outbox;
+use runtime::planted;
+use runtime::witness::{Request, WitnessView};
 
 use super::NodeAgent;
 use crate::machine::promotion::Message;
 use crate::machine::{Job, Outcome, Phase, Service, Services, shorten};
-use crate::promotion::{Obstacle, Presence, Record, Report};
+use crate::promotion::{LastPrimary, Obstacle, Presence, Report};
 
 /// Interval at which the node of a primary advances its record.
 const TICK: Duration = Duration::from_secs(5);
@@ -32,7 +32,7 @@ const PERMIT_TIMEOUT: Duration = Duration::from_secs(30);
 const NO_GRANT: &str = "the witness has not recorded the promotion";
 
 /// The records of a node, by the names of the primaries.
-pub type Records = BTreeMap<String, Record>;
+pub type Records = BTreeMap<String, LastPrimary>;
 
 /// The state of one node.
 #[derive(Debug)]
@@ -57,7 +57,7 @@ pub struct Promotions {
     outbox: Outbox<Message>,
     messages: Vec<Message>,
     /// `None` without a witness.
-    view: Option<View>,
+    view: Option<WitnessView>,
     ballots: BTreeMap<String, Ballot>,
     requests: Vec<Request>,
 }
@@ -85,8 +85,8 @@ struct Observed {
 impl Observed {
     /// Whether the local instance has missed no primary. A promotion that has not succeeded adds
     /// nothing to what was known before it.
-    fn is_current(&self, record: Option<&Record>) -> bool {
-        self.is_last && !record.is_some_and(Record::is_tentative) || self.has_followed
+    fn is_current(&self, record: Option<&LastPrimary>) -> bool {
+        self.is_last && !record.is_some_and(LastPrimary::is_tentative) || self.has_followed
     }
 }
 
@@ -324,7 +324,7 @@ impl Promotions {
     }
 
     /// Records the promotion of the instance on a node. It supersedes all known records.
-    fn begin_term(&mut self, services: &Services, name: &str, node: u32) -> &mut Record {
+    fn begin_term(&mut self, services: &Services, name: &str, node: u32) -> &mut LastPrimary {
         let reports = services.evidence(name).into_iter().flat_map(|it| it.reports.values());
         let record = self.records.entry(name.to_owned()).or_default();
         record.advance(reports.map(|it| &it.record));

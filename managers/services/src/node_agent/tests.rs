@@ -1,8 +1,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use common::now::Now;
-use common::planted::plant;
+use runtime::now::Now;
+use runtime::planted::plant;
 
 use super::{Action, Input, NodeAgent, START_BACKOFF, Standing};
 use crate::machine::{CheckReport, Job, Outcome, RULES, Services};

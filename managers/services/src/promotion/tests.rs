@@ -1,10 +1,10 @@
 use std::collections::BTreeSet;
 
-use super::{Evidence, MAX_TERMS, Obstacle, Presence, Record, Report};
+use super::{Evidence, LastPrimary, MAX_TERMS, Obstacle, Presence, Report};
 
 /// The record after promotions on these nodes of a cluster of two.
-fn after(primaries: &[u32]) -> Record {
-    let mut record = Record::default();
+fn after(primaries: &[u32]) -> LastPrimary {
+    let mut record = LastPrimary::default();
     for node in primaries {
         record.advance([].into_iter());
         record.promote(*node);
@@ -14,8 +14,8 @@ fn after(primaries: &[u32]) -> Record {
 }
 
 /// The evidence of the first nodes after their restart.
-fn restarted(records: &[Record]) -> Evidence {
-    let report = |record: &Record| Report { record: record.clone(), ..Report::default() };
+fn restarted(records: &[LastPrimary]) -> Evidence {
+    let report = |record: &LastPrimary| Report { record: record.clone(), ..Report::default() };
     Evidence { reports: (1..).zip(records.iter().map(report)).collect(), ..Evidence::default() }
 }
 
@@ -25,7 +25,7 @@ fn obstacles(evidence: &Evidence, others: Presence) -> Vec<Option<Obstacle>> {
 }
 
 #[track_caller]
-fn assert_restart(records: &[Record], expected: &[Option<Obstacle>], best: u32) {
+fn assert_restart(records: &[LastPrimary], expected: &[Option<Obstacle>], best: u32) {
     let evidence = restarted(records);
     assert_eq!(obstacles(&evidence, Presence::Absent), expected);
     assert_eq!(evidence.best(evidence.reports.keys().copied()), Some(best));
@@ -52,7 +52,7 @@ fn an_absent_or_wiped_node_may_have_been_the_primary() {
 #[test]
 fn a_restored_primary_and_diverged_histories_need_consent() {
     use Obstacle::{Diverged, NotLast, Outdated};
-    let mut later = Record { secondaries: BTreeSet::from([2]), ..after(&[1]) };
+    let mut later = LastPrimary { secondaries: BTreeSet::from([2]), ..after(&[1]) };
     later.advance([].into_iter());
     assert_restart(&[after(&[1]), later], &[Some(Outdated(2)), Some(NotLast(1))], 2);
     assert_restart(&[after(&[1, 1]), after(&[1, 2])], &[Some(Diverged(2)), Some(Diverged(1))], 1);
@@ -61,7 +61,7 @@ fn a_restored_primary_and_diverged_histories_need_consent() {
 #[test]
 fn a_successor_of_long_histories_covers_them_and_keeps_its_own_id() {
     let history = |node: u32, count: u64| {
-        let mut record = Record::default();
+        let mut record = LastPrimary::default();
         for number in 0..count {
             record.promote(node);
             record.identify(1000 * u64::from(node) + number);
@@ -78,10 +78,10 @@ fn a_successor_of_long_histories_covers_them_and_keeps_its_own_id() {
 }
 
 /// The record after a promotion on `node` that has not succeeded.
-fn failed(before: &Record, node: u32) -> Record {
+fn failed(before: &LastPrimary, node: u32) -> LastPrimary {
     let mut record = before.clone();
     record.promote(node);
-    Record { before: Some(Box::new(before.clone())), ..record }
+    LastPrimary { before: Some(Box::new(before.clone())), ..record }
 }
 
 #[test]
@@ -102,7 +102,7 @@ fn a_failed_promotion_is_no_proof() {
 
 #[test]
 fn a_failed_promotion_does_not_change_which_node_has_the_newest_data() {
-    let mut last = Record { secondaries: BTreeSet::from([2, 3]), ..after(&[1]) };
+    let mut last = LastPrimary { secondaries: BTreeSet::from([2, 3]), ..after(&[1]) };
     last.advance([].into_iter());
     for (case, records, best) in [
         ("the primary has copied it", vec![failed(&last, 2), failed(&last, 2)], 1),
@@ -140,7 +140,7 @@ fn a_new_clone_does_not_wait_for_absent_nodes_unless_it_has_run_before() {
 #[test]
 fn the_last_primary_yields_to_an_old_manager_only_if_that_has_followed_it() {
     assert_eq!(obstacles(&restarted(&[after(&[1])]), Presence::Old), [None]);
-    let followed = Record { secondaries: BTreeSet::from([2]), ..after(&[1]) };
+    let followed = LastPrimary { secondaries: BTreeSet::from([2]), ..after(&[1]) };
     assert_eq!(obstacles(&restarted(&[followed]), Presence::Old), [Some(Obstacle::Blank(2))]);
 }
 
@@ -152,7 +152,7 @@ fn planted_bugs_are_found() {
         ("VetoIgnored", only_a_consent_overrules_a_veto),
     ];
     for (bug, test) in bugs {
-        common::planted::plant(Some(bug));
+        runtime::planted::plant(Some(bug));
         assert!(std::panic::catch_unwind(test).is_err(), "{bug}");
     }
 }

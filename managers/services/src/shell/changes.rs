@@ -1,6 +1,6 @@
 //! Reports the running services whose resources this manager is changing, or has given up.
 
-use common::now::Now;
+use runtime::now::Now;
 
 use super::Manager;
 use crate::machine::Services;

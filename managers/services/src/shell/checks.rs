@@ -7,15 +7,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use common::now::Now;
-use common::outbox::Outbox;
-use resources::Service;
-use resources::internal::{Check, CheckResult, checks_of};
+use resources::{Check, CheckResult, Service, checks_of};
+use runtime::now::Now;
+use runtime::outbox::Outbox;
 use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
 
 use crate::machine::promotion::Message;
-use crate::machine::recovery::{CheckStatus, HealthReport, Verdict};
+use crate::machine::recovery::{CheckOutcome, CheckStatus, HealthReport};
 use crate::machine::{Phase, Services, shorten};
 
 /// The checks of all services on this node.
@@ -56,21 +55,21 @@ struct Running {
 }
 
 /// The verdict of a check, and its timeout if it fails for lack of an answer.
-type Finding = (Verdict, Option<Duration>);
+type Finding = (CheckOutcome, Option<Duration>);
 
 impl Running {
     fn start(checks: &[Definition], generation: u64, changed: &Arc<Notify>) -> Self {
         let (mut tasks, mut verdicts) = (JoinSet::new(), Vec::new());
         for it in checks.iter().cloned() {
-            let (sender, receiver) = watch::channel((Verdict::Pending, None));
+            let (sender, receiver) = watch::channel((CheckOutcome::Pending, None));
             verdicts.push(receiver);
             tasks.spawn(run(it, generation, sender, Arc::clone(changed)));
         }
         Self { verdicts, _tasks: tasks }
     }
 
-    fn verdict(&self) -> Verdict {
-        self.verdicts.iter().map(|it| it.borrow().0.clone()).max().unwrap_or(Verdict::Passes)
+    fn verdict(&self) -> CheckOutcome {
+        self.verdicts.iter().map(|it| it.borrow().0.clone()).max().unwrap_or(CheckOutcome::Passes)
     }
 
     fn hang(&self) -> Option<Duration> {
@@ -85,21 +84,21 @@ async fn run(it: Definition, generation: u64, to: watch::Sender<Finding>, change
         is_new &= result != Some(CheckResult::Passed);
         let fails = |why: String| {
             if is_new {
-                Verdict::Unknown(format!("{}; it is new, and has never passed", text(why)))
+                CheckOutcome::Unknown(format!("{}; it is new, and has never passed", text(why)))
             } else {
-                Verdict::Fails(text(why))
+                CheckOutcome::Fails(text(why))
             }
         };
         let mut hang = None;
         let verdict = match result {
-            None => Verdict::Pending,
-            Some(CheckResult::Passed) => Verdict::Passes,
+            None => CheckOutcome::Pending,
+            Some(CheckResult::Passed) => CheckOutcome::Passes,
             Some(CheckResult::Failed(why)) => fails(why),
             Some(CheckResult::Overdue(timeout)) => {
                 hang = Some(timeout).filter(|_| !is_new);
                 fails(format!("no answer within {} s", timeout.as_secs_f64()))
             }
-            Some(CheckResult::Unknown(why)) => Verdict::Unknown(text(why)),
+            Some(CheckResult::Unknown(why)) => CheckOutcome::Unknown(text(why)),
         };
         // The first reason stays: the output of a command may differ each time.
         if std::mem::discriminant(&to.borrow().0) != std::mem::discriminant(&verdict) {
@@ -219,7 +218,7 @@ impl Checks {
                 it.hang = running.hang();
             }
             let server = it.server.as_ref().map(|(at, running)| (*at, running.verdict()));
-            if matches!(server, Some((_, Verdict::Passes))) {
+            if matches!(server, Some((_, CheckOutcome::Passes))) {
                 it.others.iter_mut().for_each(|check| check.added_in = None);
             }
             let status =

@@ -5,12 +5,12 @@ use std::time::Instant;
 use tokio::sync::oneshot;
 
 use super::Manager;
-use super::control::{self, Answer, ControlRequest, View};
+use super::control::{self, Answer, ControlRequest, ServiceView};
 use crate::machine::{Code, Operation, Request, Ticket};
 use crate::node_agent::{Input, Standing};
 
 impl Manager {
-    pub(super) fn view(&self) -> View {
+    pub(super) fn view(&self) -> ServiceView {
         let acting = self.standing() == Standing::Acting;
         let fences = self.fences.borrow();
         let nodes = fences.domain.nodes().iter();
@@ -18,7 +18,7 @@ impl Manager {
         let mut services = (**self.state.shared).clone();
         services.show_suspended_checks(self.checks.names());
         services.addresses = self.jobs.addresses();
-        View { me: self.me, members, acting, services }
+        ServiceView { me: self.me, members, acting, services }
     }
 
     pub(super) fn handle(&mut self, request: control::PendingRequest) {

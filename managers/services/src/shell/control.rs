@@ -6,8 +6,8 @@ use client::picture::is_there;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
+use crate::machine::caveats::Caveat;
 use crate::machine::{Code, Condition, Explanation, Operation, Services};
-pub use crate::renamed::shell::*;
 
 /// Request to `rgmanager`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -31,7 +31,7 @@ pub enum ControlRequest {
 #[serde(rename_all = "snake_case")]
 pub enum Answer {
     /// State of the services.
-    Services(Box<View>),
+    Services(Box<ServiceView>),
     /// Result of an operation.
     Done {
         code: Code,
@@ -42,13 +42,13 @@ pub enum Answer {
     Refused(String),
     /// Subscription inside of the daemon. It is never serialised.
     #[serde(skip)]
-    Follow(watch::Receiver<View>),
+    Follow(watch::Receiver<ServiceView>),
 }
 
 /// State of the services as this node sees it.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub struct View {
+pub struct ServiceView {
     /// Id of this node.
     pub me: u32,
     /// Ids of the cluster members, as reported by the fence domain.
@@ -59,7 +59,7 @@ pub struct View {
     pub services: Services,
 }
 
-impl View {
+impl ServiceView {
     /// Replaces the members with those of the cluster daemon, which are more recent, and also
     /// available without quorum.
     pub fn see(&mut self, nodes: &[client::Node]) {
@@ -77,6 +77,24 @@ impl View {
     #[must_use]
     pub fn facts(&self) -> Vec<health::Service> {
         self.services.facts(&self.members, self.acting)
+    }
+
+    /// Like [`ServiceView::facts`], with commands of `cluster` as the remedies.
+    #[must_use]
+    pub fn service_facts(&self) -> Vec<health::Service> {
+        self.services.facts_in(&self.members, self.acting, ToString::to_string)
+    }
+
+    /// The most serious caveat of a successful `operation` on these services.
+    #[must_use]
+    pub fn caveat(&self, names: &[String], operation: Operation) -> Option<Caveat> {
+        self.services.caveat(names, operation, &self.members)
+    }
+
+    /// The event that a service waits for.
+    #[must_use]
+    pub fn wait(&self, name: &str) -> health::Wait {
+        self.services.wait(name, &self.members)
     }
 
     /// Summary of a service in one line. See [`Services::summary`].
@@ -99,32 +117,32 @@ impl View {
 }
 
 /// Request with its reply channel.
-pub type PendingRequest = common::control::PendingRequest<ControlRequest>;
+pub type PendingRequest = runtime::control::PendingRequest<ControlRequest>;
 
 /// Client connection to `rgmanager`.
-pub type Asker = common::control::Asker<ControlRequest>;
+pub type Asker = runtime::control::Asker<ControlRequest>;
 
 /// File name of the socket in the run directory of the cluster daemon.
 pub const SOCKET: &str = "rgmanager.sock";
 
-impl common::control::Question for ControlRequest {
+impl runtime::control::Question for ControlRequest {
     type Answer = Answer;
     const DAEMON: &'static str = "rgmanager";
     const SOCKET: &'static str = SOCKET;
 }
 
-impl common::control::Answer for Answer {
-    type View = View;
+impl runtime::control::Answer for Answer {
+    type View = ServiceView;
 
     fn refused(why: String) -> Self {
         Self::Refused(why)
     }
 
-    fn view(view: View) -> Self {
+    fn view(view: ServiceView) -> Self {
         Self::Services(Box::new(view))
     }
 
-    fn followed(self) -> Result<watch::Receiver<View>, Self> {
+    fn followed(self) -> Result<watch::Receiver<ServiceView>, Self> {
         if let Self::Follow(views) = self { Ok(views) } else { Err(self) }
     }
 }

@@ -1,6 +1,6 @@
 //! The events of the services for `cluster log`, including the resource behind each fencing.
 
-use fence::internal::{LogEntry, added};
+use fence::{LogEntry, added};
 use health::ServiceState;
 
 use crate::machine::{Event, Goal, LocalState, Services};

@@ -7,8 +7,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use std::{io, thread};
 
+use fence::FenceOutcome;
 use fence::domain::STILL_MEMBER;
-use fence::internal::Verdict;
 use fence::shell::control::{Answer, Asker, ControlRequest, View};
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;
@@ -138,7 +138,7 @@ pub(super) async fn fence(name: String) -> Option<Failure> {
         return None;
     }
     let json = std::mem::replace(&mut outcome.stdout, agents::Output::new(0)).text();
-    if Verdict::of_failure(&json) == Verdict::StillMember {
+    if FenceOutcome::of_failure(&json) == FenceOutcome::StillMember {
         let reason = format!("fence {name} success, but {name} {STILL_MEMBER}");
         return Some(Failure { reason, in_vain: true });
     }

@@ -12,8 +12,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use resources::internal::Shared;
-use resources::{Runner, Service};
+use resources::{Runner, Service, Shared};
 use tokio::sync::{Mutex, mpsc};
 use tokio::task::{AbortHandle, JoinSet};
 
@@ -117,11 +116,11 @@ impl Jobs {
 
     /// The non-critical resources that were given up, by service.
     pub(super) fn given_up(&self) -> BTreeMap<String, Vec<String>> {
-        resources::internal::given_up(&self.runner)
+        self.runner.given_up()
     }
 
     pub(super) fn shared(&self) -> &Shared {
-        resources::internal::shared(&self.runner)
+        self.runner.shared()
     }
 
     /// Starts or ends the maintenance mode.
@@ -199,7 +198,7 @@ impl Jobs {
     /// A definition without the resources that have passed to other services.
     fn own_part(&self, service: &Service) -> Arc<Service> {
         let configured = self.services.get(&service.name).map(Arc::as_ref);
-        Arc::new(resources::internal::without_passed_on(&self.runner, service, configured))
+        Arc::new(self.runner.without_passed_on(service, configured))
     }
 
     /// Time limit for the agents of a service in this phase, on any node.
@@ -258,7 +257,7 @@ impl Jobs {
             work.number = 0;
             if work.job == Job::Watch {
                 // Somebody may stop a resource by hand before the checks resume, as in a freeze.
-                resources::internal::expire_checks(&self.runner, name);
+                self.runner.expire_checks(name);
             }
         }
     }
@@ -285,7 +284,7 @@ impl Jobs {
     /// Accepts the confirmation of an operator that nothing of a service runs here.
     pub(super) fn forget(&mut self, name: &str) {
         for service in self.had.get(name).into_iter().flatten().chain(self.services.get(name)) {
-            resources::internal::forget(&self.runner, service);
+            self.runner.forget(service);
         }
         self.drop_definitions(name);
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use common::log::{self, LogFile};
+use runtime::log::{self, LogFile};
 use tracing::info;
 
 use crate::machine::{Event, Service, Services};

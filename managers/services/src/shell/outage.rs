@@ -1,8 +1,8 @@
 //! Loss of the cluster daemon. After a crash, services keep running while it restarts. After any
 //! other end, no service may run here.
 
-use common::outage;
 use fence::domain::CRASH_GRACE;
+use runtime::outage;
 
 use super::{Chore, Manager};
 use crate::node_agent::Input;

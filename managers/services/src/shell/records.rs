@@ -6,8 +6,8 @@ use std::io::{self, ErrorKind};
 use std::path::Path;
 use std::time::Duration;
 
-use host::internal::file;
-use resources::internal::Primary;
+use os::file;
+use resources::Primary;
 
 use super::journal::Journal;
 use super::{Chore, Manager};

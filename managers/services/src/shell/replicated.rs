@@ -3,7 +3,7 @@
 use std::ops::Deref;
 use std::time::Duration;
 
-use common::replica::{HANG_TIMEOUT, Shared};
+use runtime::replica::{HANG_TIMEOUT, Shared};
 use serde::{Deserialize, Serialize};
 
 use crate::machine::promotion::Message;

@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use common::runtime;
 use fence::tools::HostPaths;
+use runtime::event_loop;
 use tokio::signal::unix::SignalKind;
 
 use super::{End, Manager, Signal, control};
@@ -28,11 +28,11 @@ impl std::error::Error for ClusterDown {}
 /// watchdog that has stopped. [`ClusterDown`] if the daemon has exited.
 pub async fn serve() -> Result<(), Box<dyn std::error::Error>> {
     // Each running agent needs two descriptors, and all services are probed at the same time.
-    common::descriptors::raise_limit();
+    runtime::descriptors::raise_limit();
     let paths = HostPaths::of_process();
     await_watchdog(&paths).await?;
-    let mut requests = common::control::listen(paths.run_dir.join(control::SOCKET)).await?;
-    let mut signals = runtime::signals(&[
+    let mut requests = runtime::control::listen(paths.run_dir.join(control::SOCKET)).await?;
+    let mut signals = event_loop::signals(&[
         (SignalKind::terminate(), Signal::Stop),
         (SignalKind::interrupt(), Signal::Stop),
         (SignalKind::hangup(), Signal::HandOver),
@@ -40,7 +40,7 @@ pub async fn serve() -> Result<(), Box<dyn std::error::Error>> {
     let mut manager = Manager::start(paths.clone()).await?;
     // `fenced` may have stopped the watchdog before this manager had set its own marker.
     await_watchdog(&paths).await?;
-    runtime::notify_ready();
+    event_loop::notify_ready();
     loop {
         match manager.run(&mut requests, &mut signals).await {
             End::Stopped => return Ok(()),
@@ -52,7 +52,7 @@ pub async fn serve() -> Result<(), Box<dyn std::error::Error>> {
 
 /// Fails while the other nodes rely on a watchdog of this host that has stopped.
 async fn await_watchdog(paths: &HostPaths) -> Result<(), Box<dyn std::error::Error>> {
-    match fence::internal::await_announced_watchdog(&paths.run_dir).await {
+    match fence::await_announced_watchdog(&paths.run_dir).await {
         Ok(()) => Ok(()),
         // systemd repeats any other failed start, and would start the cluster daemon with it.
         Err(_) if !paths.socket.exists() => {

@@ -66,7 +66,7 @@ impl Settings {
         let policies = cluster_policy(&tree, &plan, &text.nodes);
         let policies = ClusterPolicy { version: text.version, contest: text.contest, ..policies };
         let services = definitions(&plan, &policies, text.me);
-        let has_witness = confdb::internal::witness::of(&tree).is_some();
+        let has_witness = confdb::witness::of(&tree).is_some();
         Self { text: text.text, policies, services, warnings, has_witness }
     }
 }

@@ -8,13 +8,13 @@ use std::io::{self, IsTerminal, Write};
 use std::time::Duration;
 
 use client::{Connection, Status};
-use common::terminal::Printable;
 use fence::tools::HostPaths;
 use lexopt::prelude::*;
+use runtime::terminal::Printable;
 
 use super::clones::selects;
 use super::{full_name, problems, show, xml};
-use crate::shell::control::{Answer, Asker, ControlRequest, View};
+use crate::shell::control::{Answer, Asker, ControlRequest, ServiceView};
 
 const USAGE: &str = "\
 usage: clustat <options>
@@ -58,7 +58,7 @@ pub(super) struct ClusterView {
     /// Name of the quorum device, and whether its votes count.
     pub(super) device: Option<(String, bool)>,
     /// `None` if `rgmanager` is not running on this node.
-    pub(super) view: Option<View>,
+    pub(super) view: Option<ServiceView>,
     /// Those of `cluster status --json`. `None` if they are unknown.
     pub(super) problems: Option<Vec<serde_json::Value>>,
 }

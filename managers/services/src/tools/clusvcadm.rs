@@ -4,16 +4,16 @@ use std::ffi::OsString;
 use std::io::{self, IsTerminal, Write};
 use std::time::Duration;
 
-use common::terminal::Printable;
 use fence::tools::HostPaths;
 use lexopt::prelude::*;
+use runtime::terminal::Printable;
 
 use super::waits::{await_probes, await_secondaries};
 use super::{clones, full_name};
 use crate::forecast::{Change, forecast};
 use crate::machine::caveats::Caveat;
 use crate::machine::{Code, Operation};
-use crate::shell::control::{Answer, Asker, ControlRequest, View};
+use crate::shell::control::{Answer, Asker, ControlRequest, ServiceView};
 
 /// Interval between checks of a pending request. The reason for the delay is printed whenever it
 /// has changed.
@@ -246,7 +246,7 @@ fn execute(
 /// Warns of services that the request stops although they should run. `cluster` refuses such a
 /// request, but scripts expect this command to make it.
 fn warn(
-    view: &View,
+    view: &ServiceView,
     names: &[String],
     operation: Operation,
     err: &mut dyn Write,
@@ -332,7 +332,7 @@ fn request_clone(
 }
 
 /// Reads the state of the services from `rgmanager`.
-fn look(manager: &mut Asker) -> io::Result<View> {
+fn look(manager: &mut Asker) -> io::Result<ServiceView> {
     match manager.look(&ControlRequest::Services)? {
         Answer::Services(view) => Ok(*view),
         Answer::Done { .. } | Answer::Refused(_) | Answer::Follow(_) => {
@@ -438,7 +438,7 @@ fn member(name: &str, paths: &HostPaths) -> Result<(u32, String), String> {
 }
 
 /// Prints why the request failed, and how to proceed.
-fn explain(view: &View, name: &str, code: Code, err: &mut dyn Write) -> io::Result<()> {
+fn explain(view: &ServiceView, name: &str, code: Code, err: &mut dyn Write) -> io::Result<()> {
     let services = &view.services;
     if !services.services().contains_key(name) {
         let all: Vec<&str> = services.services().keys().map(String::as_str).collect();

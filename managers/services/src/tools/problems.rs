@@ -3,8 +3,7 @@
 
 use std::process::{Command, Stdio};
 
-use health::Severity;
-use health::internal::Code;
+use health::{Code, Severity};
 use serde::Deserialize;
 use serde_json::Value;
 

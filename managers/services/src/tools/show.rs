@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::clones::selects;
 use super::clustat::{ClusterView, Options};
 use super::{date, node, owner};
-use crate::shell::control::View;
+use crate::shell::control::ServiceView;
 
 /// Default width without a terminal.
 const COLUMNS: usize = 80;
@@ -94,7 +94,7 @@ pub(super) fn is_standby(sight: &ClusterView, id: u32) -> bool {
     sight.view.as_ref().is_some_and(|view| view.services.policies().is_standby(id))
 }
 
-fn short(text: &mut String, view: &View, names: &[&String], columns: usize) {
+fn short(text: &mut String, view: &ServiceView, names: &[&String], columns: usize) {
     let width = columns.saturating_sub(20) / 2;
     let mut row = |name: &str, owner: &str, state: &str| {
         let cut = |it: &str| text::printable(it).chars().take(width).collect::<String>();
@@ -109,7 +109,7 @@ fn short(text: &mut String, view: &View, names: &[&String], columns: usize) {
     }
 }
 
-fn long(text: &mut String, view: &View, names: &[&String]) {
+fn long(text: &mut String, view: &ServiceView, names: &[&String]) {
     let services = &view.services;
     text.push_str("Service Information\n------- -----------\n\n");
     for name in names {
@@ -160,7 +160,7 @@ pub(super) fn json(sight: &ClusterView) -> Value {
             "standby": is_standby(sight, it.id),
         })
     };
-    let service = |view: &View, facts: health::Service| {
+    let service = |view: &ServiceView, facts: health::Service| {
         let name = &facts.name;
         let nodes = view.explain(name).nodes;
         let nodes = nodes.iter().map(|(node, why)| json!({ "name": node, "refuses": why }));

@@ -7,7 +7,7 @@ use fence::tools::HostPaths;
 
 use crate::forecast::jobs;
 use crate::machine::Job;
-use crate::shell::control::{Answer, Asker, ControlRequest, View};
+use crate::shell::control::{Answer, Asker, ControlRequest, ServiceView};
 
 /// Time limit of each wait.
 const TIMEOUT: Duration = Duration::from_secs(120);
@@ -16,7 +16,7 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 pub(super) fn await_secondaries(paths: &HostPaths, err: &mut dyn Write) -> io::Result<bool> {
     let mut awaited = None;
     let view = follow(paths, |view| {
-        awaited = view.services.unsettled().pop_first();
+        awaited = view.services.unsettled().into_iter().next();
         Ok(awaited.is_none())
     })?;
     if let Some(awaited) = awaited {
@@ -30,7 +30,7 @@ pub(super) fn await_probes(
     names: &[String],
     paths: &HostPaths,
     err: &mut dyn Write,
-) -> io::Result<Option<View>> {
+) -> io::Result<Option<ServiceView>> {
     let mut shown = String::new();
     follow(paths, |view| {
         let mut jobs = jobs(&view.services).into_iter();
@@ -51,8 +51,8 @@ pub(super) fn await_probes(
 /// The first state that `is_ready`. `None` after a timeout, or if `rgmanager` ends.
 fn follow(
     paths: &HostPaths,
-    mut is_ready: impl FnMut(&View) -> io::Result<bool>,
-) -> io::Result<Option<View>> {
+    mut is_ready: impl FnMut(&ServiceView) -> io::Result<bool>,
+) -> io::Result<Option<ServiceView>> {
     let (mut manager, start) = (Asker::open(&paths.run_dir)?, Instant::now());
     // An older `rgmanager` may not know subscriptions, and most commands need none.
     if let Answer::Services(view) = manager.look(&ControlRequest::Services)?

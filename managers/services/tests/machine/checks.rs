@@ -1,18 +1,16 @@
 //! Recovery after failed health checks.
 
-use common::replica::Shared;
-use services::internal::{
-    CheckStatus, HealthReport, Message, Verdict, check_verdict, recent_restarts,
-};
+use runtime::replica::Shared;
 use services::machine::{Operation, Phase};
 use services::policy::Policy;
+use services::{CheckOutcome, CheckStatus, HealthReport, Message};
 
 use crate::cluster::{Cluster, ENABLE, RULES, SERVICE, busy};
 
 /// A current result, with which the gateway is reachable.
-fn status(cluster: &Cluster, server: Option<Verdict>) -> CheckStatus {
+fn status(cluster: &Cluster, server: Option<CheckOutcome>) -> CheckStatus {
     let server = server.map(|it| (cluster.services()[SERVICE].generation, it));
-    CheckStatus { version: cluster.policies().version, gateway: Verdict::Passes, server }
+    CheckStatus { version: cluster.policies().version, gateway: CheckOutcome::Passes, server }
 }
 
 fn report(cluster: &mut Cluster, node: u32, status: CheckStatus) {
@@ -22,8 +20,8 @@ fn report(cluster: &mut Cluster, node: u32, status: CheckStatus) {
 
 /// The check on node 1 passes and then fails, while node 2 could take over.
 fn fail(cluster: &mut Cluster) {
-    let fails = Verdict::Fails(busy());
-    for (node, server) in [(2, None), (1, Some(Verdict::Passes)), (1, Some(fails))] {
+    let fails = CheckOutcome::Fails(busy());
+    for (node, server) in [(2, None), (1, Some(CheckOutcome::Passes)), (1, Some(fails))] {
         let status = status(cluster, server);
         report(cluster, node, status);
     }
@@ -58,10 +56,10 @@ fn a_check_of_an_older_start_or_configuration_has_no_result() {
         let mut cluster = Cluster::running(RULES, Policy::default());
         let mut status = status(&cluster, None);
         let generation = cluster.services()[SERVICE].generation - starts_ago;
-        status.server = Some((generation, Verdict::Passes));
+        status.server = Some((generation, CheckOutcome::Passes));
         status.version -= versions_ago;
         report(&mut cluster, 1, status);
-        assert_eq!(check_verdict(&cluster, SERVICE), Some(Verdict::Pending));
+        assert_eq!(cluster.check_verdict(SERVICE), Some(CheckOutcome::Pending));
     }
 }
 
@@ -72,6 +70,6 @@ fn a_refused_start_or_a_move_keeps_the_record_of_restarts() {
         let mut cluster = Cluster::running(RULES, Policy::default());
         fail(&mut cluster);
         cluster.ask(SERVICE, wish);
-        assert_eq!(recent_restarts(&cluster, SERVICE, 1).is_some(), is_kept, "{wish:?}");
+        assert_eq!(cluster.recent_restarts(SERVICE, 1).is_some(), is_kept, "{wish:?}");
     }
 }

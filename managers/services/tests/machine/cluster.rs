@@ -2,15 +2,15 @@
 
 use std::ops::Deref;
 
-use common::replica::{Shared, announce};
+use runtime::replica::{Shared, announce};
 use services::clones::ClonePolicy;
 use services::forecast::jobs;
-use services::internal::{Message, Replicated};
 use services::machine::{
     Code, Command, Done, Job, LocalState, Operation, Outcome, Phase, Request, Services, Ticket,
 };
 use services::policy::{ClusterPolicy, Domain, NodePolicy, Policy};
-use services::shell::control::View;
+use services::shell::control::ServiceView;
+use services::{Message, Replicated};
 
 /// The first version of the rules with evidence for a promotion, and with reports of changes.
 pub(crate) const RULES: u32 = 4;
@@ -201,9 +201,9 @@ impl Cluster {
     }
 
     /// What a client sees if only the nodes with a manager are members.
-    pub(crate) fn seen(&self) -> View {
+    pub(crate) fn seen(&self) -> ServiceView {
         let (members, services) = (self.present().collect(), Services::clone(self));
-        View { me: self.sender(), members, acting: true, services }
+        ServiceView { me: self.sender(), members, acting: true, services }
     }
 }
 

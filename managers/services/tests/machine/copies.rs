@@ -1,9 +1,9 @@
 //! Copies of a service on other nodes than its owner, and the limits of a successful request.
 
 use services::forecast::jobs;
-use services::internal::{Caveat, Stray, caveat, stray};
 use services::machine::{Code, Job, Operation, Outcome, Phase};
 use services::policy::Policy;
+use services::{Caveat, Stray};
 
 use crate::cluster::{Cluster, ENABLE, NODES, OTHER, RULES, SERVICE, busy};
 
@@ -110,10 +110,10 @@ fn only_a_stop_is_unproven_on_an_absent_node() {
     let names = [SERVICE.to_owned()];
     let mut cluster = with_a_stuck_copy();
     cluster.lose(2);
-    let unproven = caveat(&cluster.seen(), &names, Operation::Stop).expect("n2 is not fenced");
+    let unproven = cluster.seen().caveat(&names, Operation::Stop).expect("n2 is not fenced");
     assert_eq!(unproven, Caveat::MayRun("n2".to_owned()));
     assert_eq!(unproven.remedy(), "run this again when n2 is fenced, or its rgmanager is back");
-    assert_eq!(caveat(&cluster.seen(), &names, ENABLE), None);
+    assert_eq!(cluster.seen().caveat(&names, ENABLE), None);
 }
 
 #[test]
@@ -125,7 +125,7 @@ fn only_a_lost_node_in_two_node_mode_can_undo_a_request() {
         let mut view = cluster.seen();
         view.members.extend(is_member.then_some(3));
         let expected = (contest && !is_member).then(|| Caveat::MayBeUndone("n3".to_owned()));
-        assert_eq!(caveat(&view, &[SERVICE.to_owned()], Operation::Disable), expected);
+        assert_eq!(view.caveat(&[SERVICE.to_owned()], Operation::Disable), expected);
     }
 }
 
@@ -136,7 +136,7 @@ fn a_copy_that_its_manager_is_stopping_is_shown_without_an_error() {
         cluster.arrive(2);
         cluster.finish(2, SERVICE, found);
         let expected = Stray { node: "n2".to_owned(), has_manager: true, is_whole, error: None };
-        assert_eq!(stray(&cluster, SERVICE), Some(expected));
+        assert_eq!(cluster.stray(SERVICE), Some(expected));
     }
 }
 

@@ -1,11 +1,8 @@
 //! Where the primary of a clone may start, and what an operator is told about that.
 
-use common::replica::{Shared, announce};
+use runtime::replica::{Shared, announce};
 use serde_json::{Value, json};
-use services::internal::{
-    CONSENT, accepts_consent, after_all_jobs, awaits_evidence, is_primary, primary_of, unsettled,
-    vetoed_instances,
-};
+use services::CONSENT;
 use services::machine::{Job, Operation, Outcome, Phase};
 use services::policy::Policy;
 
@@ -59,25 +56,25 @@ fn a_new_clone_gets_its_primary_although_a_node_is_absent() {
     let mut cluster = Cluster::new(RULES);
     cluster.fence(3);
     cluster.add_clone(Some(Policy::default()));
-    assert_eq!(after_all_jobs(&cluster).services()[SERVICE].phase, Phase::Started);
+    assert_eq!(cluster.after_all_jobs().services()[SERVICE].phase, Phase::Started);
 }
 
 #[test]
 fn another_service_that_runs_with_the_clone_is_not_its_primary() {
     let mut cluster = adopted();
     cluster.add(OTHER, with_clone(Policy::default()));
-    assert_eq!([SERVICE, OTHER].map(|name| is_primary(&cluster, name)), [true, false]);
+    assert_eq!([SERVICE, OTHER].map(|name| cluster.is_primary(name)), [true, false]);
     for name in [CLONE, &instance(2)] {
-        assert_eq!(primary_of(&cluster, name).map(String::as_str), Some(SERVICE));
+        assert_eq!(cluster.primary_of(name).map(String::as_str), Some(SERVICE));
     }
-    assert_eq!(primary_of(&cluster, OTHER), None);
+    assert_eq!(cluster.primary_of(OTHER), None);
 }
 
 #[test]
 fn an_upgraded_manager_accepts_a_consent_beside_an_older_one() {
     let mut cluster = Cluster::new(RULES - 1);
     cluster.replica.on_view([(1, announce(1, RULES)), (2, announce(1, RULES - 1))].into_iter());
-    assert_eq!(NODES.map(|node| accepts_consent(&cluster, node)), [true, false, false]);
+    assert_eq!(NODES.map(|node| cluster.accepts_consent(node)), [true, false, false]);
 }
 
 #[test]
@@ -95,27 +92,27 @@ fn a_primary_waits_for_the_report_of_the_node_that_it_prefers() {
 #[test]
 fn a_secondary_is_unsettled_until_it_has_reported() {
     let mut cluster = adopted();
-    assert_eq!(unsettled(&cluster), [instance(2), instance(3)]);
+    assert_eq!(cluster.unsettled(), [instance(2), instance(3)]);
     report(&mut cluster, 2, &current());
-    assert_eq!((awaits_evidence(&cluster), unsettled(&cluster)), (true, vec![instance(3)]));
+    assert_eq!((cluster.awaits_evidence(), cluster.unsettled()), (true, vec![instance(3)]));
     report(&mut cluster, 3, &veto());
-    assert_eq!((awaits_evidence(&cluster), unsettled(&cluster)), (false, vec![]));
-    assert_eq!(vetoed_instances(&cluster), [(&instance(3), "it lags".to_owned())]);
+    assert_eq!((cluster.awaits_evidence(), cluster.unsettled()), (false, vec![]));
+    assert_eq!(cluster.vetoed_instances(), [(&instance(3), "it lags".to_owned())]);
 }
 
 #[test]
 fn a_primary_and_its_instances_are_unsettled_while_they_start() {
     let mut cluster = without_proof();
     cluster.add(OTHER, Policy::default());
-    assert_eq!(unsettled(&cluster), [""; 0], "a probe may never end");
+    assert_eq!(cluster.unsettled(), [""; 0], "a probe may never end");
     cluster.work_until_start();
-    assert_eq!(unsettled(&cluster), [instance(1), instance(2)]);
+    assert_eq!(cluster.unsettled(), [instance(1), instance(2)]);
     cluster.ask(SERVICE, Operation::Freeze);
-    assert_eq!(unsettled(&cluster), [""; 0]);
+    assert_eq!(cluster.unsettled(), [""; 0]);
     cluster.ask(SERVICE, Operation::Thaw);
     cluster.work();
     report(&mut cluster, 1, &current());
-    assert_eq!(unsettled(&cluster), [SERVICE]);
+    assert_eq!(cluster.unsettled(), [SERVICE]);
 }
 
 #[test]

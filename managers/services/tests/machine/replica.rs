@@ -1,9 +1,9 @@
 //! Which messages count, and what a replica remembers.
 
-use common::replica::{Shared, announce};
-use services::internal::{ChangeReport, Message, is_changing};
+use runtime::replica::{Shared, announce};
 use services::machine::{Command, Done, Operation, Outcome, Phase, REMEMBERED};
 use services::policy::Policy;
+use services::{ChangeReport, Message};
 
 use crate::cluster::{Cluster, NODES, RULES, SERVICE, busy};
 
@@ -35,7 +35,7 @@ fn a_report_of_changes_ends_with_the_manager_that_sent_it() {
         let mut cluster = Cluster::running(RULES, Policy::default());
         report_change(&mut cluster);
         restart_manager(&mut cluster, restarted);
-        assert_eq!(is_changing(&cluster, SERVICE), counts, "node {restarted}");
+        assert_eq!(cluster.is_changing(SERVICE), counts, "node {restarted}");
     }
 }
 

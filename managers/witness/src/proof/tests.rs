@@ -24,7 +24,7 @@ struct Fake {
 }
 
 fn version(content: &[u8]) -> Version {
-    Version { etag: Some(witness::internal::seal::hash(content)), generation: None }
+    Version { etag: Some(witness::seal::hash(content)), generation: None }
 }
 
 impl Fake {

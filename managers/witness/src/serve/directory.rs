@@ -10,13 +10,13 @@ use std::io::{self, ErrorKind, Read};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, PoisonError};
 
-use host::internal::file;
+use os::file;
 use rustix::fs::{FlockOperation, flock};
 use rustix::io::Errno;
 use tokio::sync::Mutex;
-use witness::internal::register::MAX_RECORD;
-use witness::internal::seal::{Signed, hash};
-use witness::internal::store::Object;
+use witness::register::MAX_RECORD;
+use witness::seal::{Signed, hash};
+use witness::store::Object;
 
 use super::log;
 

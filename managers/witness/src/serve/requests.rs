@@ -5,14 +5,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use confdb::internal::witness::{MAX_NAME, is_name};
+use confdb::witness::{MAX_NAME, is_name};
 use http_body_util::{BodyExt, Full};
 use hyper::body::Incoming;
 use hyper::header::{CACHE_CONTROL, CONTENT_TYPE, ETAG, IF_MATCH, IF_NONE_MATCH};
 use hyper::{HeaderMap, Method, Request, Response, StatusCode};
 use tokio::time::timeout;
-use witness::internal::seal::hash;
-use witness::internal::store::Object;
+use witness::seal::hash;
+use witness::store::Object;
 
 use super::directory::{Directory, Entry, Failure};
 

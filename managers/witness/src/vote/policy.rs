@@ -3,7 +3,7 @@
 //! The term of a claim is the generation of the ring. Its copies are this node, and the members
 //! that have announced their identity and have been members ever since. A node announces itself
 //! when it has the configuration of the cluster on its disk. Timers only select the winner of a
-//! partition: that there is at most one follows from `quorum::internal::witness`.
+//! partition: that there is at most one follows from `quorum::witness`.
 //!
 //! A grant ends with its ring, because another copy may have won in between. Only a grant that is
 //! exclusive outlasts the ring: no other node can be current, so none can write.
@@ -15,10 +15,10 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use common::internal::witness::VOTE;
+use runtime::witness::VOTE;
 use serde::{Deserialize, Serialize};
-use witness::internal::rule::{Arbiter, Claim, Copies, Permit, Standing};
-use witness::internal::session::Stamp;
+use witness::rule::{Arbiter, Claim, Copies, Permit, Standing};
+use witness::session::Stamp;
 
 /// Time for new members to announce themselves, before a claim leaves them out.
 const GRACE: Duration = Duration::from_millis(500);

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use common::control::PendingRequest;
-use common::internal::witness::{Claim, ClaimState, Health, Reply, Request, Standing, VOTE, View};
+use runtime::control::PendingRequest;
+use runtime::witness::{Claim, ClaimState, Health, Reply, Request, Standing, VOTE, WitnessView};
 use tokio::sync::oneshot;
-use witness::internal::register::StoreError;
-use witness::internal::rule::{self, Arbiter, Permit};
-use witness::internal::session::{self, Session, State};
+use witness::register::StoreError;
+use witness::rule::{self, Arbiter, Permit};
+use witness::session::{self, Session, State};
 
 /// Time after which a consent is withdrawn.
 const CONSENT_TIMEOUT: Duration = Duration::from_secs(15);
@@ -52,7 +52,7 @@ impl Requests {
     }
 
     /// Replies to the requests that have ended.
-    pub(super) fn step(&mut self, now: Duration, session: &Session, view: &View) {
+    pub(super) fn step(&mut self, now: Duration, session: &Session, view: &WitnessView) {
         for (mut awaited, answer) in std::mem::take(&mut self.0) {
             // The consent ends with the command that gave it.
             let now = if answer.is_closed() { Duration::MAX } else { now };
@@ -136,7 +136,7 @@ impl Awaited {
         &mut self,
         now: Duration,
         session: &Session,
-        view: &View,
+        view: &WitnessView,
     ) -> Option<Result<(), String>> {
         match self {
             Self::View => Some(Ok(())),
@@ -179,7 +179,7 @@ impl Awaited {
 }
 
 /// The parts of the view that follow from a session.
-pub(super) fn view(state: &State) -> View {
+pub(super) fn view(state: &State) -> WitnessView {
     let of_view = |it: &rule::Claim| Claim { term: it.term, copies: it.copies.clone() };
     let claims = state.arbiter.claims().map(|(topic, claim, standing)| {
         let standing = match standing {
@@ -201,21 +201,23 @@ pub(super) fn view(state: &State) -> View {
         session::Health::Failing(why) => Health::Unavailable(why.to_string()),
     };
     let recorded = state.arbiter.topics().iter().map(|(topic, it)| (topic.clone(), of_view(it)));
-    View {
+    WitnessView {
         health,
         is_key_current: state.is_key_current(),
         claims: claims.collect(),
         recorded: recorded.collect(),
-        ..View::default()
+        ..WitnessView::default()
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use witness::internal::rule::{Claim, Memory, Record};
-    use witness::internal::seal::Key;
+    use witness::rule::{Claim, Memory, Record};
+    use witness::seal::Key;
 
-    use super::{Arbiter, Duration, Permit, Request, Session, VOTE, View, begin, check_permit};
+    use super::{
+        Arbiter, Duration, Permit, Request, Session, VOTE, WitnessView, begin, check_permit,
+    };
 
     /// Reads an empty store, and completes the write if there is one.
     fn access(arbiter: &mut Arbiter) {
@@ -235,7 +237,7 @@ mod tests {
             access(it);
             access(it);
         });
-        let (now, view) = (Duration::ZERO, View::default());
+        let (now, view) = (Duration::ZERO, WitnessView::default());
         let request = Request::AcceptLoss { topic: VOTE.to_owned() };
         let mut awaited = begin(now, &session, request).unwrap();
         assert_eq!(awaited.result(now, &session, &view), None);

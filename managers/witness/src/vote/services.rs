@@ -1,13 +1,14 @@
 //! Counts the services of each node ahead of time, so that a partition asks no manager.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
-use api::{Managers, Phase};
 use client::tasks::Daemon;
 use confdb::tree::{Handle, Tree};
+use services::machine::Phase;
+use services::shell::control::{Answer, Asker, ControlRequest};
 use tokio::process::Command;
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;
@@ -24,8 +25,8 @@ pub(super) type Counts = BTreeMap<u32, usize>;
 pub(super) async fn run(socket: PathBuf, counts: watch::Sender<Counts>) {
     let mut daemon = None;
     loop {
-        let managers = Managers::beside(&socket);
-        let mut found = spawn_blocking(move || of_rgmanager(&managers)).await.unwrap_or_default();
+        let run_dir = socket.parent().unwrap_or(Path::new("/")).to_owned();
+        let mut found = spawn_blocking(move || of_rgmanager(&run_dir)).await.unwrap_or_default();
         let mut interval = RGMANAGER_INTERVAL;
         if found.is_none() {
             if daemon.is_none() {
@@ -40,12 +41,14 @@ pub(super) async fn run(socket: PathBuf, counts: watch::Sender<Counts>) {
     }
 }
 
-fn of_rgmanager(managers: &Managers) -> Option<Counts> {
-    let (view, mut counts) = (managers.services().ok()?, Counts::new());
+fn of_rgmanager(run_dir: &Path) -> Option<Counts> {
+    let reply = Asker::open_now(run_dir).ok()?.look(&ControlRequest::Services).ok()?;
+    let Answer::Services(view) = reply else { return None };
+    let mut counts = Counts::new();
     for (name, service) in view.services.services() {
         let runs = matches!(service.phase, Phase::Starting | Phase::Started);
         if let Some(owner) = service.owner.filter(|_| runs) {
-            let is_primary = api::internal::is_primary(&view.services, name);
+            let is_primary = view.services.is_primary(name);
             *counts.entry(owner).or_default() += 1 + usize::from(is_primary);
         }
     }

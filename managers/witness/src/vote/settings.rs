@@ -14,11 +14,11 @@ use confdb::cluster::ring::Key as KeySource;
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
-use witness::internal::credentials::Credentials;
-use witness::internal::register::{Register, StoreError, Version};
-use witness::internal::seal::Key;
-use witness::internal::store::{Object, Store};
-use witness::internal::{Address, Kind};
+use witness::credentials::Credentials;
+use witness::register::{Register, StoreError, Version};
+use witness::seal::Key;
+use witness::store::{Object, Store};
+use witness::{Address, Kind};
 
 use super::RETRY_DELAY;
 
@@ -87,7 +87,7 @@ pub(super) async fn run(
 
 fn read(running: &Running, lib_dir: &Path) -> Option<Settings> {
     let read = confdb::load::configuration("cluster.conf", &running.text).ok()?;
-    let (address, cluster) = (confdb::internal::witness::of(&read.tree)?, read.cluster);
+    let (address, cluster) = (confdb::witness::of(&read.tree)?, read.cluster);
     let nodes = cluster.nodes.iter().map(|it| (it.id.get(), (it.name.clone(), it.votes)));
     Some(Settings {
         running: running.clone(),

@@ -4,16 +4,16 @@
 use std::path::PathBuf;
 use std::{fs, io};
 
-use common::host_paths::HostPaths;
-use common::internal::witness::VOTE;
 use ring::rand::{SystemRandom, generate};
+use runtime::host_paths::HostPaths;
+use runtime::witness::VOTE;
 use tokio::sync::watch;
 use tokio::task::{JoinSet, spawn_blocking};
 use tracing::warn;
-use witness::internal::Address;
-use witness::internal::rule::{Claim, Copies};
-use witness::internal::seal::Key;
-use witness::internal::session::{Environment, Session};
+use witness::Address;
+use witness::rule::{Claim, Copies};
+use witness::seal::Key;
+use witness::session::{Environment, Session};
 
 use super::policy::{Grant, Policy};
 use super::requests::Requests;
@@ -28,7 +28,7 @@ const GRANT: &str = "witness.grant";
 pub(super) struct Voter {
     address: Address,
     pub(super) session: Session,
-    pub(super) changes: witness::internal::watch::Receiver<()>,
+    pub(super) changes: witness::watch::Receiver<()>,
     pub(super) policy: Policy,
     pub(super) requests: Requests,
     client: watch::Sender<Client>,
@@ -120,6 +120,6 @@ impl Environment for Disk {
 
     async fn save(&self, state: Vec<u8>) -> io::Result<()> {
         let path = self.0.clone();
-        spawn_blocking(move || host::internal::file::replace(&path, 0o600, &state)).await?
+        spawn_blocking(move || os::file::replace(&path, 0o600, &state)).await?
     }
 }

@@ -51,8 +51,8 @@ mod long {
     use base64::engine::general_purpose::STANDARD as BASE64;
     use ring::hmac;
     use tempfile::tempdir;
-    use witness::internal::register::{Register, StoreError};
-    use witness::internal::store::Object;
+    use witness::register::{Register, StoreError};
+    use witness::store::Object;
 
     use crate::contract;
     use crate::programs::{Place, Running, is_isolated, shell};
@@ -93,6 +93,7 @@ mod long {
     }
 
     #[tokio::test]
+    #[ignore = "root"]
     async fn seaweedfs_keeps_the_contract() {
         if !is_isolated(&["weed", "curl", "openssl"]) {
             return;
@@ -132,6 +133,7 @@ mod long {
     }
 
     #[tokio::test]
+    #[ignore = "root"]
     async fn azurite_keeps_the_contract() {
         if !is_isolated(&["azurite-blob", "curl"]) {
             return;

@@ -4,10 +4,10 @@ use std::io::{self, Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::thread;
 
-use witness::internal::register::{Register, StoreError};
-use witness::internal::rule::Record;
-use witness::internal::seal::{self, Key};
-use witness::internal::store::Object;
+use witness::register::{Register, StoreError};
+use witness::rule::Record;
+use witness::seal::{self, Key};
+use witness::store::Object;
 
 use crate::programs::Place;
 

@@ -6,9 +6,9 @@ use std::path::Path;
 use std::process::{Child, ChildStderr, Command, Stdio};
 use std::{env, thread};
 
-use witness::internal::Address;
-use witness::internal::credentials::Credentials;
-use witness::internal::store::{Object, Store};
+use witness::Address;
+use witness::credentials::Credentials;
+use witness::store::{Object, Store};
 
 /// Names another build of the program. `packaging/static-witness` sets it.
 pub(crate) const PROGRAM: &str = "WITNESS_PROGRAM";
@@ -107,17 +107,18 @@ pub(crate) fn is_isolated(programs: &[&str]) -> bool {
     if env::var_os(MARK).is_some() {
         return true;
     }
-    let has = |it: &&str| {
-        kit::need(shell(&format!("command -v {it}")), format!("{it}: run tests/stores"))
-    };
-    if kit::need(shell("unshare --net true"), "root") && programs.iter().all(has) {
-        let mut command = Command::new("unshare");
-        command.args(["--net", "--pid", "--mount-proc", "--kill-child", "sh", "-c"]);
-        command.args([r#"ip link set lo up && "$@""#, "-"]).arg(env::current_exe().unwrap());
-        command.args(["--exact", thread::current().name().unwrap()]).env(MARK, "1");
-        let output = command.output().unwrap();
-        let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-        assert!(output.status.success() && text.contains(" 1 passed"), "{text}");
+    kit::need(shell("unshare --net true"), "run as root");
+    for program in programs {
+        kit::need(shell(&format!("command -v {program}")), format!("{program}: run tests/stores"));
     }
+    let mut command = Command::new("unshare");
+    command.args(["--net", "--pid", "--mount-proc", "--kill-child", "sh", "-c"]);
+    command.args([r#"ip link set lo up && "$@""#, "-"]).arg(env::current_exe().unwrap());
+    command
+        .args(["--include-ignored", "--exact", thread::current().name().unwrap()])
+        .env(MARK, "1");
+    let output = command.output().unwrap();
+    let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    assert!(output.status.success() && text.contains(" 1 passed"), "{text}");
     false
 }

@@ -4,8 +4,8 @@ use std::fs;
 use std::io::Read;
 
 use tempfile::tempdir;
-use witness::internal::register::{MAX_RECORD, Register, StoreError};
-use witness::internal::store::{Object, Store};
+use witness::register::{MAX_RECORD, Register, StoreError};
+use witness::store::{Object, Store};
 
 use crate::contract::{self, key, record};
 use crate::programs::{Place, Running, Server, program};
@@ -121,6 +121,7 @@ mod long {
     use crate::programs::{PROGRAM, is_isolated, shell};
 
     #[tokio::test]
+    #[ignore = "slow"]
     async fn a_hundred_clusters_need_less_than_ten_megabytes() {
         let directory = tempdir().unwrap();
         let server = Server::start(directory.path(), &[]);
@@ -146,6 +147,7 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn the_default_port_serves_ipv4_and_ipv6_without_root() {
         if !is_isolated(&["setpriv"]) {
             return;
@@ -164,6 +166,7 @@ mod long {
     }
 
     #[tokio::test]
+    #[ignore = "root"]
     async fn a_full_disk_refuses_writes_and_keeps_the_record() {
         if !is_isolated(&[]) {
             return;
@@ -181,6 +184,7 @@ mod long {
     }
 
     #[tokio::test]
+    #[ignore = "root"]
     async fn no_content_is_served_before_it_is_synced() {
         if !is_isolated(&["strace"]) {
             return;

@@ -122,7 +122,7 @@ impl Cluster {
     }
 
     /// Two members of one partition with different verdicts.
-    pub(super) fn disagreement(&self) -> Option<(Verdict, Verdict)> {
+    pub(super) fn disagreement(&self) -> Option<(Tally, Tally)> {
         let pairs = self.all().flat_map(|a| self.all().map(move |b| (a, b)));
         let mut here = pairs.filter(|&(a, b)| self.parts[a] == self.parts[b]);
         let verdicts =

@@ -2,7 +2,6 @@
 
 use super::cluster::Cluster;
 use super::*;
-use crate::internal::with_expected_in_file;
 
 /// Nodes with one vote each, which have all started alone.
 fn started(nodes: usize, two_node: bool, expected: Option<u32>, rules: &Rules) -> Cluster {
@@ -221,7 +220,7 @@ fn a_silent_device_raises_too_few_expected_votes_unless_a_member_is_older() {
     for (in_file, are_upgraded, expected) in [(5, true, 7), (5, false, 5), (8, true, 8)] {
         let mut cluster = started(4, false, Some(in_file), &Rules::default());
         for (counter, config) in cluster.counters.iter_mut().zip(&cluster.configs) {
-            let config = with_expected_in_file(config.clone(), Some(Votes::new(in_file)));
+            let config = config.clone().with_expected_in_file(Some(Votes::new(in_file)));
             *counter = Quorum::new(&config.with_device(Votes::new(3)));
             crate::quorum::handover::begin(counter, are_upgraded);
         }
@@ -246,7 +245,7 @@ fn with_silent_device(expected: [u32; 4], device: u32) -> Cluster {
     for (index, counter) in cluster.counters.iter_mut().enumerate() {
         let configs = started(4, false, Some(expected[index]), &Rules::default()).configs;
         let config = configs[index].clone().with_device(Votes::new(device));
-        *counter = Quorum::new(&with_expected_in_file(config, Some(Votes::new(expected[0]))));
+        *counter = Quorum::new(&config.with_expected_in_file(Some(Votes::new(expected[0]))));
         crate::quorum::handover::begin(counter, true);
     }
     cluster.divide(&[0, 0, 0, 1], &NodeSet::new());

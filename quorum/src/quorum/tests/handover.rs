@@ -1,7 +1,7 @@
 //! The network splits while the role of the tie-breaker moves to another node.
 
 use super::*;
-use crate::internal::handover::{begin, on_selection, selection};
+use crate::handover::{begin, on_selection, selection};
 
 /// How far a node gets in a membership change before the next one.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]

@@ -31,7 +31,7 @@ fn new_votes_apply_when_the_waiting_nodes_have_joined() {
         let five = file(&ones(1..=5), None, false).with_rules(rules.clone()).expect("valid");
         let waiting = nodes(&[1, 3, 4]);
         let numbers = |quorum: &Quorum| {
-            let Verdict { quorate, present, needed, .. } = *quorum.verdict();
+            let Tally { quorate, present, needed, .. } = *quorum.verdict();
             (present.get(), needed.get(), quorate)
         };
         let mut quorum = survivor(&rules);

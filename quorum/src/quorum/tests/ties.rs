@@ -2,8 +2,8 @@
 
 use super::cluster::Cluster;
 use super::*;
-use crate::internal::handover::begin;
-use crate::internal::losses::on_uncounted;
+use crate::handover::begin;
+use crate::losses::on_uncounted;
 
 fn lowest() -> Rules {
     Rules { tie_breaker: Some(TieBreaker::Lowest), ..Rules::default() }

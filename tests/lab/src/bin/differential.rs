@@ -15,7 +15,7 @@ use std::sync::{Mutex, PoisonError};
 
 use lab::differential::files::Bench;
 use lab::differential::plan::Plan;
-use lab::differential::{Engines, Verdict, generator, history};
+use lab::differential::{Comparison, Engines, generator, history};
 
 const USAGE: &str = "usage: differential files|histories FIRST_SEED COUNT [THREADS [ROOT]]";
 
@@ -51,13 +51,13 @@ fn campaign() -> Result<BTreeMap<String, u64>, String> {
     let programs = std::env::var_os("CLUSTER_BIN").map_or(own, PathBuf::from);
     let engines = Engines::new(&programs, words.get(4).map(PathBuf::from))?;
     let counts = Mutex::new(BTreeMap::new());
-    let report = |seed: u64, verdict: Verdict| {
+    let report = |seed: u64, verdict: Comparison| {
         let (label, details) = match verdict {
-            Verdict::Same => ("same".to_owned(), String::new()),
-            Verdict::NotRun(why) => (NOT_RUN.to_owned(), why),
-            Verdict::Intended(names) => (format!("intended: {names:?}"), String::new()),
-            Verdict::NotRepeated(what) => ("different only once".to_owned(), what),
-            Verdict::Different(what) => (DIFFERENT.to_owned(), what),
+            Comparison::Same => ("same".to_owned(), String::new()),
+            Comparison::NotRun(why) => (NOT_RUN.to_owned(), why),
+            Comparison::Intended(names) => (format!("intended: {names:?}"), String::new()),
+            Comparison::NotRepeated(what) => ("different only once".to_owned(), what),
+            Comparison::Different(what) => (DIFFERENT.to_owned(), what),
         };
         println!("{}", format!("seed {seed}: {label}\n{details}").trim_end());
         *counts.lock().unwrap_or_else(PoisonError::into_inner).entry(label).or_default() += 1;
@@ -68,7 +68,7 @@ fn campaign() -> Result<BTreeMap<String, u64>, String> {
             let mut bench = Bench::new(&engines);
             while let Some(seed) = next() {
                 let verdict = bench.as_mut().map(|bench| bench.compare(&generator::file(seed)));
-                report(seed, verdict.unwrap_or_else(|why| Verdict::Different(why.clone())));
+                report(seed, verdict.unwrap_or_else(|why| Comparison::Different(why.clone())));
             }
         }),
         "histories" => kit::for_each_in_parallel(seeds, threads, |seed| {

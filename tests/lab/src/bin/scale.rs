@@ -127,7 +127,7 @@ fn services(count: usize) -> Costs {
     (0..count).for_each(|n| symlink(&script, dir.join(format!("s{n}"))).expect("it is ours"));
     let hosts = [1, 2, 3].map(|id| dir.join(format!("iscsi{id}")));
     hosts.iter().for_each(|host| fs::create_dir(host).expect("the directory is ours"));
-    let lab = Lab::new(&Setup::new(&configuration(dir, count), 4)).expect("CLUSTER_LIVE=1 is set");
+    let lab = Lab::new(&Setup::new(&configuration(dir, count), 4));
     let wait_for_services = |hosts: &[_]| {
         wait_for_files(hosts, count);
         run(
@@ -163,7 +163,7 @@ fn services(count: usize) -> Costs {
 
 fn locks(count: usize) -> Costs {
     let conf = configuration(Path::new("/"), 0);
-    let lab = Lab::new(&Setup::new(&conf, 4)).expect("CLUSTER_LIVE=1 is set");
+    let lab = Lab::new(&Setup::new(&conf, 4));
     let (dir, home) = (lab.scratch().join("held"), lab.home(0).dir().display().to_string());
     fs::create_dir(&dir).expect("the directory is ours");
     let _rack = boot(&lab, "");
@@ -189,8 +189,7 @@ fn locks(count: usize) -> Costs {
 
 fn clients(count: usize) -> Costs {
     let lab = Lab::new(&Setup::new(&configuration(Path::new("/"), 0), 4));
-    let lab = lab.expect("CLUSTER_LIVE=1 is set");
-    let daemon = lab::programs().expect("the lab has found them").join("clusterd");
+    let daemon = lab::programs().join("clusterd");
     lab::managers::install(&daemon, lab.scratch()).expect("cargo build -p capi");
     let _rack = boot(&lab, "");
     run(&lab, "until cman_tool wait -q; do sleep 0.1; done");
@@ -209,7 +208,7 @@ fn clients(count: usize) -> Costs {
 fn validation(count: usize) -> Costs {
     const RUNS: u32 = 5;
     let conf = configuration(Path::new("/etc/init.d"), count);
-    let lab = Lab::new(&Setup::new(&conf, 1)).expect("CLUSTER_LIVE=1 is set");
+    let lab = Lab::new(&Setup::new(&conf, 1));
     let file = lab.home(0).dir().join("cluster.conf");
     let measure = |program: &'static str| {
         let before = ticks("self", 13);

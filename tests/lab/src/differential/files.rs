@@ -8,8 +8,8 @@ use confdb::Configuration;
 use confdb::load::corosync::{Details, differences};
 
 use super::site::{POLL_INTERVAL, Site, let_pass};
-use super::view::View;
-use super::{Engines, Verdict, applies};
+use super::view::Observed;
+use super::{Comparison, Engines, applies};
 use crate::TIMEOUT;
 
 /// Values that follow from the number of expected votes.
@@ -55,21 +55,22 @@ impl<'e> Bench<'e> {
     }
 
     /// Compares the engines on one file.
-    pub fn compare(&mut self, file: &str) -> Verdict {
-        let verdict = self.verdict(file).unwrap_or_else(Verdict::Different);
+    pub fn compare(&mut self, file: &str) -> Comparison {
+        let verdict = self.verdict(file).unwrap_or_else(Comparison::Different);
         self.0.iter_mut().for_each(|site| site.kill(0));
         match verdict {
-            Verdict::Different(what) => Verdict::Different(format!("{what}{file}")),
-            Verdict::Same | Verdict::NotRun(_) | Verdict::Intended(_) | Verdict::NotRepeated(_) => {
-                verdict
-            }
+            Comparison::Different(what) => Comparison::Different(format!("{what}{file}")),
+            Comparison::Same
+            | Comparison::NotRun(_)
+            | Comparison::Intended(_)
+            | Comparison::NotRepeated(_) => verdict,
         }
     }
 
-    fn verdict(&mut self, file: &str) -> Result<Verdict, String> {
+    fn verdict(&mut self, file: &str) -> Result<Comparison, String> {
         let [corosync, clusterd] = &mut self.0;
         let Some(theirs) = observe(corosync, file)? else {
-            return Ok(Verdict::NotRun(corosync.log(0, 2)));
+            return Ok(Comparison::NotRun(corosync.log(0, 2)));
         };
         let Some(ours) = observe(clusterd, file)? else {
             let log = clusterd.log(0, 5);
@@ -77,7 +78,7 @@ impl<'e> Bench<'e> {
             let refusal =
                 REFUSALS.iter().find(|(name, text)| log.contains(text) && is_listed(name));
             let (name, _) = refusal.ok_or_else(|| format!("clusterd refuses the file:\n{log}"))?;
-            return Ok(Verdict::Intended([*name].into()));
+            return Ok(Comparison::Intended([*name].into()));
         };
         let mut differing = theirs.differing(&ours);
         // Without a second node, knet opens no socket, so there are no links to compare.
@@ -108,15 +109,15 @@ impl<'e> Bench<'e> {
         }
         match (differing.is_empty(), intended.is_empty()) {
             (false, _) => Err(theirs.describe(&ours, &differing)),
-            (true, true) => Ok(Verdict::Same),
-            (true, false) => Ok(Verdict::Intended(intended)),
+            (true, true) => Ok(Comparison::Same),
+            (true, false) => Ok(Comparison::Intended(intended)),
         }
     }
 }
 
 /// Whether `clusterd` has all sockets of Corosync, and further ones only with the ports of release
 /// 0.3.0.
-fn adds_former_links(read: &Configuration, theirs: &View, ours: &View) -> bool {
+fn adds_former_links(read: &Configuration, theirs: &Observed, ours: &Observed) -> bool {
     let ports =
         Details::of(&read.tree, &read.cluster).map(|it| it.former_ports).unwrap_or_default();
     let [theirs, ours]: [BTreeSet<&str>; 2] =
@@ -126,7 +127,7 @@ fn adds_former_links(read: &Configuration, theirs: &View, ours: &View) -> bool {
 }
 
 /// Starts the engine with a file. Returns `None` if it does not run.
-fn observe(site: &mut Site<'_>, file: &str) -> Result<Option<View>, String> {
+fn observe(site: &mut Site<'_>, file: &str) -> Result<Option<Observed>, String> {
     site.reset(0)?;
     site.write(0, "corosync.conf", file.as_bytes())?;
     site.launch(0)?;
@@ -134,10 +135,10 @@ fn observe(site: &mut Site<'_>, file: &str) -> Result<Option<View>, String> {
         return Ok(None);
     }
     let deadline = Instant::now() + TIMEOUT;
-    let mut view = View::quorum(site, 0)?.0;
+    let mut view = Observed::quorum(site, 0)?.0;
     while view.get("members").is_empty() && file.contains("provider") && Instant::now() < deadline {
         let_pass(POLL_INTERVAL);
-        view = View::quorum(site, 0)?.0;
+        view = Observed::quorum(site, 0)?.0;
     }
     view.add_settings(site, 0)?;
     Ok(Some(view))

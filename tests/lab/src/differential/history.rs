@@ -12,8 +12,8 @@ use std::time::{Duration, Instant};
 use self::life::RELOAD;
 use super::plan::{Change, Conf, LAST_MAN_WINDOW, Plan, Situation, Step};
 use super::site::{POLL_INTERVAL, Site, let_pass};
-use super::view::View;
-use super::{Engines, Verdict, applies};
+use super::view::Observed;
+use super::{Comparison, Engines, applies};
 
 /// Timeout for reaching the members of a step.
 const MEMBERSHIP_TIMEOUT: Duration = Duration::from_secs(30);
@@ -25,7 +25,7 @@ const DIFFERENCE_DELAY: Duration = Duration::from_secs(5);
 const WITNESS_DELAY: Duration = Duration::from_millis(2500);
 
 /// The view of each active host.
-type Views = BTreeMap<usize, View>;
+type Views = BTreeMap<usize, Observed>;
 
 /// Why a history has ended early.
 struct Failure {
@@ -52,47 +52,47 @@ impl From<String> for Failure {
 
 /// Runs a plan, and repeats it once if it fails.
 #[must_use]
-pub fn compare(engines: &Engines, plan: &Plan) -> Verdict {
+pub fn compare(engines: &Engines, plan: &Plan) -> Comparison {
     let text = |failure: Failure| format!("{plan:?}\n{}", failure.what);
     run(engines, plan).unwrap_or_else(|first| match (first.is_of_corosync, run(engines, plan)) {
         (true, Ok(verdict)) => verdict,
-        (true, Err(second)) if second.is_of_corosync => Verdict::NotRun(text(second)),
-        (false, Ok(_)) => Verdict::NotRepeated(text(first)),
-        (false, Err(second)) if second.is_of_corosync => Verdict::Different(text(first)),
-        (_, Err(second)) => Verdict::Different(text(second)),
+        (true, Err(second)) if second.is_of_corosync => Comparison::NotRun(text(second)),
+        (false, Ok(_)) => Comparison::NotRepeated(text(first)),
+        (false, Err(second)) if second.is_of_corosync => Comparison::Different(text(first)),
+        (_, Err(second)) => Comparison::Different(text(second)),
     })
 }
 
-fn run(engines: &Engines, plan: &Plan) -> Result<Verdict, Failure> {
+fn run(engines: &Engines, plan: &Plan) -> Result<Comparison, Failure> {
     let hosts = plan.hosts();
     let mut clusters = Site::pair(engines, hosts)?.map(|site| Cluster { site, hosts });
     let mut now = Situation::new(plan);
     both(&mut clusters, |cluster| cluster.begin(&now))?;
-    let mut outcomes = [View::default(), View::default()];
+    let mut outcomes = [Observed::default(), Observed::default()];
     let mut steps = plan.steps.iter().enumerate();
     let mut last: Option<(usize, &Step)> = None;
     let mut was_quorate = false;
     loop {
         let place = |failure: Failure| failure.at(&format!("after step {last:?}"));
         let [theirs, ours] = settle(&clusters, &now).map_err(place)?;
-        was_quorate |= theirs.values().chain(ours.values()).any(View::is_quorate);
+        was_quorate |= theirs.values().chain(ours.values()).any(Observed::is_quorate);
         if theirs != ours || outcomes[0] != outcomes[1] {
             let step = last.map(|(_, step)| step);
             if !was_quorate && outcomes[0] == outcomes[1] && awaits_reload(step, &now, &clusters[1])
             {
-                return Ok(Verdict::Intended(["edit-before-quorum"].into()));
+                return Ok(Comparison::Intended(["edit-before-quorum"].into()));
             }
             if outcomes[0] == outcomes[1] && counts_only_voters(&now, [&theirs, &ours]) {
-                return Ok(Verdict::Intended(["two-node-voters"].into()));
+                return Ok(Comparison::Intended(["two-node-voters"].into()));
             }
             let name = life::intended(step, [&theirs, &ours], &outcomes);
             return match name.or_else(|| intended(step, &now, [&theirs, &ours], &outcomes)) {
-                Some(name) => Ok(Verdict::Intended([name].into())),
+                Some(name) => Ok(Comparison::Intended([name].into())),
                 None => Err(place(describe(&clusters, [&theirs, &ours], &outcomes).into())),
             };
         }
         last = steps.next();
-        let Some((_, step)) = last else { return Ok(Verdict::Same) };
+        let Some((_, step)) = last else { return Ok(Comparison::Same) };
         let before = now.conf.clone();
         now.apply(step);
         let done = both(&mut clusters, |cluster| cluster.act(step, &now));
@@ -150,9 +150,9 @@ fn settle(clusters: &[Cluster<'_>; 2], now: &Situation) -> Result<[Views; 2], Fa
 
 /// Whether a node of Corosync only keeps the quorum of the votes that it expected before.
 /// Another member of its partition must show our number, and our members must agree.
-fn needs_more(theirs: &View, ours: &View, [all_theirs, all_ours]: [&Views; 2]) -> bool {
-    let is_member = |it: &&View| it.get("members") == ours.get("members");
-    let agrees = |it: &View| it.number("Quorum") == ours.number("Quorum");
+fn needs_more(theirs: &Observed, ours: &Observed, [all_theirs, all_ours]: [&Views; 2]) -> bool {
+    let is_member = |it: &&Observed| it.get("members") == ours.get("members");
+    let agrees = |it: &Observed| it.number("Quorum") == ours.number("Quorum");
     theirs.differing(ours) == ["Quorum"].into()
         && theirs.number("Quorum") > ours.number("Quorum")
         && all_theirs.values().filter(is_member).any(agrees)
@@ -164,7 +164,7 @@ fn keeps_quorum(
     step: Option<&Step>,
     now: &Situation,
     [theirs, ours]: [&Views; 2],
-    outcomes: &[View; 2],
+    outcomes: &[Observed; 2],
 ) -> bool {
     let mut pairs = theirs.values().zip(ours.values());
     let keeps_votes = now.had_runtime_votes && outcomes[0] == outcomes[1];
@@ -178,11 +178,11 @@ fn keeps_quorum(
         }
         Some(Step::ReturnOlder(..)) => {
             let verdict = ["Quorate", "Flags"];
-            let awaits_kept_votes = |ours: &View| {
+            let awaits_kept_votes = |ours: &Observed| {
                 let lacks_votes = ours.number("Total votes") < ours.number("Expected votes");
                 lacks_votes && !ours.is_quorate() && ours.get("Flags").contains("WaitForAll")
             };
-            let agrees = |(theirs, ours): (&View, &View)| {
+            let agrees = |(theirs, ours): (&Observed, &Observed)| {
                 verdict.iter().all(|it| theirs.get(it) == ours.get(it)) || awaits_kept_votes(ours)
             };
             keeps_votes && pairs.all(agrees)
@@ -193,21 +193,25 @@ fn keeps_quorum(
 
 /// Whether a difference follows from the limits of a tie in `docs/votes.md`: it needs
 /// `wait_for_all` with an odd number of votes, and counts as a quorum when an operator sets votes.
-fn is_limit_of_tie(step: Option<&Step>, [theirs, ours]: [&Views; 2], outcomes: &[View; 2]) -> bool {
+fn is_limit_of_tie(
+    step: Option<&Step>,
+    [theirs, ours]: [&Views; 2],
+    outcomes: &[Observed; 2],
+) -> bool {
     if outcomes[0] == outcomes[1] {
-        let is_odd = |it: &View| it.number("Expected votes") % 2 == 1;
-        let may_split = |it: &View| is_odd(it) && !it.get("Flags").contains("WaitForAll");
+        let is_odd = |it: &Observed| it.number("Expected votes") % 2 == 1;
+        let may_split = |it: &Observed| is_odd(it) && !it.get("Flags").contains("WaitForAll");
         let mut pairs = theirs.values().zip(ours.values());
         return pairs.all(|(one, own)| one == own || one.wins_tie_unlike(own) && may_split(own));
     }
     let Some(Step::Votes(host, _) | Step::Expected(host, _)) = step else { return false };
-    let has_tie = |it: &View| it.is_quorate() && it.number("Total votes") < it.number("Quorum");
+    let has_tie = |it: &Observed| it.is_quorate() && it.number("Total votes") < it.number("Quorum");
     theirs == ours && outcomes[1].get("exit") == "Some(0)" && ours.get(host).is_some_and(has_tie)
 }
 
 /// Whether only members without votes end the two-node mode of Corosync, as `docs/votes.md` says.
 fn counts_only_voters(now: &Situation, [theirs, ours]: [&Views; 2]) -> bool {
-    let is_explained = |(theirs, ours): (&View, &View)| {
+    let is_explained = |(theirs, ours): (&Observed, &Observed)| {
         let votes = ours.get("members").split(' ').map(|id| ours.number(&format!("votes of {id}")));
         let verdict = ["Quorum", "Quorate", "Flags", "status"];
         votes.clone().count() > 2
@@ -224,7 +228,7 @@ fn intended(
     step: Option<&Step>,
     now: &Situation,
     [theirs, ours]: [&Views; 2],
-    outcomes: &[View; 2],
+    outcomes: &[Observed; 2],
 ) -> Option<&'static str> {
     let differing = || theirs.values().zip(ours.values()).filter(|(one, other)| one != other);
     // A file that would cost the quorum is not active, so the map lacks its version and its nodes.
@@ -236,23 +240,23 @@ fn intended(
     if !differing().all(|(theirs, ours)| theirs.differing_beyond_votes(ours).all(is_expected)) {
         return None;
     }
-    let expects_less = |(one, other): (&View, &View)| {
+    let expects_less = |(one, other): (&Observed, &Observed)| {
         let expected =
-            |view: &View| ["Highest expected", "Expected votes"].map(|it| view.number(it));
+            |view: &Observed| ["Highest expected", "Expected votes"].map(|it| view.number(it));
         expected(one) < expected(other)
     };
-    let expects_more = |(theirs, ours): (&View, &View)| expects_less((ours, theirs));
-    let expects_other = |(one, other): (&View, &View)| {
+    let expects_more = |(theirs, ours): (&Observed, &Observed)| expects_less((ours, theirs));
+    let expects_other = |(one, other): (&Observed, &Observed)| {
         expects_less((one, other))
             || one.is_quorate()
                 && (expects_more((one, other)) || needs_more(one, other, [theirs, ours]))
     };
-    let wins_tie = |(theirs, ours): (&View, &View)| theirs.wins_tie_unlike(ours);
-    let waits = |(theirs, ours): (&View, &View)| {
+    let wins_tie = |(theirs, ours): (&Observed, &Observed)| theirs.wins_tie_unlike(ours);
+    let waits = |(theirs, ours): (&Observed, &Observed)| {
         theirs.is_quorate() && !ours.is_quorate() && ours.get("Flags").contains("WaitForAll")
     };
-    let splits = |(one, other): (&View, &View)| {
-        let is_rival = |it: &View| it.is_quorate() && it.get("members") != one.get("members");
+    let splits = |(one, other): (&Observed, &Observed)| {
+        let is_rival = |it: &Observed| it.is_quorate() && it.get("members") != one.get("members");
         one.is_quorate() && !other.is_quorate() && theirs.values().any(is_rival)
     };
     let merges = matches!(step, None | Some(Step::Start(_) | Step::Resume(_) | Step::Restart(_)))
@@ -280,7 +284,7 @@ fn intended(
 fn describe(
     clusters: &[Cluster<'_>; 2],
     [theirs, ours]: [&Views; 2],
-    outcomes: &[View; 2],
+    outcomes: &[Observed; 2],
 ) -> String {
     let mut text = outcomes[0].describe(&outcomes[1], &outcomes[0].differing(&outcomes[1]));
     let mut logs = String::new();
@@ -352,8 +356,8 @@ impl Cluster<'_> {
     }
 
     /// Executes a step that leads to the situation `now`. Returns its immediate results.
-    fn act(&mut self, step: &Step, now: &Situation) -> Result<View, String> {
-        let mut outcome = View::default();
+    fn act(&mut self, step: &Step, now: &Situation) -> Result<Observed, String> {
+        let mut outcome = Observed::default();
         let mut tool = |site: &Site<'_>, host: usize, line: &str| {
             site.run(host, line).map(|ran| outcome.set("exit", format!("{:?}", ran.code)))
         };
@@ -407,10 +411,10 @@ impl Cluster<'_> {
     }
 
     /// Waits until a host has the members of this situation.
-    fn quorum(&self, host: usize, now: &Situation) -> Result<View, String> {
+    fn quorum(&self, host: usize, now: &Situation) -> Result<Observed, String> {
         let (deadline, members) = (Instant::now() + MEMBERSHIP_TIMEOUT, now.members(host));
         loop {
-            let (view, _) = View::quorum(&self.site, host)?;
+            let (view, _) = Observed::quorum(&self.site, host)?;
             if view.get("members") == members {
                 return Ok(view);
             }

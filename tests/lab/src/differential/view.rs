@@ -6,7 +6,7 @@ use super::site::Site;
 
 /// Values by name.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub(super) struct View(pub(super) BTreeMap<String, String>);
+pub(super) struct Observed(pub(super) BTreeMap<String, String>);
 
 /// Lines of `corosync-quorumtool` that must agree.
 const QUORUM: [&str; 7] =
@@ -30,7 +30,7 @@ const TIMEOUTS: [&str; 9] = [
 const IGNORED: [&str; 4] =
     [".bindnetaddr", "nodelist.local_node_pos", "quorum.device.votes", "totem.key"];
 
-impl View {
+impl Observed {
     /// Members, votes and quorum. Also returns the ring id, which differs between the engines.
     pub(super) fn quorum(site: &Site<'_>, host: usize) -> Result<(Self, String), String> {
         let ran = site.run(host, "corosync-quorumtool -s -i")?;

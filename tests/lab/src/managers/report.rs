@@ -4,7 +4,7 @@
 
 use std::time::{Duration, Instant};
 
-use crate::record::{Journal, Record};
+use crate::record::{Journal, Measurement};
 
 #[derive(Debug)]
 pub struct Report<'a> {
@@ -32,7 +32,7 @@ impl<'a> Report<'a> {
     pub fn took(&mut self, step: &'static str, from: Instant, to: Instant) -> Result<(), String> {
         let time = to.saturating_duration_since(from);
         self.times.push((step, time));
-        let mut record = Record::new("managers");
+        let mut record = Measurement::new("managers");
         record
             .text("engine", self.engine)
             .text("scenario", self.scenario)

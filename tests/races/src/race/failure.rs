@@ -12,7 +12,7 @@ use super::{Plan, stand};
 use crate::engine::{RaceCluster, Start, Tools};
 use crate::meter;
 use daemon::load::delays::now_nanos;
-use lab::record::{Journal, Record};
+use lab::record::{Journal, Measurement};
 use lab::site::TestHosts;
 
 /// Timeout for a membership change.
@@ -168,7 +168,7 @@ fn note(
     took: Result<FailoverTime, String>,
     journal: &mut Journal,
 ) -> Result<(), String> {
-    let mut record = Record::new(what);
+    let mut record = Measurement::new(what);
     record
         .text("engine", start.engine.name())
         .count("nodes", start.nodes)

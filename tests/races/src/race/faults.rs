@@ -15,7 +15,7 @@ use super::{Plan, stand};
 use crate::engine::{RaceCluster, Start, Tools};
 use crate::meter;
 use daemon::load::delays::now_nanos;
-use lab::record::{Journal, Record};
+use lab::record::{Journal, Measurement};
 use lab::site::TestHosts;
 
 pub(super) mod blocked;
@@ -239,7 +239,7 @@ fn note(
     journal: &mut Journal,
 ) -> Result<(), String> {
     let (name, nodes) = (start.engine.name(), start.nodes);
-    let mut record = Record::new("faults");
+    let mut record = Measurement::new("faults");
     record.text("engine", name).count("nodes", nodes).text("fault", fault.name());
     record.count("token", start.token.unwrap_or(0));
     match result {

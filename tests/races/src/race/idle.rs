@@ -8,7 +8,7 @@ use super::watchers::Watchers;
 use super::{Plan, stand};
 use crate::engine::{Start, Tools};
 use crate::meter::{self, Activity, pause};
-use lab::record::{Journal, Record};
+use lab::record::{Journal, Measurement};
 use lab::site::TestHosts;
 
 /// Maximum time for the formation.
@@ -64,7 +64,7 @@ fn rest(
     let busy = after.nanos.saturating_sub(before.nanos);
     let packets = after.packets.saturating_sub(before.packets);
     let resident = pids.iter().map(|&pid| meter::usage(&[pid]).resident).max().unwrap_or(0);
-    let mut record = Record::new("idle");
+    let mut record = Measurement::new("idle");
     record
         .text("engine", name)
         .count("nodes", start.nodes)

@@ -15,7 +15,7 @@ use crate::engine::{RaceCluster, Start, Tools};
 use crate::load::Load;
 use crate::meter;
 use daemon::load::delays::now_nanos;
-use lab::record::{Journal, Record};
+use lab::record::{Journal, Measurement};
 use lab::site::TestHosts;
 
 /// Number of hosts in the rolling restart.
@@ -105,7 +105,7 @@ fn every_step(
             kept = running.is_healthy.then_some(running);
             Ok(took)
         });
-        let mut record = Record::new("large");
+        let mut record = Measurement::new("large");
         record.text("engine", start.engine.name()).count("nodes", start.nodes);
         record.text("step", step.name());
         match result {

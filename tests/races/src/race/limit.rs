@@ -15,7 +15,7 @@ use nix::sys::socket::{ControlMessage, MsgFlags, SockaddrStorage, sendmsg, setso
 
 use super::Plan;
 use crate::gather::{Generator, gather};
-use lab::record::{Journal, Record, per_second};
+use lab::record::{Journal, Measurement, per_second};
 use lab::site::{TestHosts, sender};
 
 /// Multicast address of the data.
@@ -68,7 +68,7 @@ pub fn limits(plan: &Plan, journal: &mut Journal) -> Result<(), String> {
                     generators.push(Generator { process, pids });
                 }
                 let outcome = gather(&mut generators, plan.length, |_| {});
-                let mut record = Record::new("limit");
+                let mut record = Measurement::new("limit");
                 record.count("nodes", nodes).count("mtu", plan.mtu).count("size", size);
                 record.text("path", if segmented { "segmented" } else { "plain" });
                 match outcome {

@@ -11,7 +11,7 @@ use super::{Plan, stand};
 use crate::engine::{RaceCluster, Start, Tools};
 use crate::load::{Load, SendMode};
 use crate::meter;
-use lab::record::{Journal, Record};
+use lab::record::{Journal, Measurement};
 use lab::site::TestHosts;
 
 /// Maximum time for the formation.
@@ -107,7 +107,7 @@ fn run(
         }
     })?;
     cut.map_err(|error| error.to_string())?;
-    let mut record = Record::new("links");
+    let mut record = Measurement::new("links");
     record
         .text("engine", start.engine.name())
         .count("nodes", start.nodes)

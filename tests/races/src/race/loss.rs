@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use super::{Plan, stand};
 use crate::engine::{RaceCluster, Start, Tools};
 use crate::load::{Load, SendMode};
-use lab::record::{Journal, Record};
+use lab::record::{Journal, Measurement};
 use lab::site::TestHosts;
 
 /// Dropped packets of 10,000.
@@ -78,7 +78,7 @@ fn run(
     journal: &mut Journal,
 ) -> Result<(), String> {
     let start = team.start();
-    let mut record = Record::new(what);
+    let mut record = Measurement::new(what);
     record
         .text("engine", start.engine.name())
         .count("nodes", start.nodes)

@@ -4,8 +4,7 @@ use std::collections::VecDeque;
 
 use bytes::BytesMut;
 use daemon::net::cipher::Quick;
-use daemon::stack::Config;
-use daemon::stack::internal::{Adapter, SealedPacket};
+use daemon::stack::{Adapter, Config, SealedPacket};
 use totem::links::{LinkSet, Links};
 use totem::paths::{Paths, Port};
 use totem::seal::{ClusterKey, Opened, Seal, SealError, epoch};

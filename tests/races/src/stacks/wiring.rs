@@ -1,8 +1,7 @@
 //! Two ways to join stack and transport: [`LinkedStack`], and direct calls as a baseline for it.
 
 use daemon::stack::effect::{Effect, Report};
-use daemon::stack::internal::{Adapter, Inbound, LinkedStack};
-use daemon::stack::{Config, Stack};
+use daemon::stack::{Adapter, Config, Inbound, LinkedStack, Stack};
 use totem::{Input, Instant};
 
 use super::adapter::MemoryAdapter;

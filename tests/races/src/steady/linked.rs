@@ -1,7 +1,6 @@
 //! The workloads for stack and transport, joined by `LinkedStack` or by direct calls.
 
-use daemon::stack::Stack;
-use daemon::stack::internal::LinkedStack;
+use daemon::stack::{LinkedStack, Stack};
 
 use crate::stacks::{Traffic, deliver};
 

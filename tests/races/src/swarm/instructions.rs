@@ -9,7 +9,7 @@ use std::process::Command;
 use testbed::scratch::Scratch;
 
 use super::PERIODS;
-use lab::record::{Journal, Record};
+use lab::record::{Journal, Measurement};
 
 /// Calls into a ring. Callgrind counts only while this function runs.
 #[inline(never)]
@@ -37,7 +37,7 @@ pub fn run(sizes: &[usize], journal: &mut Journal) -> Result<(), String> {
             let dump = std::fs::read_to_string(dir.path().join(format!("period.{number}")));
             let total = dump.ok().and_then(|dump| total(&dump));
             let total = total.ok_or_else(|| format!("callgrind counted nothing for {what:?}"))?;
-            let mut record = Record::new("instructions");
+            let mut record = Measurement::new("instructions");
             record.count("nodes", nodes).text("what", what).count("per_node", total / nodes);
             journal.note(&record)?;
         }

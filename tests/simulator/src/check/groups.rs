@@ -22,7 +22,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use daemon::stack::command::SessionId;
-use daemon::stack::effect::{Address, GroupNotice, GroupReason, Part, RingView, View};
+use daemon::stack::effect::{Address, GroupNotice, GroupReason, GroupView, Part, RingView};
 use totem::{Configuration, Kind, NodeSet, RingId};
 
 use super::Breach;
@@ -311,7 +311,7 @@ impl Groups {
         }
     }
 
-    fn view(&mut self, key: Key, view: &View) -> Judged {
+    fn view(&mut self, key: Key, view: &GroupView) -> Judged {
         let known = self.nodes.entry(key.0).or_default().clone();
         demand(view.ring == known.ring, || format!("{view:?}, on {:?}", known.ring))?;
         self.reasons(&known, view)?;
@@ -353,7 +353,7 @@ impl Groups {
         self.append(key, Item::View { joined: view.joined.clone(), left: view.left.clone() })
     }
 
-    fn reasons(&self, known: &Node, view: &View) -> Judged {
+    fn reasons(&self, known: &Node, view: &GroupView) -> Judged {
         for (member, why) in view.joined.iter().chain(&view.left) {
             let program = self.by_address.get(member).and_then(|key| self.programs.get(key));
             let Some(program) = program else { return Err(format!("nobody is {member:?}")) };

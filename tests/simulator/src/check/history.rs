@@ -53,7 +53,7 @@ pub enum What<'a> {
         payload: &'a Bytes,
     },
     /// The members of a ring have synchronized.
-    Synced(View),
+    Synced(Membership),
     /// The node gained or lost quorum.
     Verdict {
         quorate: bool,
@@ -76,7 +76,7 @@ pub struct Change {
 
 /// A membership, announced after synchronization.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct View {
+pub struct Membership {
     pub ring: RingId,
     pub members: NodeIndexSet,
     /// Nodes that joined since the last announcement.
@@ -109,7 +109,7 @@ pub struct Process {
     /// The last ring that any process of this node installed.
     pub last_ring: Option<RingId>,
     /// The last membership that was announced to the running process.
-    pub view: Option<View>,
+    pub view: Option<Membership>,
     /// Members of that membership that stayed in every configuration since. Their announced votes
     /// are still valid.
     pub voters: NodeIndexSet,

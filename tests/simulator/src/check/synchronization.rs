@@ -8,7 +8,7 @@
 //! announced again with more members.
 
 use super::group::NodeIndexSet;
-use super::history::{History, Seen, View, What};
+use super::history::{History, Membership, Seen, What};
 use super::{Breach, CheckResult};
 
 /// Name of the property in reports.
@@ -38,7 +38,7 @@ pub fn judge(history: &History, seen: &Seen<'_>, alike: bool) -> CheckResult {
     }
 }
 
-fn synced(history: &History, node: usize, view: &View, alike: bool) -> CheckResult {
+fn synced(history: &History, node: usize, view: &Membership, alike: bool) -> CheckResult {
     let wrong = |detail: String| Err(Breach::about([node], detail));
     let Some(local) = history.local_ring(node) else {
         return wrong("members have synchronized before any configuration".into());

@@ -7,7 +7,7 @@ mod order;
 use totem::{Guarantee, NodeId, RingId, RingSeq};
 
 use super::group::NodeIndexSet;
-use super::history::{Change, Seen, View, What};
+use super::history::{Change, Membership, Seen, What};
 use super::{Breach, Checks};
 use crate::message::{MessageId, encode};
 
@@ -119,7 +119,7 @@ impl Story {
         let before = history.processes[node].view.map_or(NodeIndexSet::EMPTY, |view| view.members);
         let stayed = history.processes[node].voters;
         let (joined, left) = (members.without(stayed), before.without(stayed));
-        self.observe(node, What::Synced(View { ring, members, joined, left }))
+        self.observe(node, What::Synced(Membership { ring, members, joined, left }))
     }
 
     fn sends(&mut self, node: usize, guarantee: Guarantee) -> MessageId {

@@ -3,7 +3,7 @@
 //! A restarted node never reuses an epoch, except after a rollback of its storage or memory. On
 //! real nodes, random bits in the epoch distinguish even these starts.
 
-use daemon::stack::internal::Adapter;
+use daemon::stack::Adapter;
 use totem::Instant;
 use totem::transport::Network;
 

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use bytes::{Bytes, BytesMut};
-use daemon::stack::internal::{Adapter, Inbound, LinkedStack, SealedPacket};
+use daemon::stack::{Adapter, Inbound, LinkedStack, SealedPacket};
 use totem::links::{Action, LinkSet, Links, Relayed};
 use totem::paths::{self, Paths};
 use totem::seal::cipher::Portable;

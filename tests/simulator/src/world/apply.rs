@@ -14,7 +14,7 @@ use super::relays::describe_check;
 use super::{ScheduledEvent, World};
 use crate::check::Breach;
 use crate::check::group::NodeIndexSet;
-use crate::check::history::{Change, View, What};
+use crate::check::history::{Change, Membership, What};
 use crate::check::quorum::{Count, CountEvent};
 use crate::encryption::Datagram;
 use crate::faults::RingState;
@@ -322,7 +322,7 @@ impl World {
                 });
                 let groups = [&members, &joined, &left].map(|nodes| self.group(node, nodes));
                 let [Some(members), Some(joined), Some(left)] = groups else { return };
-                let view = View { ring, members, joined, left };
+                let view = Membership { ring, members, joined, left };
                 self.observe(node, What::Synced(view));
                 self.start_stability_check();
                 self.fires_on(node, RingState::Synchronizing);

@@ -2,7 +2,7 @@
 //! genuine packets are accepted, each once.
 
 use bytes::{Bytes, BytesMut};
-use daemon::stack::internal::{Inbound, SealedPacket};
+use daemon::stack::{Inbound, SealedPacket};
 use totem::seal::SealError;
 use totem::transport::Origin;
 use totem::{Input, NodeId, paths};

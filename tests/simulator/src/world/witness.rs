@@ -17,7 +17,7 @@ use daemon::stack::command::{
     Command, DeviceCommand, ManageCommand, RequestId, ViewParts, VoteCommand,
 };
 use daemon::stack::effect::{Notice, Reply, ViewPart};
-use quorum::Verdict;
+use quorum::Tally;
 use totem::{Instant, RingId};
 
 use super::{ScheduledEvent, World};
@@ -322,7 +322,7 @@ impl World {
     }
 
     /// Checks a quorum decision that a node announces.
-    pub(super) fn judge_verdict(&mut self, node: usize, verdict: &Verdict) {
+    pub(super) fn judge_verdict(&mut self, node: usize, verdict: &Tally) {
         let Some(attendance) = self.attendance() else { return };
         let seen = self.witness.nodes[node];
         let counts = verdict.device >= attendance.votes;

@@ -2,13 +2,12 @@
 //! authentication, TLS certificates, timeouts, failover to other servers, and notification of
 //! changes.
 
-use std::fs;
 use std::io::{Read, Write};
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::Path;
 use std::process::Command;
-use std::thread;
 use std::time::Duration;
+use std::{fs, thread};
 
 use clap::Parser;
 use ldap::source::DirectoryOptions;
@@ -24,12 +23,12 @@ fn ask(words: &[&str]) -> Result<String, String> {
     text(&DirectoryOptions::parse_from(words)).map_err(|error| error.to_string())
 }
 
-fn loaded(name: &str, more: &str, at: &str) -> Option<Server> {
-    let server = Server::start_at(name, more, at)?;
+fn loaded(name: &str, more: &str, at: &str) -> Server {
+    let server = Server::start_at(name, more, at);
     let conf = server.file("full.conf");
     fs::write(&conf, FULL).expect("the file is writable");
     server.add(&tool(to_ldif, &[BASE, "--from", &conf]));
-    Some(server)
+    server
 }
 
 /// A closed port on the loopback address.
@@ -39,8 +38,9 @@ fn free_port() -> u16 {
 }
 
 #[test]
+#[ignore = "package slapd"]
 fn a_configuration_is_fetched_with_and_without_authentication() {
-    let Some(server) = loaded("whole", "", "") else { return };
+    let server = loaded("whole", "", "");
     let password = server.file("password");
     fs::write(&password, format!("{PASSWORD}\n")).expect("the file is writable");
     let url = server.url();
@@ -53,9 +53,10 @@ fn a_configuration_is_fetched_with_and_without_authentication() {
 }
 
 #[test]
+#[ignore = "package slapd"]
 fn server_errors_contain_the_server_address() {
     let more = "referral ldap://elsewhere.example";
-    let Some(server) = loaded("refused", more, "") else { return };
+    let server = loaded("refused", more, "");
     let url = server.url();
     let password = server.file("password");
     fs::write(&password, "wrong\n").expect("the file is writable");
@@ -74,8 +75,9 @@ fn server_errors_contain_the_server_address() {
 }
 
 #[test]
+#[ignore = "package slapd"]
 fn all_errors_of_an_invalid_configuration_are_reported() {
-    let Some(server) = Server::start("content", "") else { return };
+    let server = Server::start("content", "");
     let bad = "<cluster name='c' config_version='1'><clusternodes>\
                <clusternode name='a' nodeid='1'/><clusternode name='b' nodeid='2'/></clusternodes>\
                </cluster>";
@@ -92,8 +94,9 @@ fn all_errors_of_an_invalid_configuration_are_reported() {
 }
 
 #[test]
+#[ignore = "package slapd"]
 fn the_size_limit_of_the_server_applies_to_anonymous_clients() {
-    let Some(mut server) = loaded("many", "", "") else { return };
+    let mut server = loaded("many", "", "");
     let mut more = String::from(
         "dn: cn=extra,name=cluster,dc=tuxgeek,dc=de\ncn: extra\nobjectClass: nsContainer\n",
     );
@@ -117,8 +120,9 @@ fn the_size_limit_of_the_server_applies_to_anonymous_clients() {
 }
 
 #[test]
+#[ignore = "package slapd"]
 fn unreachable_silent_and_invalid_servers_are_skipped() {
-    let Some(server) = loaded("order", "", "") else { return };
+    let server = loaded("order", "", "");
     let dead = format!("ldap://127.0.0.1:{}", free_port());
     let silent = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a port");
     let silent_url = format!("ldap://{}", silent.local_addr().expect("the socket is bound"));
@@ -163,6 +167,7 @@ fn certificate(
 }
 
 #[test]
+#[ignore = "package slapd"]
 fn the_server_certificate_is_verified() {
     let dir = std::env::temp_dir().join(format!("certificates-{}", std::process::id()));
     fs::create_dir_all(&dir).expect("the directory is writable");
@@ -182,7 +187,7 @@ fn the_server_certificate_is_verified() {
         let more = format!("TLSCertificateFile {here}.crt\nTLSCertificateKeyFile {here}.key");
         let (plain, tls) = (free_port(), free_port());
         let at = format!("ldap://127.0.0.1:{plain} ldaps://127.0.0.1:{tls}");
-        let Some(_server) = loaded(&format!("tls-{kind}"), &more, &at) else { return };
+        let _server = loaded(&format!("tls-{kind}"), &more, &at);
         let ldaps = format!("ldaps://localhost:{tls}");
         let ldap = format!("ldap://localhost:{plain}");
         let [bom, der] = ["bom", "der"].map(|format| format!("{ca}.{format}"));
@@ -222,20 +227,21 @@ fn make(dir: &Path, commands: &str) {
 
 /// The result of a connection to a server with the certificate in `dir`. `trusted` is a file in the
 /// same directory.
-fn greeted(dir: &Path, trusted: &str) -> Option<Result<(), String>> {
+fn greeted(dir: &Path, trusted: &str) -> Result<(), String> {
     let here = dir.display();
     let more = format!("TLSCertificateFile {here}/ldap.crt\nTLSCertificateKeyFile {here}/ldap.key");
     let tls = free_port();
     let at = format!("ldap://127.0.0.1:{} ldaps://127.0.0.1:{tls}", free_port());
     let kind = dir.file_name().expect("it has a name").display();
-    let _server = loaded(&format!("own-{kind}"), &more, &at)?;
+    let _server = loaded(&format!("own-{kind}"), &more, &at);
     let url = format!("ldaps://localhost:{tls}");
-    Some(ask(&["--base", BASE, "--url", &url, "--ca", &format!("{here}/{trusted}")]).map(drop))
+    ask(&["--base", BASE, "--url", &url, "--ca", &format!("{here}/{trusted}")]).map(drop)
 }
 
 /// The certificates are created with the commands of the manual, and with common shorter `openssl`
 /// commands.
 #[test]
+#[ignore = "package slapd"]
 fn trusted_self_signed_certificates_are_accepted() {
     let manual = include_str!("../../../../docs/ldap.md");
     let mut blocks = manual.split("```sh\n").skip(1).filter_map(|text| text.split("```").next());
@@ -258,7 +264,7 @@ fn trusted_self_signed_certificates_are_accepted() {
     ] {
         let dir = dir.join(kind);
         make(&dir, commands);
-        let Some(answer) = greeted(&dir, trusted) else { return };
+        let answer = greeted(&dir, trusted);
         match (&answer, refusal) {
             (Ok(()), None) => {}
             (Err(why), Some(what)) => assert!(why.contains(what), "{kind}: {why}"),
@@ -285,13 +291,12 @@ pub(super) fn changed(url: &str, known: &str) -> Result<String, String> {
 }
 
 #[test]
+#[ignore = "package slapd"]
 fn server_notifications_report_a_new_version() {
-    let Some(mute) = loaded("mute", "", "") else { return };
+    let mute = loaded("mute", "", "");
     let url = mute.url();
     assert_eq!(changed(&url, "1"), Err(format!("{url}: it does not support change notifications")));
-    let Some(server) = loaded("tells", "moduleload syncprov\nAFTER\noverlay syncprov", "") else {
-        return;
-    };
+    let server = loaded("tells", "moduleload syncprov\nAFTER\noverlay syncprov", "");
     let url = server.url();
     assert_eq!(
         changed(&url, "0").as_deref(),
@@ -311,8 +316,9 @@ fn server_notifications_report_a_new_version() {
 }
 
 #[test]
+#[ignore = "package slapd"]
 fn the_tools_accept_a_fetched_configuration() {
-    let Some(server) = loaded("tools", "", "") else { return };
+    let server = loaded("tools", "", "");
     let fetched = ask(&["--base", BASE, "--url", &server.url()]).expect("it exists");
     let conf = server.file("fetched.conf");
     fs::write(&conf, fetched).expect("the file is writable");
@@ -322,8 +328,9 @@ fn the_tools_accept_a_fetched_configuration() {
 }
 
 #[test]
+#[ignore = "package slapd"]
 fn a_directory_above_the_size_limit_is_refused() {
-    let Some(mut server) = loaded("large", "", "") else { return };
+    let mut server = loaded("large", "", "");
     let value = "a".repeat(64 << 10);
     let entry = |n| {
         format!(

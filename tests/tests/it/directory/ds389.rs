@@ -3,12 +3,11 @@
 //! The instance has its own directory and socket, ends with the test, and does not affect other
 //! instances on this machine. Without `ns-slapd` the test is skipped with a message.
 
-use std::fs;
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command};
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{fs, thread};
 
 use clap::Parser;
 use ldap::source::DirectoryOptions;
@@ -49,12 +48,10 @@ struct Instance {
 }
 
 impl Instance {
-    fn start() -> Option<Self> {
+    fn start() -> Self {
         let program = "/usr/sbin/ns-slapd";
         let is_installed = Path::new(program).exists() && Path::new(TEMPLATE).exists();
-        if !kit::need(is_installed, "apt install 389-ds-base") {
-            return None;
-        }
+        kit::need(is_installed, "apt install 389-ds-base");
         let dir = std::env::temp_dir().join(format!("directory-389-{}", std::process::id()));
         fs::create_dir_all(dir.join("schema")).expect("the directory is writable");
         fs::create_dir_all(dir.join("db")).expect("the directory is writable");
@@ -78,7 +75,7 @@ impl Instance {
             thread::yield_now();
         }
         instance.add(BACKEND);
-        Some(instance)
+        instance
     }
 
     fn url(&self) -> String {
@@ -128,8 +125,9 @@ fn settings(dir: &Path) -> String {
 }
 
 #[test]
+#[ignore = "package 389-ds-base"]
 fn a_configuration_round_trips_through_389_directory_server() {
-    let Some(server) = Instance::start() else { return };
+    let server = Instance::start();
     let conf = server.dir.join("full.conf").display().to_string();
     fs::write(&conf, FULL).expect("the file is writable");
     server.add(&tool(to_ldif, &[BASE, "--from", &conf]));

@@ -131,8 +131,9 @@ fn configuration() -> impl Strategy<Value = String> {
 }
 
 #[test]
+#[ignore = "package slapd"]
 fn every_configuration_round_trips_through_a_server() {
-    let Some(server) = Server::start("generated", "") else { return };
+    let server = Server::start("generated", "");
     let url = server.url();
     let case = Cell::new(0);
     let mut runner =

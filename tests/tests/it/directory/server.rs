@@ -1,11 +1,10 @@
 //! A real OpenLDAP server for one test.
 
-use std::fs;
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command};
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{fs, thread};
 
 use tools::ldif::to_ldif;
 
@@ -23,18 +22,16 @@ pub(crate) struct Server {
 
 impl Server {
     /// Starts a server with the schema of this project. `more` contains additional configuration
-    /// lines; those after a line `AFTER` belong to the database. Returns `None` without `slapd`.
-    pub(crate) fn start(name: &str, more: &str) -> Option<Self> {
+    /// lines; those after a line `AFTER` belong to the database.
+    pub(crate) fn start(name: &str, more: &str) -> Self {
         Self::start_at(name, more, "")
     }
 
     /// The same with an additional URL to listen on.
-    pub(crate) fn start_at(name: &str, more: &str, at: &str) -> Option<Self> {
+    pub(crate) fn start_at(name: &str, more: &str, at: &str) -> Self {
         let found =
             ["/usr/sbin/slapd", "/usr/bin/ldapadd"].iter().all(|file| Path::new(file).exists());
-        if !kit::need(found, "apt install slapd ldap-utils") {
-            return None;
-        }
+        kit::need(found, "apt install slapd ldap-utils");
         let dir = std::env::temp_dir().join(format!("directory-{name}-{}", std::process::id()));
         fs::create_dir_all(dir.join("db")).expect("the directory is writable");
         let schema = super::tool(to_ldif, &["--schema", "openldap"]);
@@ -53,7 +50,7 @@ impl Server {
             "dn: {BASE}\nobjectClass: dcObject\nobjectClass: organization\no: x\ndc: tuxgeek\n"
         );
         server.add(&root);
-        Some(server)
+        server
     }
 
     pub(crate) fn file(&self, name: &str) -> String {

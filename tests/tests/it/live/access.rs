@@ -16,16 +16,17 @@ fn as_user(lab: &Lab, user: u32, line: &str) -> Ran {
 }
 
 #[test]
+#[ignore = "root"]
 fn other_users_have_read_access_and_uidgid_users_full_access() {
     let conf = THREE.replace("</cluster>", "  <uidgid uid=\"65533\"/>\n</cluster>");
-    let Some(mut lab) = Lab::new(&Setup::new(&conf, 1)) else { return };
+    let mut lab = Lab::new(&Setup::new(&conf, 1));
     lab.start(0, &[]);
     let socket = lab.home(0).socket();
     // Other users need access to the socket and the programs.
     for dir in socket.ancestors().skip(1).take_while(|dir| dir.starts_with(lab.scratch())) {
         fs::set_permissions(dir, Permissions::from_mode(0o755)).expect("the file is writable");
     }
-    let built = programs().expect("live tests are enabled");
+    let built = programs();
     let [joins, tool] = ["examples/replicated_kv", "cman_tool"].map(|name| {
         let copy = lab.scratch().join(name.replace('/', "-"));
         fs::copy(built.join(name), &copy).expect("it is built: cargo build -p client --examples");

@@ -33,8 +33,9 @@ fn waits(lab: &Lab, host: usize) -> String {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_node_joins_once_an_interface_has_its_address() {
-    let Some(mut lab) = Lab::new(&Setup::new(THREE, 3)) else { return };
+    let mut lab = Lab::new(&Setup::new(THREE, 3));
     done(&lab, 1, "ip address flush dev eth0 scope global");
     lab.launch(1, &[]);
     let missing = "192.168.10.12, the address of this node (iscsi2)";
@@ -66,9 +67,10 @@ fn a_node_joins_once_an_interface_has_its_address() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_local_route_can_provide_the_address_of_a_node() {
     let conf = LISTING1.replace("<cman ", "<cman transport=\"udpu\" ");
-    let Some(mut lab) = Lab::new(&Setup::new(&conf, 2)) else { return };
+    let mut lab = Lab::new(&Setup::new(&conf, 2));
     let routes = "ip route add local 192.168.10.12 dev eth0 table local && \
                   ip route add 192.168.10.0/24 dev eth0 src 192.168.10.12";
     done(&lab, 1, &format!("ip address flush dev eth0 scope global && {routes}"));
@@ -83,6 +85,7 @@ fn a_local_route_can_provide_the_address_of_a_node() {
 }
 
 #[test]
+#[ignore = "root"]
 fn the_address_of_a_second_link_may_appear_later() {
     let mut conf = THREE.to_owned();
     for host in 1..=3 {
@@ -91,7 +94,7 @@ fn the_address_of_a_second_link_may_appear_later() {
         conf = conf.replace(&node, &altname);
     }
     let setup = Setup { networks: 2, ..Setup::new(&conf, 3) };
-    let Some(mut lab) = Lab::new(&setup) else { return };
+    let mut lab = Lab::new(&setup);
     done(&lab, 1, "ip address flush dev eth1 scope global");
     lab.start_all();
     lab.logged(1, "link 1 waits for 192.168.11.12");
@@ -113,6 +116,7 @@ fn activate(lab: &Lab, text: &str, version: u64) {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_node_named_by_its_address_follows_its_interface() {
     for transport in ["udp", "udpu"] {
         // The nodes are named by their addresses, and a service has one, too.
@@ -126,7 +130,7 @@ fn a_node_named_by_its_address_follows_its_interface() {
             let version = format!("config_version=\"{version}\"");
             conf.replace("config_version=\"5\"", &version).replace("iscsi2", second)
         };
-        let Some(mut lab) = Lab::new(&Setup::new(&named(5, "192.168.10.12"), 3)) else { return };
+        let mut lab = Lab::new(&Setup::new(&named(5, "192.168.10.12"), 3));
         lab.start_all();
         readdress(&lab, 1, "192.168.10.99");
         lab.logged(1, "no interface has 192.168.10.12, the address of this node, any more");
@@ -164,8 +168,9 @@ fn a_node_named_by_its_address_follows_its_interface() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_node_joins_once_its_name_resolves() {
-    let Some(mut lab) = Lab::new(&Setup::new(THREE, 3)) else { return };
+    let mut lab = Lab::new(&Setup::new(THREE, 3));
     let own = "fd00:10::12 iscsi2\n";
     rename(&lab, |_| "127.0.0.1 localhost\nfd00:10::11 iscsi1\nfd00:10::13 iscsi3\n".to_owned());
     for host in 0..3 {
@@ -185,8 +190,9 @@ fn a_node_joins_once_its_name_resolves() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_new_version_is_accepted_without_name_resolution() {
-    let Some(mut lab) = Lab::new(&Setup::new(THREE, 3)) else { return };
+    let mut lab = Lab::new(&Setup::new(THREE, 3));
     lab.start_all();
     lab.terminate(2);
     assert!(lab.ended(2).success());
@@ -213,10 +219,11 @@ fn a_new_version_is_accepted_without_name_resolution() {
 }
 
 #[test]
+#[ignore = "root"]
 fn running_nodes_follow_their_names_into_another_subnet() {
     for transport in ["udp", "udpu"] {
         let conf = THREE.replace("<cman/>", &format!("<cman transport=\"{transport}\"/>"));
-        let Some(mut lab) = Lab::new(&Setup::new(&conf, 3)) else { return };
+        let mut lab = Lab::new(&Setup::new(&conf, 3));
         lab.start_all();
         // The address changes first, and the name later.
         readdress(&lab, 1, "192.168.10.52");
@@ -241,11 +248,12 @@ fn running_nodes_follow_their_names_into_another_subnet() {
 }
 
 #[test]
+#[ignore = "root"]
 fn systemd_extends_the_start_timeout_until_the_node_has_its_name_and_address() {
-    let Some(image) = systemd::node(Some(LISTING1)) else { return };
+    let image = systemd::node(Some(LISTING1));
     let short = "[Service]\nTimeoutStartSec=3\n";
     let image = image.with("/etc/systemd/system/clusterd.service.d/a.conf", short, 0o644);
-    let Some(mut hosts) = Machines::new(&image, 1) else { return };
+    let mut hosts = Machines::new(&image, 1);
     hosts.write(0, "/etc/hosts", "127.0.0.1 localhost\n");
     hosts.boot(0, &[]);
     let waits = "waiting for an address of iscsi1, which is this node";

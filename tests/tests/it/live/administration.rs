@@ -19,18 +19,18 @@ const LIMIT: Duration = Duration::from_secs(300);
 
 /// Hosts with Debian's Corosync, Pacemaker, `pcs` and `crm`, which have no cluster yet. They will
 /// use `clusterd`.
-fn hosts(scratch: &Path, hosts: usize) -> Option<Machines> {
-    programs()?;
-    let mut image = with_packages(Image::default(), scratch)?;
+fn hosts(scratch: &Path, hosts: usize) -> Machines {
+    programs();
+    let mut image = with_packages(Image::default(), scratch);
     image.administration = true;
-    let mut machines = Machines::new(&with_ssh(image, scratch), hosts)?;
+    let mut machines = Machines::new(&with_ssh(image, scratch), hosts);
     for host in 0..hosts {
         machines.boot(host, &[]);
         let _ = machines.run_ok(host, INSTALL);
         let selected = machines.run_ok(host, "cluster engine clusterd");
         assert_eq!(selected, "clusterd: selected, not running (corosync.service)\n");
     }
-    Some(machines)
+    machines
 }
 
 /// Runs a command that must succeed, and returns its output.

@@ -32,8 +32,9 @@ pub(super) fn waits_for(lab: &Lab, host: usize, text: &str) {
 const THREE: [(u32, u32); 3] = [(1, 1), (2, 2), (3, 3)];
 
 #[test]
+#[ignore = "root"]
 fn hosts_at_unknown_addresses_stay_outside() {
-    let Some(mut lab) = Lab::new(&Setup::new(&conf(5, "", &THREE), 5)) else { return };
+    let mut lab = Lab::new(&Setup::new(&conf(5, "", &THREE), 5));
     (0..3).for_each(|host| lab.start(host, &[]));
     lab.agree(&[0, 1, 2]);
     for command in
@@ -63,8 +64,9 @@ fn hosts_at_unknown_addresses_stay_outside() {
 }
 
 #[test]
+#[ignore = "root"]
 fn new_nodes_are_admitted_before_the_change_and_by_a_node_that_missed_it() {
-    let Some(mut lab) = Lab::new(&Setup::new(&conf(5, "", &THREE), 4)) else { return };
+    let mut lab = Lab::new(&Setup::new(&conf(5, "", &THREE), 4));
     (0..2).for_each(|host| lab.start(host, &[]));
     lab.agree(&[0, 1]);
     let four = conf(6, "", &[(1, 1), (2, 2), (3, 3), (4, 4)]);
@@ -81,8 +83,9 @@ fn new_nodes_are_admitted_before_the_change_and_by_a_node_that_missed_it() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_non_member_with_the_key_is_shown() {
-    let Some(mut lab) = Lab::new(&Setup::new("", 3)) else { return };
+    let mut lab = Lab::new(&Setup::new("", 3));
     let key = lab.scratch().join("key");
     fs::write(&key, [7; 128]).expect("the test owns it");
     let cman = format!("keyfile={key:?}");

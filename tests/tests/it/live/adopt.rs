@@ -90,22 +90,22 @@ fn processes(hosts: &Machines) -> Vec<(usize, String)> {
 }
 
 /// Three hosts on Corosync, with the service running on one of them.
-fn cluster(scratch: &Path) -> Option<Machines> {
+fn cluster(scratch: &Path) -> Machines {
     cluster_of(Image::default(), scratch, "true")
 }
 
 /// The same with more files, and with a command that each host runs before the cluster starts.
-fn cluster_of(image: Image, scratch: &Path, prepare: &str) -> Option<Machines> {
-    let monitor = Path::new(SOURCE).join("managers/monitor/dist/cluster-monitor.service");
-    let image = with_packages(image, scratch)?
-        .copy(&programs()?.join("cluster-monitor"), "/usr/sbin/cluster-monitor")
+fn cluster_of(image: Image, scratch: &Path, prepare: &str) -> Machines {
+    let monitor = Path::new(SOURCE).join("tools/monitor/dist/cluster-monitor.service");
+    let image = with_packages(image, scratch)
+        .copy(&programs().join("cluster-monitor"), "/usr/sbin/cluster-monitor")
         .copy(&monitor, "/etc/systemd/system/cluster-monitor.service")
         .with("/etc/corosync/corosync.conf", three_nodes(), 0o644)
         .with("/etc/systemd/system/web.service", SERVICE, 0o644)
         .with("/etc/systemd/system/pve-ha-lrm.service", PROXMOX_SERVICE, 0o644)
         .with("/etc/systemd/system/pve-ha-crm.service", PROXMOX_SERVICE, 0o644)
         .with("/usr/sbin/ha-manager", HA_MANAGER, 0o755);
-    let mut hosts = Machines::new(&with_ssh(image, scratch), HOSTS)?;
+    let mut hosts = Machines::new(&with_ssh(image, scratch), HOSTS);
     for host in 0..HOSTS {
         hosts.boot(host, &[]);
         let _ = hosts.run_ok(host, prepare);
@@ -120,7 +120,7 @@ fn cluster_of(image: Image, scratch: &Path, prepare: &str) -> Option<Machines> {
     hosts.until(0, PLACE);
     // A service that is still starting is listed, too.
     let _ = hosts.run_ok(0, "crm_resource --wait --timeout 50");
-    Some(hosts)
+    hosts
 }
 
 /// Runs `cluster adopt` on the first host, which may take longer than other commands. Returns its
@@ -200,12 +200,10 @@ fn a_former_node_refuses_the_switch(hosts: &Machines) {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_cluster_moves_to_clusterd_and_back_while_its_service_keeps_running() {
-    if programs().is_none() {
-        return;
-    }
     let scratch = Scratch::new("cluster-adopt").expect("the temporary directory is writable");
-    let Some(hosts) = cluster(scratch.path()) else { return };
+    let hosts = cluster(scratch.path());
     let service = processes(&hosts);
     assert_eq!(service.len(), 1, "{service:?}");
     let _ = hosts.run_ok(0, ADMIT_MONITOR);
@@ -266,12 +264,10 @@ fn longest_gap(hosts: &Machines) -> u64 {
 }
 
 #[test]
+#[ignore = "root"]
 fn an_adopted_cluster_survives_an_upgrade_and_a_power_failure() {
-    if programs().is_none() {
-        return;
-    }
     let scratch = Scratch::new("cluster-power").expect("the temporary directory is writable");
-    let Some(mut hosts) = cluster(scratch.path()) else { return };
+    let mut hosts = cluster(scratch.path());
     let service = processes(&hosts);
     let (status, printed) = adopt(&hosts, "");
     assert_eq!(status, 0, "{printed}");
@@ -299,12 +295,10 @@ fn an_adopted_cluster_survives_an_upgrade_and_a_power_failure() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_node_that_does_not_come_back_returns_all_nodes_to_corosync() {
-    if programs().is_none() {
-        return;
-    }
     let scratch = Scratch::new("cluster-return").expect("the temporary directory is writable");
-    let Some(hosts) = cluster(scratch.path()) else { return };
+    let hosts = cluster(scratch.path());
     let service = processes(&hosts);
     let _ = hosts.run_ok(0, ADMIT_MONITOR);
     let _ = hosts.run_ok(2, "printf '#!/bin/sh\\nexit 1\\n' >/usr/sbin/clusterd");

@@ -17,10 +17,11 @@ const CONF: &str = "<cluster name=\"mixed\" config_version=\"1\">\
 const ARM: usize = 1;
 
 #[test]
+#[ignore = "root"]
 fn nodes_of_two_architectures_form_a_cluster() {
     let programs = std::env::var_os("CLUSTER_ARM64").map(PathBuf::from);
-    let Some(programs) = kit::need_ok(programs.ok_or("run tests/run arm64")) else { return };
-    let Some(mut lab) = Lab::new(&Setup::new(CONF, 2)) else { return };
+    let programs = kit::need_ok(programs.ok_or("run tests/run arm64"));
+    let mut lab = Lab::new(&Setup::new(CONF, 2));
     lab.install(ARM, &programs);
     lab.start_all();
     lab.shows(&[0, ARM], "quorum", |status| status.quorum.quorate);

@@ -59,8 +59,9 @@ async fn story(lab: &mut Lab) {
 }
 
 #[test]
+#[ignore = "root"]
 fn async_clients_share_a_thread_and_receive_all_events() {
-    let Some(mut lab) = Lab::new(&Setup::new(THREE, 3).token(1000)) else { return };
+    let mut lab = Lab::new(&Setup::new(THREE, 3).token(1000));
     lab.start_all();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.expect("there is room for one");

@@ -7,8 +7,9 @@ use super::LISTING1;
 use super::cman::{begin, compiled, output, until};
 
 #[test]
+#[ignore = "root"]
 fn programs_can_send_any_amount_from_a_callback() {
-    let Some(mut lab) = Lab::new(&Setup::new(LISTING1, 2)) else { return };
+    let mut lab = Lab::new(&Setup::new(LISTING1, 2));
     let program = compiled(&lab, "callback");
     lab.start_all();
     let file = lab.scratch().join("receiver");

@@ -77,7 +77,7 @@ fn manager(lab: &Lab) -> String {
 /// Compiles a program from `client/capi/tests/c` and installs the libraries next to it. Returns
 /// the shell command that runs it.
 pub(super) fn compiled(lab: &Lab, name: &str) -> String {
-    let programs = lab::programs().expect("live tests are enabled");
+    let programs = lab::programs();
     compiled_with(
         &programs,
         &Path::new(env!("CARGO_MANIFEST_DIR")).join("../client/capi"),
@@ -138,8 +138,9 @@ pub(super) fn until(lab: &Lab, file: &Path, line: &str) -> String {
 }
 
 #[test]
+#[ignore = "root"]
 fn libcman_and_libccs_return_the_values_of_cman() {
-    let Some(mut lab) = Lab::new(&Setup::new(LISTING1, 2)) else { return };
+    let mut lab = Lab::new(&Setup::new(LISTING1, 2));
     let manager = manager(&lab);
     assert_eq!(output(&lab, 0, &format!("{manager} info")), "cman_init: Connection refused\n");
     lab.start_all();
@@ -149,8 +150,9 @@ fn libcman_and_libccs_return_the_values_of_cman() {
 }
 
 #[test]
+#[ignore = "root"]
 fn data_is_delivered_to_bound_ports_without_reading_ahead() {
-    let Some(mut lab) = Lab::new(&Setup::new(LISTING1, 2)) else { return };
+    let mut lab = Lab::new(&Setup::new(LISTING1, 2));
     let manager = manager(&lab);
     lab.start_all();
     let file = lab.scratch().join("listener");
@@ -194,8 +196,9 @@ port of nobody: Invalid argument
 }
 
 #[test]
+#[ignore = "root"]
 fn clients_are_asked_before_a_node_leaves() {
-    let Some(mut lab) = Lab::new(&Setup::new(LISTING1, 1)) else { return };
+    let mut lab = Lab::new(&Setup::new(LISTING1, 1));
     let manager = manager(&lab);
     lab.start_all();
     let [no, yes] = ["no", "yes"].map(|name| lab.scratch().join(name));
@@ -220,8 +223,9 @@ fn clients_are_asked_before_a_node_leaves() {
 }
 
 #[test]
+#[ignore = "root"]
 fn managers_wait_for_each_other_at_barriers() {
-    let Some(mut lab) = Lab::new(&Setup::new(THREE, 3).token(1000)) else { return };
+    let mut lab = Lab::new(&Setup::new(THREE, 3).token(1000));
     let manager = manager(&lab);
     lab.start_all();
     let [go, lost, members] = ["go", "lost", "members"].map(|name| lab.scratch().join(name));

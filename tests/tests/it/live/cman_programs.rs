@@ -33,8 +33,9 @@ fn conf() -> String {
 }
 
 #[test]
+#[ignore = "root"]
 fn call_sequences_of_the_original_programs_work() {
-    let Some(mut lab) = Lab::new(&Setup::new(&conf(), 3)) else { return };
+    let mut lab = Lab::new(&Setup::new(&conf(), 3));
     let originals = compiled(&lab, "originals");
     lab.start_all();
     for (program, prints) in [
@@ -72,8 +73,9 @@ start quorate 1: iscsi1 iscsi2 iscsi3
 }
 
 #[test]
+#[ignore = "root"]
 fn a_missed_failure_is_still_reported_after_the_node_rejoins() {
-    let Some(mut lab) = Lab::new(&Setup::new(THREE, 3).token(1000)) else { return };
+    let mut lab = Lab::new(&Setup::new(THREE, 3).token(1000));
     let originals = compiled(&lab, "originals");
     lab.start_all();
     let [file, pid] = ["fenced", "pid"].map(|name| lab.scratch().join(name));
@@ -105,8 +107,9 @@ fn take_the_unwinding_library(lab: &Lab) {
 }
 
 #[test]
+#[ignore = "root"]
 fn threads_can_be_cancelled_in_every_blocking_call() {
-    let Some(mut lab) = Lab::new(&Setup::new(LISTING1, 1)) else { return };
+    let mut lab = Lab::new(&Setup::new(LISTING1, 1));
     let originals = compiled(&lab, "originals");
     take_the_unwinding_library(&lab);
     lab.start_all();

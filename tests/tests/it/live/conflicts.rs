@@ -8,10 +8,11 @@ use lab::{Lab, Setup};
 use super::{LISTING1, THREE};
 
 #[test]
+#[ignore = "root"]
 fn a_cluster_name_conflict_is_reported_with_a_remedy() {
     let key = "keyfile=\"KEY\" cluster_id=\"4711\"";
     let conf = LISTING1.replace("<cman ", &format!("<cman {key} "));
-    let Some(mut lab) = Lab::new(&Setup::new(&conf, 2)) else { return };
+    let mut lab = Lab::new(&Setup::new(&conf, 2));
     let file = lab.scratch().join("key");
     fs::write(&file, [7; 128]).expect("the directory is writable");
     let conf = conf.replace("KEY", &file.display().to_string());
@@ -35,8 +36,9 @@ fn a_cluster_name_conflict_is_reported_with_a_remedy() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_node_with_an_unconfigured_id_joins_and_is_reported() {
-    let Some(mut lab) = Lab::new(&Setup::new(THREE, 3)) else { return };
+    let mut lab = Lab::new(&Setup::new(THREE, 3));
     lab.start(0, &[]);
     lab.start(2, &["--node-id", "6"]);
     lab.logged(0, "Got node from AIS id 6 with no config entry: it calls itself \"iscsi3\"");
@@ -45,8 +47,9 @@ fn a_node_with_an_unconfigured_id_joins_and_is_reported() {
 }
 
 #[test]
+#[ignore = "root"]
 fn different_files_with_the_same_version_keep_nodes_apart() {
-    let Some(mut lab) = Lab::new(&Setup::new(THREE, 3)) else { return };
+    let mut lab = Lab::new(&Setup::new(THREE, 3));
     let path = lab.scratch().join("six.conf");
     fs::write(&path, THREE.replace("nodeid=\"3\"", "nodeid=\"6\"")).expect("the file is writable");
     lab.start(0, &[]);
@@ -78,8 +81,9 @@ fn raise(lab: &Lab, text: &str, version: u32) {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_node_with_a_newer_file_and_another_name_joins_without_a_restart() {
-    let Some(mut lab) = Lab::new(&Setup::new(THREE, 3)) else { return };
+    let mut lab = Lab::new(&Setup::new(THREE, 3));
     let newer = THREE.replace("config_version=\"5\"", "config_version=\"9\"");
     fs::write(lab.home(2).config(), newer).expect("the file is writable");
     lab.start(0, &[]);
@@ -103,9 +107,10 @@ fn a_node_with_a_newer_file_and_another_name_joins_without_a_restart() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_node_that_rejoins_with_state_is_killed_in_disallowed_mode() {
     let conf = THREE.replace("<cman/>", "<cman disallowed=\"1\"/>");
-    let Some(mut lab) = Lab::new(&Setup::new(&conf, 3).token(1000)) else { return };
+    let mut lab = Lab::new(&Setup::new(&conf, 3).token(1000));
     lab.start_all();
     for host in 0..lab.len() {
         lab.connect(host).expect("the daemon runs").set_dirty().expect("it is permitted");

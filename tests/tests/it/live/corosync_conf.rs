@@ -30,16 +30,16 @@ struct Cluster {
 impl Cluster {
     /// Creates hosts named `node1` and so on. Replaces the addresses in the file by those of the
     /// lab.
-    fn new(text: &str, hosts: usize) -> Option<Self> {
+    fn new(text: &str, hosts: usize) -> Self {
         let names = (1..=hosts).map(|n| format!("node{n}")).collect();
         let text = text.replace("10.10.0.", "192.168.10.1").replace("10.20.0.", "192.168.11.1");
         let mut setup = Setup::new(&text, 0);
         (setup.hosts, setup.networks) = (names, if text.contains("ring1_addr: 1") { 2 } else { 1 });
-        let lab = Lab::new(&setup)?;
+        let lab = Lab::new(&setup);
         let tools = lab.run(0, "command -v corosync-quorumtool corosync-cfgtool corosync-cmapctl");
         assert_eq!(tools.code, Some(0), "apt-get install corosync");
         let libraries = lab.scratch().join("libraries");
-        lab::managers::install(&lab::programs()?.join("clusterd"), &libraries)
+        lab::managers::install(&lab::programs().join("clusterd"), &libraries)
             .unwrap_or_else(|why| panic!("{why}"));
         let key = lab.scratch().join("authkey");
         fs::write(&key, [7; 256]).expect("the directory is ours");
@@ -48,13 +48,13 @@ impl Cluster {
         for host in 0..hosts {
             cluster.edit(host, &cluster.text(host).replacen("totem {\n", &keyfile, 1));
         }
-        Some(cluster)
+        cluster
     }
 
-    fn start(text: &str, hosts: usize) -> Option<Self> {
-        let mut cluster = Self::new(text, hosts)?;
+    fn start(text: &str, hosts: usize) -> Self {
+        let mut cluster = Self::new(text, hosts);
         cluster.lab.start_all();
-        Some(cluster)
+        cluster
     }
 
     fn file(&self, host: usize) -> &Path {
@@ -129,9 +129,10 @@ fn the_right_tools_are_named(cluster: &Cluster) {
 }
 
 #[test]
+#[ignore = "root"]
 fn three_nodes_of_pcs_reload_as_with_corosync() {
     let short = PCS_THREE.replace("token: 5000", "token: 1000");
-    let Some(mut cluster) = Cluster::start(&short, 3) else { return };
+    let mut cluster = Cluster::start(&short, 3);
     let listed = cluster.output(1, "corosync-quorumtool -l");
     assert!(listed.ends_with("         2          1 node2 (local)\n         3          1 node3\n"));
     let status = cluster.output(0, "corosync-cfgtool -s");
@@ -200,9 +201,10 @@ fn three_nodes_of_pcs_reload_as_with_corosync() {
 }
 
 #[test]
+#[ignore = "root"]
 fn two_nodes_of_crm_survive_the_loss_of_one() {
     let short = CRM_TWO.replace("version: 2", "version: 2\n\ttoken: 1000");
-    let Some(mut cluster) = Cluster::new(&short, 2) else { return };
+    let mut cluster = Cluster::new(&short, 2);
     // Quorum needs both nodes at first.
     cluster.lab.start(0, &[]);
     cluster.lab.agree(&[0]);
@@ -221,6 +223,7 @@ fn two_nodes_of_crm_survive_the_loss_of_one() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_second_node_of_pvecm_joins_a_single_one() {
     let short = PVECM.replace("version: 2", "version: 2\n  token: 1000");
     let node = |n: usize| {
@@ -230,7 +233,7 @@ fn a_second_node_of_pvecm_joins_a_single_one() {
     };
     let two = short.replace(&node(3), "");
     let one = two.replace(&node(2), "").replace("config_version: 4", "config_version: 3");
-    let Some(mut cluster) = Cluster::new(&one.replace("pve", "node"), 2) else { return };
+    let mut cluster = Cluster::new(&one.replace("pve", "node"), 2);
     cluster.lab.start(0, &[]);
     cluster.lab.agree(&[0]);
     let old = cluster.text(0);
@@ -252,9 +255,10 @@ fn a_second_node_of_pvecm_joins_a_single_one() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_change_of_the_transport_waits_for_the_next_start() {
     let short = PCS_TWO.replace("version: 2", "version: 2\n    token: 1000");
-    let Some(mut cluster) = Cluster::start(&short, 2) else { return };
+    let mut cluster = Cluster::start(&short, 2);
     let new = cluster.text(0).replace("transport: knet", "transport: udp");
     cluster.edit(0, &new);
     assert_eq!(cluster.output(0, "corosync-cfgtool -R"), RELOADED);
@@ -275,12 +279,13 @@ fn a_change_of_the_transport_waits_for_the_next_start() {
 }
 
 #[test]
+#[ignore = "root"]
 fn one_node_and_five_start() {
-    if let Some(cluster) = Cluster::start(DEBIAN, 1) {
-        assert!(cluster.output(0, "corosync-quorumtool -s").contains("Quorate:          Yes"));
-    }
+    let single = Cluster::start(DEBIAN, 1);
+    assert!(single.output(0, "corosync-quorumtool -s").contains("Quorate:          Yes"));
+    drop(single);
     let names = ANSIBLE.replace("name: db", "name: node").replace("token: 10000", "token: 1000");
-    let Some(mut cluster) = Cluster::start(&names, 5) else { return };
+    let mut cluster = Cluster::start(&names, 5);
     let mut watch = cluster.lab.watch(0);
     cluster.lab.kill(4);
     watch.lost(4);
@@ -293,9 +298,10 @@ fn one_node_and_five_start() {
 }
 
 #[test]
+#[ignore = "root"]
 fn tools_support_a_corosync_conf() {
     let short = PCS_THREE.replace("token: 5000", "token: 1000");
-    let Some(cluster) = Cluster::start(&short, 3) else { return };
+    let cluster = Cluster::start(&short, 3);
     cluster.lab.agree(&[0, 1, 2]);
     let file = cluster.file(0).display();
     let ours = |line: &str| {
@@ -313,9 +319,10 @@ fn tools_support_a_corosync_conf() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_node_without_quorum_can_be_repaired() {
     let short = PCS_THREE.replace("token: 5000", "token: 1000");
-    let Some(mut cluster) = Cluster::start(&short, 3) else { return };
+    let mut cluster = Cluster::start(&short, 3);
     let mut watch = cluster.lab.watch(0);
     for host in [1, 2] {
         cluster.lab.kill(host);

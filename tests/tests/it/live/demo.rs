@@ -37,8 +37,9 @@ fn printed_by(mut command: Command) -> String {
 }
 
 #[test]
+#[ignore = "root"]
 fn the_demonstration_prints_its_events_and_leaves_no_files() {
-    let Some(dir) = programs() else { return };
+    let dir = programs();
     let _alone = alone();
     for words in [&["--nodes", "3"][..], &["--nodes", "2"], &["--nodes", "1"], &["--loopback"]] {
         let files = files();
@@ -53,8 +54,9 @@ fn the_demonstration_prints_its_events_and_leaves_no_files() {
 }
 
 #[test]
+#[ignore = "root"]
 fn the_demonstration_needs_no_root() {
-    let Some(dir) = programs() else { return };
+    let dir = programs();
     let _alone = alone();
     let files = files();
     // A user without privileges needs access to the program and to a writable directory.
@@ -104,8 +106,9 @@ fn all_end(daemons: &[OwnedFd]) {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_kept_cluster_stops_at_ctrl_c() {
-    let Some(dir) = programs() else { return };
+    let dir = programs();
     let (_alone, files) = (alone(), files());
     let (mut process, daemons, mut out) = kept(&dir.join("clusterd"), files.path());
     let pid = i32::try_from(process.pid()).ok().and_then(Pid::from_raw).expect("the daemon runs");
@@ -120,8 +123,9 @@ fn a_kept_cluster_stops_at_ctrl_c() {
 }
 
 #[test]
+#[ignore = "root"]
 fn daemons_do_not_outlive_a_killed_demonstration() {
-    let Some(dir) = programs() else { return };
+    let dir = programs();
     let (_alone, files) = (alone(), files());
     let (mut process, daemons, _out) = kept(&dir.join("clusterd"), files.path());
     process.kill().expect("the test owns it");

@@ -20,10 +20,10 @@ fn with_device(poll: u32) -> String {
 /// Name of the device.
 const NAME: &str = "/dev/loop0";
 
-fn two(poll: u32) -> Option<Lab> {
-    let mut lab = Lab::new(&Setup::new(&with_device(poll), 2))?;
+fn two(poll: u32) -> Lab {
+    let mut lab = Lab::new(&Setup::new(&with_device(poll), 2));
     lab.start_all();
-    Some(lab)
+    lab
 }
 
 /// A client that subscribes to quorum changes.
@@ -65,9 +65,10 @@ fn is_refused(result: Result<(), Error>, wanted: Reason) {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_device_keeps_the_last_of_two_nodes_quorate() {
     // With this timeout, the device does not expire during the test.
-    let Some(mut lab) = two(20_000) else { return };
+    let mut lab = two(20_000);
     let (mut device, mut watch) = (lab.connect(0).expect("the daemon runs"), watching(&lab, 0));
     device.register_device(NAME, 1).expect("it is permitted");
     assert_eq!(verdict(&mut watch, 2, 0).needed, 2);
@@ -105,8 +106,9 @@ fn a_device_keeps_the_last_of_two_nodes_quorate() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_device_without_polls_or_client_loses_its_votes() {
-    let Some(lab) = two(1000) else { return };
+    let lab = two(1000);
     let (mut device, mut watch) = (lab.connect(0).expect("the daemon runs"), watching(&lab, 0));
     device.register_device(NAME, 1).expect("it is permitted");
     let polled = Instant::now();

@@ -4,13 +4,12 @@
 //! A broken directory is reported, and has no other effect. Each failure is tried at startup, with
 //! and without a local copy, and on a running node.
 
-use std::fs;
 use std::io::{Read, Write};
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::Path;
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{fs, thread};
 
 use client::Change;
 use lab::{Lab, Ran, Setup};
@@ -25,7 +24,7 @@ use crate::directory::tool;
 const TOP: &str = "name=cluster";
 
 /// Creates hosts whose configuration is only in the directory.
-fn lab(server: &Server, conf: &str, hosts: usize) -> Option<Lab> {
+fn lab(server: &Server, conf: &str, hosts: usize) -> Lab {
     let setup = Setup::new(conf, hosts).with(&[
         ("CONFIG_LOADER", "ldapconfig"),
         ("COROSYNC_LDAP_URL", &server.url()),
@@ -33,26 +32,26 @@ fn lab(server: &Server, conf: &str, hosts: usize) -> Option<Lab> {
         ("COROSYNC_LDAP_TIMEOUT", "1"),
         ("CLUSTER_LOADER_TIMEOUT", "4"),
     ]);
-    let lab = Lab::new(&setup)?;
+    let lab = Lab::new(&setup);
     for host in 0..hosts {
         fs::remove_file(lab.home(host).config()).expect("the directory is ours");
     }
-    Some(lab)
+    lab
 }
 
 /// Starts an LDAP server with this cluster configuration.
-fn server(name: &str, conf: &str) -> Option<Server> {
+fn server(name: &str, conf: &str) -> Server {
     server_with(name, conf, "referral ldap://elsewhere.example")
 }
 
 /// The same, with more lines in the configuration of the server itself.
-fn server_with(name: &str, conf: &str, more: &str) -> Option<Server> {
-    lab::programs()?;
-    let server = Server::start(&format!("live-{name}"), more)?;
+fn server_with(name: &str, conf: &str, more: &str) -> Server {
+    lab::programs();
+    let server = Server::start(&format!("live-{name}"), more);
     let file = server.file("cluster.conf");
     fs::write(&file, conf).expect("it can be written");
     server.add(&tool(to_ldif, &[BASE, "--from", &file]));
-    Some(server)
+    server
 }
 
 /// Returns a configuration with this many nodes, and these attributes of `<cman>`.
@@ -89,9 +88,10 @@ fn count(lab: &Lab, host: usize, text: &str) -> usize {
 }
 
 #[test]
+#[ignore = "root"]
 fn nodes_with_a_directory_print_the_output_of_cman() {
-    let Some(server) = server("two", LISTING1) else { return };
-    let Some(mut lab) = lab(&server, LISTING1, 2) else { return };
+    let server = server("two", LISTING1);
+    let mut lab = lab(&server, LISTING1, 2);
     lab.start_all();
     check(&mut lab, include_str!("two-nodes.txt"));
     for host in 0..2 {
@@ -103,10 +103,11 @@ fn nodes_with_a_directory_print_the_output_of_cman() {
 }
 
 #[test]
+#[ignore = "root"]
 fn nodes_start_from_a_directory_with_tcp_and_a_password() {
     for nodes in [3, 5] {
-        let Some(server) = server(&format!("tcp-{nodes}"), &conf(nodes, "")) else { return };
-        let Some(lab) = lab(&server, "", nodes) else { return };
+        let server = server(&format!("tcp-{nodes}"), &conf(nodes, ""));
+        let lab = lab(&server, "", nodes);
         // A second server with the same content, in the network of the first host. It ends with the
         // lab.
         let listen = "ldap://192.168.10.11";
@@ -218,9 +219,10 @@ fn failures(server: &Server) -> Vec<(String, &'static str)> {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_node_starts_from_its_copy_if_the_directory_fails() {
-    let Some(server) = server("start", LISTING1) else { return };
-    let Some(lab) = lab(&server, LISTING1, 1) else { return };
+    let server = server("start", LISTING1);
+    let lab = lab(&server, LISTING1, 1);
     let failures = failures(&server);
     for (variables, why) in &failures {
         let ran = lab.run(0, &format!("{variables} clusterd"));
@@ -265,10 +267,11 @@ fn a_node_starts_from_its_copy_if_the_directory_fails() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_node_started_from_its_copy_polls_until_the_directory_responds() {
     let text = conf(2, "two_node=\"1\" expected_votes=\"1\" ldap_watch_interval=\"1\"");
-    let Some(mut server) = server("copy", &text) else { return };
-    let Some(mut lab) = lab(&server, "", 2) else { return };
+    let mut server = server("copy", &text);
+    let mut lab = lab(&server, "", 2);
     lab.start_all();
     assert_eq!(lab.run(1, "cman_tool leave").code, Some(0));
     server.stop();
@@ -306,9 +309,10 @@ fn a_node_started_from_its_copy_polls_until_the_directory_responds() {
 }
 
 #[test]
+#[ignore = "root"]
 fn cman_tool_version_activates_the_version_in_the_directory() {
-    let Some(mut server) = server("operator", THREE) else { return };
-    let Some(mut lab) = lab(&server, THREE, 3) else { return };
+    let mut server = server("operator", THREE);
+    let mut lab = lab(&server, THREE, 3);
     lab.start_all();
     let same = lab.run(2, "cman_tool version -r");
     assert_eq!(same.code, Some(1));
@@ -376,10 +380,11 @@ fn raise(lab: &Lab, hosts: &[usize], server: &Server, version: u64) -> Duration 
 }
 
 #[test]
+#[ignore = "root"]
 fn a_new_version_in_the_directory_is_distributed_once() {
     let text = conf(3, "ldap_watch=\"yes\" ldap_watch_interval=\"1\"");
-    let Some(server) = server("watch", &text) else { return };
-    let Some(mut lab) = lab(&server, "", 3) else { return };
+    let server = server("watch", &text);
+    let mut lab = lab(&server, "", 3);
     lab.start_all();
     let first = raise(&lab, &[0, 1, 2], &server, 6);
     // The node that polled the directory is gone, and another one takes over.
@@ -395,10 +400,11 @@ fn a_new_version_in_the_directory_is_distributed_once() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_reverted_version_restores_quorum_without_a_command() {
     let two = "two_node=\"1\" expected_votes=\"1\" ldap_watch=\"yes\" ldap_watch_interval=\"1\"";
-    let Some(server) = server("revert", &conf(2, two)) else { return };
-    let Some(mut lab) = lab(&server, "", 2) else { return };
+    let server = server("revert", &conf(2, two));
+    let mut lab = lab(&server, "", 2);
     lab.start_all();
     let mut watch = lab.watch(0);
     lab.kill(1);
@@ -419,11 +425,12 @@ fn a_reverted_version_restores_quorum_without_a_command() {
 }
 
 #[test]
+#[ignore = "root"]
 fn change_notifications_of_the_server_take_effect_at_once() {
     let text = conf(3, "ldap_watch=\"yes\" ldap_watch_interval=\"20\"");
     let tells = "moduleload syncprov\nAFTER\noverlay syncprov";
-    let Some(server) = server_with("tells", &text, tells) else { return };
-    let Some(mut lab) = lab(&server, "", 3) else { return };
+    let server = server_with("tells", &text, tells);
+    let mut lab = lab(&server, "", 3);
     lab.start_all();
     // The notifications begin after the first search.
     raise(&lab, &[0, 1, 2], &server, 6);
@@ -433,10 +440,11 @@ fn change_notifications_of_the_server_take_effect_at_once() {
 }
 
 #[test]
+#[ignore = "root"]
 fn another_node_polls_if_the_first_cannot_reach_the_directory() {
     let text = conf(3, "ldap_watch=\"yes\" ldap_watch_interval=\"1\"");
-    let Some(server) = server("next", &text) else { return };
-    let Some(lab) = lab(&server, "", 3) else { return };
+    let server = server("next", &text);
+    let lab = lab(&server, "", 3);
     let link = server.dir.join("way");
     let open = || symlink(server.dir.join("sock"), &link).expect("it is ours");
     open();
@@ -467,10 +475,11 @@ fn another_node_polls_if_the_first_cannot_reach_the_directory() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_broken_directory_is_reported_once_and_affects_no_running_node() {
     let text = conf(3, "ldap_watch=\"yes\" ldap_watch_interval=\"1\"");
-    let Some(mut server) = server("broken", &text) else { return };
-    let Some(mut lab) = lab(&server, "", 3) else { return };
+    let mut server = server("broken", &text);
+    let mut lab = lab(&server, "", 3);
     lab.start_all();
     let status = |lab: &Lab| lab.connect(0).expect("it runs").status().expect("it answers");
     let before = status(&lab);

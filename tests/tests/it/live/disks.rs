@@ -29,14 +29,12 @@ fn slow_disks(dir: &Scratch) -> String {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_node_starts_despite_an_unwritable_or_hung_log() {
     let dir = Scratch::new("cluster-disks").expect("the temporary directory is writable");
-    if lab::programs().is_none() {
-        return;
-    }
     let library = slow_disks(&dir);
     let setup = Setup::new(THREE, 3).with(&[("LD_PRELOAD", &library)]);
-    let Some(mut lab) = Lab::new(&setup) else { return };
+    let mut lab = Lab::new(&setup);
     // No directory can be created there.
     lab.start(0, &["--log-dir", "/proc/cluster"]);
     fs::write(lab.home(1).dir().join("log"), "60000").expect("the directory is writable");
@@ -48,19 +46,20 @@ fn a_node_starts_despite_an_unwritable_or_hung_log() {
 }
 
 /// Three hosts whose disks behave as files in their directories specify.
-fn three(dir: &Scratch) -> Option<Lab> {
-    lab::programs()?;
+fn three(dir: &Scratch) -> Lab {
+    lab::programs();
     let library = slow_disks(dir);
     let setup = Setup::new(THREE, 3).token(1_000).with(&[("LD_PRELOAD", &library)]);
-    let mut lab = Lab::new(&setup)?;
+    let mut lab = Lab::new(&setup);
     lab.start_all();
-    Some(lab)
+    lab
 }
 
 #[test]
+#[ignore = "root"]
 fn a_hung_disk_does_not_delay_the_removal_of_a_dead_node() {
     let dir = Scratch::new("cluster-disks").expect("the temporary directory is writable");
-    let Some(mut lab) = three(&dir) else { return };
+    let mut lab = three(&dir);
     let hung = lab.home(1).dir().join("fsync");
     fs::write(&hung, "600000").expect("the directory is writable");
     let killed = lab.kill(2);
@@ -79,9 +78,10 @@ fn a_hung_disk_does_not_delay_the_removal_of_a_dead_node() {
 }
 
 #[test]
+#[ignore = "root"]
 fn nodes_run_and_restart_with_full_disks() {
     let dir = Scratch::new("cluster-disks").expect("the temporary directory is writable");
-    let Some(mut lab) = three(&dir) else { return };
+    let mut lab = three(&dir);
     for host in 0..2 {
         fs::write(lab.home(host).dir().join("full"), "").expect("the directory is writable");
     }
@@ -102,9 +102,10 @@ fn nodes_run_and_restart_with_full_disks() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_node_starts_with_files_emptied_by_a_power_failure() {
     let dir = Scratch::new("cluster-disks").expect("the temporary directory is writable");
-    let Some(mut lab) = three(&dir) else { return };
+    let mut lab = three(&dir);
     lab.kill(0);
     for file in ["ringid_1", "boot"] {
         fs::write(lab.home(0).dir().join("lib").join(file), "").expect("it exists");
@@ -124,9 +125,10 @@ fn a_node_starts_with_files_emptied_by_a_power_failure() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_silent_name_server_does_not_delay_failure_detection() {
     let dir = Scratch::new("cluster-disks").expect("the temporary directory is writable");
-    let Some(mut lab) = three(&dir) else { return };
+    let mut lab = three(&dir);
     fs::write(lab.home(0).dir().join("names"), "600000").expect("the directory is writable");
     let conf = THREE.replace("config_version=\"5\"", "config_version=\"6\"");
     fs::write(lab.home(0).dir().join("cluster.conf"), conf).expect("the directory is writable");
@@ -140,16 +142,12 @@ fn a_silent_name_server_does_not_delay_failure_detection() {
 }
 
 #[test]
+#[ignore = "root"]
 fn nodes_join_once_the_name_server_responds() {
     let dir = Scratch::new("cluster-disks").expect("the temporary directory is writable");
-    if lab::programs().is_none() {
-        return;
-    }
     let library = slow_disks(&dir);
     let conf = THREE.replace("<cman/>", "<cman transport=\"udpu\"/>");
-    let Some(mut lab) = Lab::new(&Setup::new(&conf, 3).with(&[("LD_PRELOAD", &library)])) else {
-        return;
-    };
+    let mut lab = Lab::new(&Setup::new(&conf, 3).with(&[("LD_PRELOAD", &library)]));
     let unknown = [0, 1, 2].map(|host| lab.home(host).dir().join("unknown"));
     for (host, file) in unknown.iter().enumerate() {
         let others = (0..3).filter(|other| *other != host);

@@ -1,6 +1,5 @@
 //! `cluster engine` on a host with systemd, Debian's Corosync and Pacemaker.
 
-use lab::programs;
 use lab::systemd::{Image, Machines};
 use testbed::scratch::Scratch;
 
@@ -26,13 +25,11 @@ fn switch(hosts: &Machines, engine: &str, unit: &str) {
 }
 
 #[test]
+#[ignore = "root"]
 fn one_command_replaces_corosync_and_another_brings_it_back() {
-    if programs().is_none() {
-        return;
-    }
     let scratch = Scratch::new("cluster-engine").expect("the temporary directory is writable");
     let image = Image::default().with("/etc/corosync/corosync.conf", COROSYNC_CONF, 0o644);
-    let Some(mut hosts) = host(image, scratch.path()) else { return };
+    let mut hosts = host(image, scratch.path());
     let _ = hosts.run_ok(0, "systemctl enable --now corosync pacemaker");
     let _ = hosts.run_ok(0, INSTALL);
     hosts.until(0, WORKS);
@@ -66,13 +63,12 @@ fn one_command_replaces_corosync_and_another_brings_it_back() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_blank_host_selects_clusterd_and_pcs_kills_it() {
     let scratch = Scratch::new("cluster-blank").expect("the temporary directory is writable");
     let mut image = Image::default();
     image.sbd = true;
-    let Some(hosts) = host(image.with("/root/conf", COROSYNC_CONF, 0o644), scratch.path()) else {
-        return;
-    };
+    let hosts = host(image.with("/root/conf", COROSYNC_CONF, 0o644), scratch.path());
     let _ = hosts.run_ok(0, &format!("{INSTALL} && rm /etc/corosync/corosync.conf"));
     let _ = hosts.run_ok(0, "systemctl disable sbd");
     for engine in ["clusterd", "corosync", "clusterd"] {

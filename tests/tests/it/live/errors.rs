@@ -27,8 +27,9 @@ fn conf(lab: &Lab, text: &str) -> String {
 }
 
 #[test]
+#[ignore = "root"]
 fn file_errors_are_reported_in_one_line() {
-    let Some(lab) = Lab::new(&Setup::new(LISTING1, 1)) else { return };
+    let lab = Lab::new(&Setup::new(LISTING1, 1));
     refuses_in_one_line(
         &lab,
         "--config /nonexistent/cluster.conf",
@@ -45,8 +46,9 @@ fn file_errors_are_reported_in_one_line() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_node_name_that_resolves_to_loopback_is_refused() {
-    let Some(lab) = Lab::new(&Setup::new(LISTING1, 1)) else { return };
+    let lab = Lab::new(&Setup::new(LISTING1, 1));
     let home = conf(&lab, &LISTING1.replace("iscsi2", "localhost"));
     refuses_in_one_line(
         &lab,
@@ -56,8 +58,9 @@ fn a_node_name_that_resolves_to_loopback_is_refused() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_port_in_use_is_reported() {
-    let Some(mut lab) = Lab::new(&Setup::new(THREE, 1)) else { return };
+    let mut lab = Lab::new(&Setup::new(THREE, 1));
     lab.start(0, &[]);
     let elsewhere = "--run-dir $CLUSTER_RUN_DIR/b --lib-dir $CLUSTER_RUN_DIR/b/lib";
     refuses_in_one_line(&lab, elsewhere, &["540", "in use"]);
@@ -65,8 +68,9 @@ fn a_port_in_use_is_reported() {
 }
 
 #[test]
+#[ignore = "root"]
 fn cman_tool_join_reports_why_the_daemon_did_not_start() {
-    let Some(lab) = Lab::new(&Setup::new(LISTING1, 1)) else { return };
+    let lab = Lab::new(&Setup::new(LISTING1, 1));
     let ran = lab.run(0, "CLUSTER_CONF=/nonexistent cman_tool join");
     assert_eq!(ran.code, Some(1), "{ran:?}");
     let first = ran.stderr.lines().next().unwrap_or_default();

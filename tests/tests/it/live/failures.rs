@@ -6,10 +6,10 @@ use lab::{Lab, Setup, Watch};
 
 use super::{THREE, figure};
 
-fn three(setup: &Setup) -> Option<Lab> {
-    let mut lab = Lab::new(setup)?;
+fn three(setup: &Setup) -> Lab {
+    let mut lab = Lab::new(setup);
     lab.start_all();
-    Some(lab)
+    lab
 }
 
 /// Times until the first two hosts were informed about the loss of the third.
@@ -28,8 +28,9 @@ fn within(what: &str, times: &[Duration], bound: Duration, lab: &Lab) {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_killed_daemon_is_detected_within_half_a_second_and_can_rejoin() {
-    let Some(mut lab) = three(&Setup::new(THREE, 3)) else { return };
+    let mut lab = three(&Setup::new(THREE, 3));
     let mut watches = [0, 1].map(|host| lab.watch(host));
     let killed = lab.kill(2);
     let times = noticed(&mut watches, killed);
@@ -43,8 +44,9 @@ fn a_killed_daemon_is_detected_within_half_a_second_and_can_rejoin() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_leaving_daemon_is_removed_within_100_ms() {
-    let Some(mut lab) = three(&Setup::new(THREE, 3)) else { return };
+    let mut lab = three(&Setup::new(THREE, 3));
     let mut watches = [0, 1].map(|host| lab.watch(host));
     let asked = lab.terminate(2);
     let times = noticed(&mut watches, asked);
@@ -55,8 +57,9 @@ fn a_leaving_daemon_is_removed_within_100_ms() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_cut_link_is_detected_within_the_token_timeout_and_can_heal() {
-    let Some(lab) = three(&Setup::new(THREE, 3).token(1000)) else { return };
+    let lab = three(&Setup::new(THREE, 3).token(1000));
     let mut watches = [0, 1].map(|host| lab.watch(host));
     let cut = lab.cut(2);
     let times = noticed(&mut watches, cut);
@@ -68,8 +71,9 @@ fn a_cut_link_is_detected_within_the_token_timeout_and_can_heal() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_cut_link_is_detected_within_the_default_token_timeout() {
-    let Some(lab) = three(&Setup::new(THREE, 3)) else { return };
+    let lab = three(&Setup::new(THREE, 3));
     let mut watches = [0, 1].map(|host| lab.watch(host));
     let cut = lab.cut(2);
     let times = noticed(&mut watches, cut);
@@ -77,8 +81,9 @@ fn a_cut_link_is_detected_within_the_default_token_timeout() {
 }
 
 #[test]
+#[ignore = "root"]
 fn failure_of_the_representative_is_detected_like_any_other() {
-    let Some(mut lab) = three(&Setup::new(THREE, 3)) else { return };
+    let mut lab = three(&Setup::new(THREE, 3));
     let mut watches = [1, 2].map(|host| lab.watch(host));
     let killed = lab.kill(0);
     let times = watches.each_mut().map(|watch| watch.lost(0).duration_since(killed));
@@ -88,8 +93,9 @@ fn failure_of_the_representative_is_detected_like_any_other() {
 /// There are fewer ICMP errors for closed ports then, because the kernel limits them to one per
 /// second.
 #[test]
+#[ignore = "root"]
 fn a_second_crash_is_detected_within_the_token_timeout() {
-    let Some(mut lab) = three(&Setup::new(THREE, 3)) else { return };
+    let mut lab = three(&Setup::new(THREE, 3));
     for _ in 0..2 {
         let mut watches = [0, 1].map(|host| lab.watch(host));
         let killed = lab.kill(2);
@@ -102,8 +108,9 @@ fn a_second_crash_is_detected_within_the_token_timeout() {
 }
 
 #[test]
+#[ignore = "root"]
 fn an_idle_daemon_occupies_little_memory() {
-    let Some(lab) = three(&Setup::new(THREE, 3)) else { return };
+    let lab = three(&Setup::new(THREE, 3));
     for host in 0..lab.len() {
         let resident = lab.resident(host);
         assert!(resident < 25 << 20, "{resident} bytes");
@@ -111,9 +118,10 @@ fn an_idle_daemon_occupies_little_memory() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_ring_forms_with_small_and_jumbo_frames() {
     for mtu in [1280, 9000] {
         let setup = Setup { mtu, ..Setup::new(THREE, 3) };
-        let Some(_lab) = three(&setup) else { return };
+        let _lab = three(&setup);
     }
 }

@@ -15,7 +15,7 @@ mod watchdog;
 
 use std::time::Instant;
 
-use fence::domain::{Domain, FenceReason, Record};
+use fence::domain::{Domain, FenceReason, FenceRecord};
 use fence::shell::control::{Answer, Asker, ControlRequest, View};
 use lab::power::Rack;
 use lab::{Lab, Setup, TIMEOUT, id};
@@ -52,7 +52,7 @@ fn conf(methods: &[String], devices: &str, more: &str) -> String {
 }
 
 /// A host for each configured node, and one more for the fence devices.
-fn lab(conf: &str) -> Option<Lab> {
+fn lab(conf: &str) -> Lab {
     Lab::new(&Setup::new(conf, conf.matches("<clusternode ").count() + 1))
 }
 
@@ -119,6 +119,7 @@ fn is_safe(host: usize) -> impl Fn(&Domain) -> bool {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_crashed_host_is_fenced_once_and_rejoins() {
     let broken = "<fencedevice name=\"broken\" agent=\"fence_lab\" fails=\"1\"/>";
     let methods = [
@@ -126,7 +127,7 @@ fn a_crashed_host_is_fenced_once_and_rejoins() {
         method("switch", "port=\"iscsi2\""),
         method("broken", "port=\"iscsi3\"") + &method("switch", "port=\"iscsi3\""),
     ];
-    let Some(lab) = lab(&conf(&methods, &[SWITCH, broken].concat(), QUICK)) else { return };
+    let lab = lab(&conf(&methods, &[SWITCH, broken].concat(), QUICK));
     let rack = Rack::new(&lab);
     rack.on(&[0, 1, 2]);
     all_in(&lab, 3);
@@ -145,8 +146,8 @@ fn a_crashed_host_is_fenced_once_and_rejoins() {
     assert_eq!(rack.stopped_by(2), ["switch"], "by one, once");
     all_in(&lab, 3);
     let (domain, _) = until(&lab, 2, "who comes back knows", |domain| !domain.history().is_empty());
-    let records: Vec<&Record> = domain.history().iter().collect();
-    let [Record { name, by: 1, why: FenceReason::Silent, stopped: true, method, words, .. }] =
+    let records: Vec<&FenceRecord> = domain.history().iter().collect();
+    let [FenceRecord { name, by: 1, why: FenceReason::Silent, stopped: true, method, words, .. }] =
         records[..]
     else {
         panic!("{records:?}");
@@ -164,6 +165,7 @@ fn a_crashed_host_is_fenced_once_and_rejoins() {
 }
 
 #[test]
+#[ignore = "root"]
 fn fence_node_and_fenced_stop_a_node_only_once() {
     let methods = [
         method("switch", "port=\"iscsi1\""),
@@ -171,7 +173,7 @@ fn fence_node_and_fenced_stop_a_node_only_once() {
         // The cluster has lost it long before the device answers.
         method("switch", "port=\"iscsi3\" action=\"off\" lasts=\"4\""),
     ];
-    let Some(lab) = lab(&conf(&methods, SWITCH, QUICK)) else { return };
+    let lab = lab(&conf(&methods, SWITCH, QUICK));
     let rack = Rack::new(&lab);
     rack.on(&[0, 1, 2]);
     all_in(&lab, 3);

@@ -59,18 +59,18 @@ fn set_lister(files: &Scratch, name: &str, line: &str) {
 }
 
 impl Hosts {
-    fn start() -> Option<Self> {
+    fn start() -> Self {
         Self::start_with(|conf| conf)
     }
 
-    fn start_with(change: impl FnOnce(String) -> String) -> Option<Self> {
-        let programs = programs()?;
+    fn start_with(change: impl FnOnce(String) -> String) -> Self {
+        let programs = programs();
         let files = Scratch::new("files").expect("the temporary directory is writable");
         // The packages and units of this machine take seconds to list.
         fs::create_dir(files.path().join(LISTERS)).expect("the directory is ours");
         set_lister(&files, "apt-mark", "echo base-files");
         set_lister(&files, "systemctl", "echo basic.target static -");
-        let mut lab = Lab::new(&Setup::new(&change(conf(&files)), 3))?;
+        let mut lab = Lab::new(&Setup::new(&change(conf(&files)), 3));
         lab.start_all();
         lab.agree(&[0, 1, 2]);
         let mut hosts = Self { daemons: vec![None, None, None], lab, files };
@@ -79,7 +79,7 @@ impl Hosts {
             fs::create_dir_all(hosts.file(host, "../own")).expect("the directory is ours");
             hosts.launch(host, &programs);
         }
-        Some(hosts)
+        hosts
     }
 
     /// Each daemon has its own mounts.
@@ -147,8 +147,9 @@ impl Hosts {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_push_reaches_all_nodes_and_no_edit_is_lost() {
-    let Some(mut hosts) = Hosts::start() else { return };
+    let mut hosts = Hosts::start();
     hosts.write(0, "site", "one\n");
     let printed = hosts.ok(0, "cluster files push");
     assert!(printed.contains("iscsi1/etc/site"), "{printed}");
@@ -208,15 +209,16 @@ fn a_push_reaches_all_nodes_and_no_edit_is_lost() {
     hosts.write(0, "new", "new\n");
     let printed = hosts.ok(0, "cluster-files push");
     assert!(printed.contains("When they return: iscsi3"), "{printed}");
-    hosts.launch(2, &programs().expect("the programs are there"));
+    hosts.launch(2, &programs());
     hosts.until(2, "cluster-files status", |_| hosts.contents("new") == ["new\n"; 3]);
     assert_eq!(hosts.contents("site"), ["mine\n"; 3]);
     assert_eq!(hosts.contents("own"), ["", "", "kept\n"]);
 }
 
 #[test]
+#[ignore = "root"]
 fn a_new_machine_gets_the_files_of_its_predecessor() {
-    let Some(mut hosts) = Hosts::start() else { return };
+    let mut hosts = Hosts::start();
     hosts.write(2, "../own/network", "address 3\n");
     hosts.write(0, "site", "one\n");
     hosts.ok(0, "cluster-files push");
@@ -230,7 +232,7 @@ fn a_new_machine_gets_the_files_of_its_predecessor() {
     fs::remove_dir_all(hosts.lab.home(2).dir().join("lib/files")).expect("the directory is ours");
     hosts.write(2, "../own/network", "dhcp\n");
     hosts.write(2, "site", "default\n");
-    hosts.launch(2, &programs().expect("the programs are there"));
+    hosts.launch(2, &programs());
     hosts.ok(2, "cluster-files adopt");
     assert_eq!(hosts.contents("site"), ["one\n"; 3]);
     assert_eq!(hosts.contents("../own/network")[2], "address 3\n");
@@ -243,11 +245,12 @@ mod long {
     use super::*;
 
     #[test]
+    #[ignore = "root"]
     fn an_edit_appears_in_the_status_the_metrics_and_the_log() {
-        let Some(hosts) = Hosts::start() else { return };
+        let hosts = Hosts::start();
         hosts.write(0, "site", "one\n");
         hosts.ok(0, "cluster-files push");
-        let programs = programs().expect("the programs are there");
+        let programs = programs();
         let mut monitor = Command::new(programs.join("cluster-monitor"));
         hosts.lab.home(1).settle(&mut monitor);
         let _monitor = hosts.lab.spawn(1, monitor.stdin(Stdio::null()).stderr(Stdio::null()));
@@ -274,8 +277,9 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn the_settings_can_have_a_file_of_their_own() {
-        let Some(mut hosts) = Hosts::start() else { return };
+        let mut hosts = Hosts::start();
         let path = |hosts: &Hosts, host, name| hosts.lab.home(host).dir().join(name);
         let read = |hosts: &Hosts, host, name| {
             fs::read_to_string(path(hosts, host, name)).unwrap_or_default()
@@ -323,7 +327,7 @@ mod long {
         let _ = hosts.lab.ended(2);
         hosts.lab.start(2, &[]);
         hosts.lab.agree(&[0, 1, 2]);
-        hosts.launch(2, &programs().expect("the programs are there"));
+        hosts.launch(2, &programs());
         hosts.until(2, "cluster-files status", |ran| ran.stdout.starts_with("servers: "));
         assert_eq!(read(&hosts, 2, "cluster.conf"), before);
         assert!(!hosts.lab.log(2).contains("another config version"), "{}", hosts.lab.log(2));

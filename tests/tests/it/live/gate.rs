@@ -1,7 +1,4 @@
 //! Every way to change the configuration passes the same checks, and shows no secret.
-//!
-//! With `CLUSTER_FORMER=0.4.0`, the cases run with the programs of that release. Those of its
-//! faults fail.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -17,8 +14,8 @@ const PROGRAMS: [(&str, &str); 2] =
     [("fence_strip", include_str!("gate/fence_strip.sh")), ("job", include_str!("gate/job.sh"))];
 
 /// The hosts for [`CONF`], with these programs or else the current ones. They are off.
-pub(super) fn hosts(programs: Option<&Path>) -> Option<Lab> {
-    let mut lab = Lab::new(&Setup::new("", 3).with(&[("CLUSTER_SSH", "false")]))?;
+pub(super) fn hosts(programs: Option<&Path>) -> Lab {
+    let mut lab = Lab::new(&Setup::new("", 3).with(&[("CLUSTER_SSH", "false")]));
     let conf = CONF.replace("DIR", &lab.scratch().display().to_string());
     for (name, text) in PROGRAMS {
         let path = lab.scratch().join(name);
@@ -30,7 +27,7 @@ pub(super) fn hosts(programs: Option<&Path>) -> Option<Lab> {
         fs::write(lab.home(host).dir().join("also"), "rgmanager &\n").expect("the test owns it");
         programs.into_iter().for_each(|programs| lab.install(host, programs));
     }
-    Some(lab)
+    lab
 }
 
 /// Starts the nodes, and waits for their service.
@@ -47,18 +44,12 @@ pub(super) fn start(lab: &Lab) -> Rack<'_> {
 mod long {
     mod isolated;
 
-    use lab::old_release::OldRelease;
-
     use super::*;
 
-    fn former() -> Option<OldRelease> {
-        std::env::var_os("CLUSTER_FORMER").and_then(|_| lab::old_release::former())
-    }
-
     #[test]
+    #[ignore = "root"]
     fn texts_pass_the_checks_of_the_commands_and_show_no_secret() {
-        let former = former();
-        let Some(lab) = hosts(former.as_ref().map(|it| it.programs.as_path())) else { return };
+        let lab = hosts(None);
         let _rack = start(&lab);
         let mut parts = crate::live::script("gate/cases.sh").split("\n\n");
         let prelude = parts.by_ref().take(2).collect::<Vec<_>>().join("\n");

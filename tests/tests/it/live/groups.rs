@@ -13,8 +13,7 @@ use std::time::{Duration, Instant};
 
 use client::proto::Reason;
 use client::{Connection, Error, GroupEvent, Guarantee};
-use lab::site;
-use lab::{Lab, Setup, TIMEOUT, alone, programs};
+use lab::{Lab, Setup, TIMEOUT, alone, programs, site};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use testbed::process::Process;
 
@@ -33,7 +32,7 @@ pub(super) struct KvReplica {
 
 impl KvReplica {
     fn start(lab: &Lab, host: usize) -> Self {
-        Self::of(&programs().expect("live tests are enabled"), lab, host)
+        Self::of(&programs(), lab, host)
     }
 
     /// Starts a replica from this directory of programs.
@@ -117,8 +116,9 @@ pub(super) fn traffic(copies: &mut [&mut KvReplica], round: &str) {
 }
 
 #[test]
+#[ignore = "root"]
 fn replicas_stay_consistent_through_crashes() {
-    let Some(mut lab) = Lab::new(&Setup::new(THREE, 3).token(1000)) else { return };
+    let mut lab = Lab::new(&Setup::new(THREE, 3).token(1000));
     lab.start_all();
     let [mut one, mut two, mut three] = [0, 1, 2].map(|host| KvReplica::start(&lab, host));
     [&one, &two, &three].iter().for_each(|copy| copy.view("1 2 3"));
@@ -175,8 +175,9 @@ fn replicas_stay_consistent_through_crashes() {
 }
 
 #[test]
+#[ignore = "root"]
 fn killed_programs_leave_no_members_or_memory() {
-    let Some(_programs) = programs() else { return };
+    let _programs = programs();
     let _alone = alone();
     site::enter().expect("live tests run as root");
     let program = PathBuf::from(env!("CARGO_BIN_EXE_groups"));
@@ -246,11 +247,12 @@ fn flood(mut sender: Connection) -> Error {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_member_that_does_not_read_is_disconnected_without_delaying_others() {
     const SPAN: Duration = Duration::from_secs(1);
     const ROUNDS: usize = 12;
     const GOOD_ROUNDS: usize = 3;
-    let Some(mut lab) = Lab::new(&Setup::new(THREE, 3)) else { return };
+    let mut lab = Lab::new(&Setup::new(THREE, 3));
     lab.start_all();
     let join = |host: usize, pid: u32| {
         let mut member = lab.connect(host).expect("the daemon runs");
@@ -299,9 +301,10 @@ fn a_member_that_does_not_read_is_disconnected_without_delaying_others() {
 }
 
 #[test]
+#[ignore = "root"]
 fn five_thousand_clients_are_served_without_a_leak() {
     const PROGRAMS: usize = 5000;
-    let Some(mut lab) = Lab::new(&Setup::new(THREE, 3)) else { return };
+    let mut lab = Lab::new(&Setup::new(THREE, 3));
     lab.start_all();
     more_descriptors(PROGRAMS + 200);
     let mut working = lab.connect(0).expect("the daemon runs");
@@ -363,8 +366,9 @@ fn more_descriptors(wanted: usize) {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_daemon_answers_while_its_ring_is_broken() {
-    let Some(mut lab) = Lab::new(&Setup::new(THREE, 3).token(3000)) else { return };
+    let mut lab = Lab::new(&Setup::new(THREE, 3).token(3000));
     lab.start_all();
     let mut daemon = lab.connect(0).expect("the daemon runs");
     daemon.join_group(b"alive", 1, false).expect("it is permitted");

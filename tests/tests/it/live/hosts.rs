@@ -57,21 +57,18 @@ struct Hosts {
 }
 
 impl Hosts {
-    /// Returns `None`, and prints a line on the terminal, if a required program is missing.
-    fn new() -> Option<Self> {
-        let mut hosts = Self::blank(3)?;
+    fn new() -> Self {
+        let mut hosts = Self::blank(3);
         hosts.serve();
-        Some(hosts)
+        hosts
     }
 
     /// This number of nodes and the witness, on which nothing runs.
-    fn blank(nodes: usize) -> Option<Self> {
-        let programs = lab::programs()?;
+    fn blank(nodes: usize) -> Self {
+        let programs = lab::programs();
         let needed = ["/usr/sbin/sshd", "/usr/bin/corosync-qnetd", "/usr/sbin/corosync-qdevice"];
         let remedy = "apt install openssh-server corosync-qnetd corosync-qdevice";
-        if !kit::need(needed.iter().all(|program| Path::new(program).exists()), remedy) {
-            return None;
-        }
+        kit::need(needed.iter().all(|program| Path::new(program).exists()), remedy);
         let libraries = Scratch::new("cluster-libraries").expect("temporary files have a place");
         let clusterd = programs.join("clusterd");
         managers::install(&clusterd, libraries.path()).expect("cargo build -p capi");
@@ -87,7 +84,7 @@ impl Hosts {
         let shape = ClusterShape { nodes, witness: true };
         let place = place::Hosts::new(&setup, &shape).expect("live tests need root");
         let programs = programs.display().to_string();
-        Some(Self { place, programs, _libraries: libraries })
+        Self { place, programs, _libraries: libraries }
     }
 
     /// Removes the default cluster files from the hosts, and starts `sshd` and the witness.
@@ -136,9 +133,10 @@ impl Hosts {
 }
 
 #[test]
+#[ignore = "root"]
 fn the_cluster_command_sets_up_extends_repairs_and_checks_a_cluster() {
     let _alone = lab::alone();
-    let Some(hosts) = Hosts::new() else { return };
+    let hosts = Hosts::new();
     // A firewall that would separate the nodes is detected before anything is changed.
     let closed = "nft 'add table inet filter; add chain inet filter input { type filter hook input \
                   priority 0; }; add rule inet filter input udp dport 5404-5405 drop'";
@@ -222,9 +220,10 @@ sed 's/<clusternodes>/<!-- passwd=\"S3cret\" -->&/' $f >$f.old
 echo \"$(date '+%b %d %T') fenced fence_apc -p S3cret\" >>/var/log/cluster/fenced.log";
 
 #[test]
+#[ignore = "root"]
 fn a_report_has_all_nodes_that_answer_and_no_passwords() {
     let _alone = lab::alone();
-    let Some(mut hosts) = Hosts::new() else { return };
+    let mut hosts = Hosts::new();
     let _ = hosts.fine(0, "cluster setup san node1 node2");
     let status = hosts.fine(0, "cluster status");
     assert!(status.starts_with("OK      quorate, all 2 nodes are members"), "{status}");

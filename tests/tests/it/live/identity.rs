@@ -20,8 +20,9 @@ fn conf(lab: &Lab, host: usize, text: &str) {
 }
 
 #[test]
+#[ignore = "root"]
 fn another_cluster_with_the_same_name_takes_no_members() {
-    let Some(mut lab) = Lab::new(&Setup::new(THREE, 5)) else { return };
+    let mut lab = Lab::new(&Setup::new(THREE, 5));
     [3, 4].into_iter().for_each(|host| conf(&lab, host, NAMESAKE));
     [0, 1, 2].into_iter().for_each(|host| lab.start(host, &[]));
     lab.agree(&[0, 1, 2]);
@@ -56,8 +57,9 @@ fn another_cluster_with_the_same_name_takes_no_members() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_node_without_files_rejoins_after_its_clock_was_set_back() {
-    let Some(mut lab) = Lab::new(&Setup::new(THREE, 3)) else { return };
+    let mut lab = Lab::new(&Setup::new(THREE, 3));
     let files = lab.home(2).dir().join("lib");
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).expect("it is later");
     let ahead = (now + Duration::from_secs(3600)).as_nanos();
@@ -83,9 +85,10 @@ fn a_node_without_files_rejoins_after_its_clock_was_set_back() {
 }
 
 #[test]
+#[ignore = "root"]
 fn foreign_packets_are_logged_once_and_counted() {
     let address = r#"<cman keyfile="KEY"><multicast addr="239.1.2.3"/></cman>"#;
-    let Some(mut lab) = Lab::new(&Setup::new(THREE, 3)) else { return };
+    let mut lab = Lab::new(&Setup::new(THREE, 3));
     let keys = [1_u8, 2].map(|byte| {
         let key = lab.scratch().join(format!("key{byte}"));
         fs::write(&key, [byte; 128]).expect("the directory is writable");

@@ -11,8 +11,9 @@ use super::cman::{output, succeed};
 use super::{LISTING1, THREE};
 
 #[test]
+#[ignore = "root"]
 fn input_above_a_limit_is_refused_with_its_size() {
-    let Some(mut lab) = Lab::new(&Setup::new(THREE, 2)) else { return };
+    let mut lab = Lab::new(&Setup::new(THREE, 2));
     lab.start_all();
     let huge = lab.scratch().join("huge");
     File::create(&huge).and_then(|file| file.set_len(8 << 30)).expect("a sparse file");
@@ -45,8 +46,9 @@ fn input_above_a_limit_is_refused_with_its_size() {
 }
 
 #[test]
+#[ignore = "root"]
 fn the_tools_use_the_path_in_the_defaults_file() {
-    let Some(lab) = Lab::new(&Setup::new(THREE, 1)) else { return };
+    let lab = Lab::new(&Setup::new(THREE, 1));
     let script = format!(
         "mount -t tmpfs none /etc/default && unset CLUSTER_CONF && \
          echo COROSYNC_CLUSTER_CONFIG_FILE={} >/etc/default/cman && \
@@ -57,8 +59,9 @@ fn the_tools_use_the_path_in_the_defaults_file() {
 }
 
 #[test]
+#[ignore = "root"]
 fn validation_warns_of_readable_passwords_and_of_a_missing_key() {
-    let Some(lab) = Lab::new(&Setup::new(LISTING1, 1)) else { return };
+    let lab = Lab::new(&Setup::new(LISTING1, 1));
     let conf = lab.scratch().join("my $(conf)");
     let device = r#"<fencedevice name="a" agent="fence_apc" passwd="secret"/>"#;
     let text =
@@ -74,9 +77,10 @@ fn validation_warns_of_readable_passwords_and_of_a_missing_key() {
 }
 
 #[test]
+#[ignore = "root"]
 fn damaged_files_get_a_remedy_that_works() {
     let conf = THREE.replace("<rm/>", r#"<files file="files.conf"/>"#);
-    let Some(mut lab) = Lab::new(&Setup::new(&conf, 3)) else { return };
+    let mut lab = Lab::new(&Setup::new(&conf, 3));
     let files = |lab: &Lab, host: usize| lab.home(host).dir().join("files.conf");
     let groups = r#"<files><group name="a"><include path="/srv/a"/></group></files>"#;
     for (host, text) in [groups, groups, ""].into_iter().enumerate() {
@@ -108,8 +112,9 @@ fn damaged_files_get_a_remedy_that_works() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_local_user_cannot_fill_the_log_or_write_to_the_terminal() {
-    let Some(mut lab) = Lab::new(&Setup::new(THREE, 1)) else { return };
+    let mut lab = Lab::new(&Setup::new(THREE, 1));
     lab.start(0, &[]);
     for _ in 0..300 {
         let mut stream = UnixStream::connect(lab.home(0).socket()).expect("the daemon runs");

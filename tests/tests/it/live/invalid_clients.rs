@@ -68,8 +68,9 @@ impl Stranger {
 }
 
 #[test]
+#[ignore = "root"]
 fn invalid_ipc_clients_get_an_error_and_affect_no_others() {
-    let Some(mut lab) = Lab::new(&Setup::new(LISTING1, 2)) else { return };
+    let mut lab = Lab::new(&Setup::new(LISTING1, 2));
     lab.start_all();
     let mut working = lab.connect(0).expect("the daemon runs");
     let descriptors = lab.descriptors(0);

@@ -4,8 +4,8 @@
 use std::fs;
 
 use lab::Lab;
-pub(super) use lab::internal::keys::{cluster, install};
-use lab::internal::keys::{etc, script};
+pub(super) use lab::keys::{cluster, install};
+use lab::keys::{etc, script};
 
 use super::admission::conf;
 
@@ -13,10 +13,10 @@ const DEVICES: &str =
     r#"<fencedevices><fencedevice name="apc" agent="fence_apc" passwd="S3cret"/></fencedevices>"#;
 
 /// Starts a cluster without a key.
-pub(super) fn start(hosts: u32) -> Option<Lab> {
+pub(super) fn start(hosts: u32) -> Lab {
     let nodes: Vec<(u32, u32)> = (1..=hosts).map(|id| (id, id)).collect();
     let text = conf(1, "", &nodes).replace("</cluster>", &format!("{DEVICES}</cluster>"));
-    lab::internal::keys::start(&text, nodes.len())
+    lab::keys::start(&text, nodes.len())
 }
 
 #[track_caller]
@@ -51,8 +51,9 @@ fn ring(lab: &Lab) -> u64 {
 }
 
 #[test]
+#[ignore = "root"]
 fn the_key_is_created_and_changed_whatever_step_is_interrupted() {
-    let Some(mut lab) = start(2) else { return };
+    let mut lab = start(2);
     let before = ring(&lab);
     assert!(succeed(&lab, "status").contains("Create one: cluster key rotate"));
     assert!(succeed(&lab, "key rotate --dry-run").contains("next_keyfile"));
@@ -84,10 +85,11 @@ exec PROGRAMS/cman_keygen "$@"
 "#;
 
 #[test]
+#[ignore = "root"]
 fn a_rotation_that_is_overtaken_leaves_the_key_in_use() {
-    let Some(mut lab) = start(2) else { return };
+    let mut lab = start(2);
     succeed(&lab, "key rotate");
-    let (keygen, programs) = (lab.home(0).dir().join("bin/cman_keygen"), lab::programs().unwrap());
+    let (keygen, programs) = (lab.home(0).dir().join("bin/cman_keygen"), lab::programs());
     let text = OVERTAKEN.replace("SCRATCH", &lab.scratch().display().to_string());
     fs::remove_file(&keygen).unwrap();
     script(&keygen, &text.replace("PROGRAMS", &programs.display().to_string()));
@@ -101,8 +103,9 @@ fn a_rotation_that_is_overtaken_leaves_the_key_in_use() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_lock_out_without_a_key_warns_and_a_revocation_creates_one() {
-    let Some(mut lab) = start(3) else { return };
+    let mut lab = start(3);
     lab.kill(2);
     fs::write(lab.home(2).dir().join("down"), "").unwrap();
     lab.agree(&[0, 1]);
@@ -131,8 +134,9 @@ fn activate(lab: &Lab, script: &str) {
 }
 
 #[test]
+#[ignore = "root"]
 fn an_earlier_key_file_is_refused_or_reported_after_a_lock_out() {
-    let Some(lab) = start(2) else { return };
+    let lab = start(2);
     succeed(&lab, "key rotate");
     let announce = |file| format!(r#"s, keyfile=, next_keyfile=\"$SHARED/{file}\"&,"#);
     shell(&lab, "cman_keygen $SHARED/key2");
@@ -157,17 +161,18 @@ fn an_earlier_key_file_is_refused_or_reported_after_a_lock_out() {
 const WITHOUT_THIRD: &str = "s,<clusternode name=.iscsi3[^>]*>,,";
 
 /// Starts three nodes with a key, and kills the third one.
-fn with_lost_node() -> Option<Lab> {
-    let mut lab = start(3)?;
+fn with_lost_node() -> Lab {
+    let mut lab = start(3);
     succeed(&lab, "key rotate");
     lab.kill(2);
     lab.agree(&[0, 1]);
-    Some(lab)
+    lab
 }
 
 #[test]
+#[ignore = "root"]
 fn a_revocation_is_refused_until_a_lost_node_has_started() {
-    let Some(mut lab) = with_lost_node() else { return };
+    let mut lab = with_lost_node();
     let first = common_key(&lab, &[0, 1, 2]);
     let down = lab.home(2).dir().join("down");
     fs::write(&down, "").unwrap();
@@ -183,8 +188,9 @@ fn a_revocation_is_refused_until_a_lost_node_has_started() {
 }
 
 #[test]
+#[ignore = "root"]
 fn remove_locks_out_a_former_node_whose_name_a_blank_machine_has() {
-    let Some(lab) = with_lost_node() else { return };
+    let lab = with_lost_node();
     let first = common_key(&lab, &[0, 1]);
     activate(&lab, WITHOUT_THIRD);
     fs::remove_file(etc(&lab, 2).join("cluster.conf")).unwrap();
@@ -193,16 +199,18 @@ fn remove_locks_out_a_former_node_whose_name_a_blank_machine_has() {
 }
 
 #[test]
+#[ignore = "root"]
 fn remove_warns_if_only_its_configuration_identifies_a_former_node() {
-    let Some(lab) = with_lost_node() else { return };
+    let lab = with_lost_node();
     activate(&lab, WITHOUT_THIRD);
     let output = cluster(&lab, "remove iscsi3", u32::MAX).stdout;
     assert!(output.contains("it counts as the old host"), "{output}");
 }
 
 #[test]
+#[ignore = "root"]
 fn a_lock_out_by_hand_that_keeps_the_key_is_reported() {
-    let Some(lab) = with_lost_node() else { return };
+    let lab = with_lost_node();
     let down = lab.home(1).dir().join("down");
     fs::write(&down, "").unwrap();
     shell(&lab, &format!(r#"sed "{WITHOUT_THIRD}" $CLUSTER_CONF >$SHARED/../two"#));
@@ -215,8 +223,9 @@ fn a_lock_out_by_hand_that_keeps_the_key_is_reported() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_removed_node_is_erased_or_locked_out() {
-    let Some(mut lab) = start(4) else { return };
+    let mut lab = start(4);
     succeed(&lab, "key rotate");
     let first = common_key(&lab, &[0, 1, 2, 3]);
     lab.kill(3);
@@ -254,9 +263,10 @@ fn a_removed_node_is_erased_or_locked_out() {
 }
 
 #[test]
+#[ignore = "root"]
 fn the_key_changes_with_a_member_of_the_last_release() {
-    let Some(mut lab) = start(2) else { return };
-    let Some(former) = lab::old_release::former() else { return };
+    let mut lab = start(2);
+    let former = lab::old_release::former();
     lab.kill(1);
     install(&mut lab, 1, &former.programs);
     lab.start(1, &[]);
@@ -275,8 +285,9 @@ mod long {
     use super::*;
 
     #[test]
+    #[ignore = "root"]
     fn a_key_from_before_a_rotation_is_reported_when_a_backup_brings_it_back() {
-        let Some(lab) = start(2) else { return };
+        let lab = start(2);
         succeed(&lab, "key rotate");
         let first = common_key(&lab, &[0, 1]);
         succeed(&lab, "key rotate");
@@ -287,8 +298,9 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn remove_locks_out_the_second_host_of_a_name_and_warns_if_it_finds_none() {
-        let Some(lab) = with_lost_node() else { return };
+        let lab = with_lost_node();
         fs::write(lab.home(2).dir().join("down"), "").unwrap();
         let record = r#"s,<access[^>]*>,&<dropped name=\"iscsi3\"/>,"#;
         succeed(&lab, "key rotate --force");

@@ -42,8 +42,9 @@ fn distribute(lab: &Lab, text: &str, version: u64) -> Duration {
 }
 
 #[test]
+#[ignore = "root"]
 fn configurations_up_to_one_mebibyte_are_supported() {
-    let Some(mut lab) = Lab::new(&Setup::new(LISTING1, 2)) else { return };
+    let mut lab = Lab::new(&Setup::new(LISTING1, 2));
     lab.start_all();
     let mut times = Vec::new();
     for (version, size) in [(6, 600_000), (7, LIMIT)] {
@@ -77,11 +78,9 @@ fn configurations_up_to_one_mebibyte_are_supported() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_directory_may_contain_a_large_configuration() {
-    if lab::programs().is_none() {
-        return;
-    }
-    let Some(mut server) = Server::start("live-large", "sizelimit unlimited") else { return };
+    let mut server = Server::start("live-large", "sizelimit unlimited");
     // The text generated from the directory lacks the comment, and has different whitespace.
     let text = large(5, 900_000, 3_000);
     let file = server.file("cluster.conf");
@@ -92,7 +91,7 @@ fn a_directory_may_contain_a_large_configuration() {
         ("COROSYNC_LDAP_URL", &server.url()),
         ("COROSYNC_LDAP_BASEDN", BASE),
     ]);
-    let Some(mut lab) = Lab::new(&setup) else { return };
+    let mut lab = Lab::new(&setup);
     let began = Instant::now();
     lab.start_all();
     let started = began.elapsed();

@@ -52,8 +52,8 @@ fn fields(path: &str, value: &Value, lines: &mut Vec<String>) {
 }
 
 /// The lines that each command prints, with its exit status. The last ones are those of the help.
-fn transcript(programs: Option<&Path>) -> Option<Vec<Vec<String>>> {
-    let lab = gate::hosts(programs)?;
+fn transcript(programs: Option<&Path>) -> Vec<Vec<String>> {
+    let lab = gate::hosts(programs);
     let _rack = gate::start(&lab);
     let run = |command: &str| {
         let ran = lab.run(0, &format!("cd '{}'\n{command}", lab.scratch().display()));
@@ -69,7 +69,7 @@ fn transcript(programs: Option<&Path>) -> Option<Vec<Vec<String>>> {
         lines.extend(ran.stderr.lines().map(|line| format!("stderr: {line}")));
         lines.iter().map(|line| normal(&lab, line)).collect()
     };
-    Some(commands().chain([script("last_release/help.sh")]).map(run).collect())
+    commands().chain([script("last_release/help.sh")]).map(run).collect()
 }
 
 /// The removed and the added lines. Lines in another order are both.
@@ -90,13 +90,13 @@ fn difference(old: &[String], new: &[String]) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "root"]
 fn all_commands_print_the_same_as_in_the_last_release() {
-    let Some(former) = lab::programs().and_then(|_| lab::old_release::former()) else { return };
-    let both = std::thread::scope(|scope| {
+    let former = lab::old_release::former();
+    let (mut new, mut old) = std::thread::scope(|scope| {
         let old = scope.spawn(|| transcript(Some(&former.programs)));
-        transcript(None).zip(old.join().expect("the commands have run"))
+        (transcript(None), old.join().expect("the commands have run"))
     });
-    let Some((mut new, mut old)) = both else { return };
     let [old_help, new_help] =
         [&mut old, &mut new].map(|it| BTreeSet::from_iter(it.pop().expect("it has the help")));
 

@@ -18,7 +18,7 @@ use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Mutex;
 
-use lab::internal::Template;
+use lab::Template;
 
 use self::log::Log;
 use self::operator::Operator;
@@ -81,6 +81,7 @@ fn named_lives() -> [(&'static str, Life, Property); 5] {
 }
 
 #[test]
+#[ignore = "root"]
 fn the_generator_can_produce_the_named_lives() {
     for (_, life, _) in named_lives() {
         assert!(life.can_be_drawn(), "{life:?}");
@@ -116,12 +117,9 @@ fn play(name: &str, life: &Life, template: &Template) -> Vec<String> {
 }
 
 /// Plays several lives at once, with an earlier `release` or with today's programs. Returns the
-/// faults of those that fail, by name, or `None` if the test is skipped.
-fn play_all(
-    release: Option<&str>,
-    lives: Vec<(String, Life)>,
-) -> Option<BTreeMap<String, Vec<String>>> {
-    let (_original, template) = site::installation(release)?;
+/// faults of those that fail, by name, or
+fn play_all(release: Option<&str>, lives: Vec<(String, Life)>) -> BTreeMap<String, Vec<String>> {
+    let (_original, template) = site::installation(release);
     let failed = Mutex::new(BTreeMap::new());
     kit::for_each_in_parallel(lives.into_iter(), AT_ONCE, |(name, life)| {
         let faults = play(&name, &life, &template);
@@ -129,37 +127,41 @@ fn play_all(
             failed.lock().expect("a map does not panic").insert(name, faults);
         }
     });
-    Some(failed.into_inner().expect("a map does not panic"))
+    failed.into_inner().expect("a map does not panic")
 }
 
 mod long {
     use super::{Life, named_lives, play_all, returned_witness, weak_witness};
 
     #[test]
+    #[ignore = "root"]
     fn no_host_from_the_past_wins_in_the_named_lives() {
         let lives = named_lives().map(|(name, life, _)| (name.to_owned(), life));
-        let Some(failed) = play_all(None, lives.into()) else { return };
+        let failed = play_all(None, lives.into());
         assert!(failed.is_empty(), "{failed:#?}");
     }
 
     #[test]
+    #[ignore = "root"]
     fn a_witness_that_was_emptied_and_stopped_refuses_an_outdated_node() {
         let lives = vec![("weak-witness".to_owned(), weak_witness())];
-        let Some(failed) = play_all(None, lives) else { return };
+        let failed = play_all(None, lives);
         assert!(failed.is_empty(), "{failed:#?}");
     }
 
     #[test]
+    #[ignore = "root"]
     fn a_witness_that_has_returned_allows_a_failover_without_consent() {
         let lives = vec![("returned-witness".to_owned(), returned_witness())];
-        let Some(failed) = play_all(None, lives) else { return };
+        let failed = play_all(None, lives);
         assert!(failed.is_empty(), "{failed:#?}");
     }
 
     #[test]
+    #[ignore = "root"]
     fn each_named_life_finds_its_fault_in_release_0_4() {
         let lives = named_lives().map(|(name, life, _)| (name.to_owned(), life));
-        let Some(failed) = play_all(Some("0.4.0"), lives.into()) else { return };
+        let failed = play_all(Some("0.4.0"), lives.into());
         for (name, _, property) in named_lives() {
             let is_expected = |it: &String| it.contains(&format!("violates {property:?}:"));
             let is_found = failed.get(name).is_some_and(|it| it.iter().any(is_expected));
@@ -168,9 +170,10 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn drawn_lives_violate_no_property() {
         let lives = kit::seeds(0..3).map(|seed| (format!("seed-{seed}"), Life::draw(seed)));
-        let Some(failed) = play_all(None, lives.collect()) else { return };
+        let failed = play_all(None, lives.collect());
         assert!(failed.is_empty(), "SEEDS=N repeats a life: {failed:#?}");
     }
 }

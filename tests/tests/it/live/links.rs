@@ -1,13 +1,12 @@
 //! Redundant links: one of two networks fails in various ways, and messages continue with hardly
 //! any delay. Also tests adding, changing and removing links of a running cluster.
 
-use std::fs;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::io::Write;
 use std::sync::Barrier;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{fs, thread};
 
 use bytes::Bytes;
 use client::{Connection, Delivery, Guarantee};
@@ -182,9 +181,10 @@ pub(super) fn under_load(lab: &Lab, hosts: usize, faults: &[(&str, &dyn Fn(bool)
 }
 
 #[test]
+#[ignore = "root"]
 fn link_failover_takes_milliseconds() {
     let setup = Setup { networks: 2, ..Setup::new(&conf(""), 3) };
-    let Some(mut lab) = Lab::new(&setup) else { return };
+    let mut lab = Lab::new(&setup);
     lab.start_all();
     let lab = &lab;
     // A shorter failure is not reported, so the plug stays out until the log shows it.
@@ -213,9 +213,10 @@ fn link_failover_takes_milliseconds() {
 }
 
 #[test]
+#[ignore = "root"]
 fn links_can_be_added_moved_and_removed_at_runtime() {
     let setup = Setup { networks: 2, ..Setup::new(THREE, 3) };
-    let Some(mut lab) = Lab::new(&setup) else { return };
+    let mut lab = Lab::new(&setup);
     lab.start_all();
     let ring = || lab.connect(0).and_then(|mut daemon| daemon.status()).map(|it| it.generation);
     let before = ring().expect("the daemon runs");
@@ -274,9 +275,10 @@ fn links_can_be_added_moved_and_removed_at_runtime() {
 /// Two interfaces in one subnet, then link-local addresses on both interfaces. With the routing
 /// table alone, a host would send everything through the first one.
 #[test]
+#[ignore = "root"]
 fn links_in_the_same_subnet_use_separate_interfaces() {
     let text = conf("").replace("192.168.11.", "192.168.10.1");
-    let Some(mut lab) = Lab::new(&Setup { networks: 2, ..Setup::new(&text, 3) }) else { return };
+    let mut lab = Lab::new(&Setup { networks: 2, ..Setup::new(&text, 3) });
     for host in 0..3 {
         let number = 11 + host;
         done(&lab, host, &format!("ip address add 192.168.10.1{number}/24 dev eth1"));
@@ -314,9 +316,10 @@ fn links_in_the_same_subnet_use_separate_interfaces() {
 }
 
 #[test]
+#[ignore = "root"]
 fn eight_hosts_survive_a_network_failure_and_show_all_links() {
     let text = many(8, |host| format!("192.168.11.{}", 10 + host));
-    let Some(mut lab) = Lab::new(&Setup { networks: 2, ..Setup::new(&text, 8) }) else { return };
+    let mut lab = Lab::new(&Setup { networks: 2, ..Setup::new(&text, 8) });
     lab.start_all();
     let lab = &lab;
     // Each node distributes its link states, so every node shows all links.
@@ -331,9 +334,10 @@ fn eight_hosts_survive_a_network_failure_and_show_all_links() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_second_link_starts_once_its_names_resolve() {
     let text = many(2, |host| format!("iscsi{host}-san"));
-    let Some(mut lab) = Lab::new(&Setup { networks: 2, ..Setup::new(&text, 2) }) else { return };
+    let mut lab = Lab::new(&Setup { networks: 2, ..Setup::new(&text, 2) });
     lab.start_all();
     let status = lab.run(0, "cman_tool status").stdout;
     assert!(status.contains("Waiting for: the addresses of iscsi1-san iscsi2-san"), "{status}");
@@ -346,13 +350,11 @@ fn a_second_link_starts_once_its_names_resolve() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_node_of_the_first_release_works_without_redundant_links() {
-    if lab::programs().is_none() {
-        return;
-    }
-    let Some(former) = first_release() else { return };
+    let former = first_release();
     let setup = Setup { networks: 2, ..Setup::new(&conf(""), 3) };
-    let Some(mut lab) = Lab::new(&setup) else { return };
+    let mut lab = Lab::new(&setup);
     lab.install(2, &former.programs);
     lab.start_all();
     let mut watch = lab.watch(0);

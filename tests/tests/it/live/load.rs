@@ -8,9 +8,10 @@ use lab::{Lab, Setup, TIMEOUT};
 use super::THREE;
 
 #[test]
+#[ignore = "root"]
 fn the_load_generator_prints_results_and_exits() {
-    let Some(lab) = Lab::new(&Setup::new(THREE, 3)) else { return };
-    let programs = lab::programs().expect("live tests are enabled");
+    let lab = Lab::new(&Setup::new(THREE, 3));
+    let programs = lab::programs();
     let nodes: Vec<_> = (0..3)
         .map(|host| {
             let mut command = Command::new(programs.join("clusterd"));

@@ -80,9 +80,10 @@ fn restart_fenced(lab: &Lab, hosts: usize) {
 }
 
 #[test]
+#[ignore = "root"]
 fn locks_survive_fenced_and_are_released_by_fencing() {
     let _cgroups = Cgroups;
-    let Some(lab) = Lab::new(&Setup::new(CONF, 4)) else { return };
+    let lab = Lab::new(&Setup::new(CONF, 4));
     let rack = Rack::new(&lab);
     let file = lab.scratch().join("numbers");
     // Starts at each boot, as a unit would.
@@ -128,8 +129,9 @@ fn locks_survive_fenced_and_are_released_by_fencing() {
 
 /// `dlm_controld` does not end its agents when it stops.
 #[test]
+#[ignore = "root"]
 fn dlm_fenced_ends_with_its_caller() {
-    let Some(lab) = Lab::new(&Setup::new(CONF, 1)) else { return };
+    let lab = Lab::new(&Setup::new(CONF, 1));
     let log = lab.scratch().join("agent.log");
     let log = log.display();
     // `cat` ends when the agent has closed its output.

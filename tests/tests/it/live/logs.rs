@@ -39,10 +39,11 @@ fn conf(dir: &Path) -> String {
 }
 
 #[test]
+#[ignore = "root"]
 fn logrotate_loses_no_line_of_a_running_daemon() {
     let dir = Scratch::new("cluster-logs").expect("the temporary directory is writable");
     // The second host has its own files, which are not checked.
-    let Some(mut lab) = Lab::new(&Setup::new(&conf(dir.path()), 2)) else { return };
+    let mut lab = Lab::new(&Setup::new(&conf(dir.path()), 2));
     let other = dir.path().join("other");
     fs::create_dir(&other).expect("the directory is writable");
     fs::write(lab.home(1).config(), conf(&other)).expect("the directory is writable");

@@ -1,5 +1,4 @@
-//! Runs Pacemaker and other unmodified programs on `clusterd`, in network namespaces. Like other
-//! live tests, they need `CLUSTER_LIVE=1`. Missing programs are reported.
+//! Runs Pacemaker and other unmodified programs on `clusterd`, in network namespaces.
 
 use std::path::PathBuf;
 
@@ -21,13 +20,11 @@ fn setup(name: &str, engine: Engine, clusterd: PathBuf, libraries: Option<PathBu
 
 /// Runs a scenario, or prints why it is skipped.
 fn play(name: &str, engine: Engine) {
-    let Some(programs) = lab::programs() else { return };
+    let programs = lab::programs();
     let scenario = SCENARIOS.into_iter().find(|scenario| scenario.name == name);
     let scenario = scenario.expect("the scenario exists");
     let missing: Vec<&str> = scenario.missing().iter().map(|(_, package)| *package).collect();
-    if !kit::need(missing.is_empty(), format!("apt install {}", missing.join(" "))) {
-        return;
-    }
+    kit::need(missing.is_empty(), format!("apt install {}", missing.join(" ")));
     let scratch = Scratch::new("cluster-libraries").expect("the temporary directory is writable");
     let clusterd = programs.join("clusterd");
     let setup = match engine {
@@ -43,12 +40,14 @@ fn play(name: &str, engine: Engine) {
 }
 
 #[test]
+#[ignore = "root"]
 fn corosync_tools_print_the_same_output_with_clusterd() {
     play("tools", Engine::Corosync);
     play("tools", Engine::Clusterd);
 }
 
 #[test]
+#[ignore = "root"]
 fn libraries_return_the_results_of_corosync() {
     // Not run on Corosync here, because its libcfg sometimes returns no addresses just after the
     // start. The `managers` program can do it.
@@ -56,36 +55,43 @@ fn libraries_return_the_results_of_corosync() {
 }
 
 #[test]
+#[ignore = "root"]
 fn sam_restarts_a_program_that_stops_responding() {
     play("sam", Engine::Clusterd);
 }
 
 #[test]
+#[ignore = "root"]
 fn a_witness_keeps_one_of_two_nodes_quorate() {
     play("witness", Engine::Clusterd);
 }
 
 #[test]
+#[ignore = "root"]
 fn notifyd_reports_events_and_dlm_joins_its_group() {
     play("companions", Engine::Clusterd);
 }
 
 #[test]
+#[ignore = "root"]
 fn pacemaker_runs_on_clusterd() {
     play("pacemaker", Engine::Clusterd);
 }
 
 #[test]
+#[ignore = "root"]
 fn a_web_server_survives_process_daemon_and_host_failures() {
     play("www", Engine::Clusterd);
 }
 
 #[test]
+#[ignore = "root"]
 fn pacemaker_fences_a_lost_node() {
     play("stonith", Engine::Clusterd);
 }
 
 #[test]
+#[ignore = "root"]
 fn pacemaker_does_not_wait_for_a_host_that_is_off() {
     play("power-loss", Engine::Clusterd);
 }

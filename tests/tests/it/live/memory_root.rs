@@ -62,28 +62,27 @@ const SWITCH: &str = "#!/bin/sh\nexpr \"$1\" : '.*' >/dev/null && echo \"$1\" >>
 /// Runs at the end of a shutdown, after systemd has killed all remaining processes.
 const SURVIVORS: &str = "#!/bin/sh\ncat /proc/[0-9]*/comm >/root/survivors\n";
 
-fn image() -> Option<Image> {
-    let programs = programs()?;
-    let mut image = node(Some(CONF))?;
+fn image() -> Image {
+    let programs = programs();
+    let mut image = node(Some(CONF));
     (image.managers, image.disks) = (true, true);
     for program in ["fenced", "fence_tool", "cluster-memory-root"] {
         image = image.copy(&programs.join(program), &format!("/usr/sbin/{program}"));
     }
     for unit in ["fence/dist/fenced.service", "memroot/dist/cluster-memory-root.service"] {
-        let (_, name) = unit.rsplit_once('/')?;
+        let (_, name) = unit.rsplit_once('/').expect("it is in a directory");
         image = image.copy(&Path::new(MANAGERS).join(unit), &format!("/etc/systemd/system/{name}"));
     }
     let generator = fs::read(Path::new(MANAGERS).join("memroot/dist/generator"));
     let generator = generator.expect("it is shipped");
-    Some(
-        image
-            .with("/usr/lib/systemd/system-generators/cluster-memory-root", generator, 0o755)
-            .with("/usr/lib/systemd/system-shutdown/survivors", SURVIVORS, 0o755)
-            .with("/usr/sbin/fence_switch", AGENT, 0o755)
-            .with("/usr/local/bin/switch", SWITCH, 0o755)
-            .with("/etc/switch.json", "{\"iscsi1\": \"outlet1\", \"iscsi2\": \"outlet2\"}", 0o600)
-            .enable(&["fenced"]),
-    )
+
+    image
+        .with("/usr/lib/systemd/system-generators/cluster-memory-root", generator, 0o755)
+        .with("/usr/lib/systemd/system-shutdown/survivors", SURVIVORS, 0o755)
+        .with("/usr/sbin/fence_switch", AGENT, 0o755)
+        .with("/usr/local/bin/switch", SWITCH, 0o755)
+        .with("/etc/switch.json", "{\"iscsi1\": \"outlet1\", \"iscsi2\": \"outlet2\"}", 0o600)
+        .enable(&["fenced"])
 }
 
 /// Waits until the root is complete for this version of the configuration.
@@ -113,9 +112,10 @@ fn turn_on(hosts: &Machines) {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_lost_node_is_fenced_while_the_disk_hangs() {
-    let Some(image) = image() else { return };
-    let Some(mut hosts) = Machines::new(&image, 2) else { return };
+    let image = image();
+    let mut hosts = Machines::new(&image, 2);
     (0..2).for_each(|host| hosts.boot(host, &[]));
     let both = "fence_tool ls | grep '^members       1 2 $'";
     hosts.until(0, both);

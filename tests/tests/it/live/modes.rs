@@ -92,9 +92,10 @@ impl Site<'_> {
 }
 
 #[test]
+#[ignore = "root"]
 fn services_follow_standby_and_maintenance_and_have_one_owner() {
     let dir = std::env::temp_dir().join(format!("modes-{}", std::process::id()));
-    let Some(lab) = Lab::new(&Setup::new(&conf(&dir), 4)) else { return };
+    let lab = Lab::new(&Setup::new(&conf(&dir), 4));
     fs::create_dir_all(&dir).expect("the temporary directory is writable");
     for name in SERVICES {
         fs::write(dir.join(name), SERVICE).expect("the directory is ours");

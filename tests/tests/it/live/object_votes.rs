@@ -6,8 +6,9 @@ use lab::{Lab, Setup};
 use super::LISTING1;
 
 #[test]
+#[ignore = "root"]
 fn objctl_refuses_a_change_that_would_cost_quorum() {
-    let Some(mut lab) = Lab::new(&Setup::new(LISTING1, 2).token(1000)) else { return };
+    let mut lab = Lab::new(&Setup::new(LISTING1, 2).token(1000));
     lab.start_all();
     let mut watch = lab.watch(0);
     lab.kill(1);

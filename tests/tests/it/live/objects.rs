@@ -24,8 +24,9 @@ fn next_of(program: &mut Connection, name: &str) -> Option<Value> {
 }
 
 #[test]
+#[ignore = "root"]
 fn tracked_member_keys_report_failure_and_return() {
-    let Some(mut lab) = Lab::new(&Setup::new(LISTING1, 2)) else { return };
+    let mut lab = Lab::new(&Setup::new(LISTING1, 2));
     lab.start_all();
     let mut program = lab.connect(0).expect("the daemon runs");
     let track = Track {
@@ -64,8 +65,9 @@ fn alike(lab: &Lab, hosts: usize, version: u64) -> String {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_written_key_reaches_all_nodes_and_their_files() {
-    let Some(mut lab) = Lab::new(&Setup::new(THREE, 3).token(1000)) else { return };
+    let mut lab = Lab::new(&Setup::new(THREE, 3).token(1000));
     lab.start_all();
     let before = conf(&lab, 0);
     let version = |host| lab.run(host, "cman_tool version").stdout;
@@ -102,8 +104,9 @@ fn a_written_key_reaches_all_nodes_and_their_files() {
 }
 
 #[test]
+#[ignore = "root"]
 fn refused_writes_change_nothing_and_report_the_reason() {
-    let Some(mut lab) = Lab::new(&Setup::new(LISTING1, 2)) else { return };
+    let mut lab = Lab::new(&Setup::new(LISTING1, 2));
     lab.start_all();
     let before = conf(&lab, 0);
     let refused = |what: &str| {
@@ -143,8 +146,9 @@ fn refused_writes_change_nothing_and_report_the_reason() {
 }
 
 #[test]
+#[ignore = "root"]
 fn connected_clients_are_listed_with_their_statistics() {
-    let Some(mut lab) = Lab::new(&Setup::new(LISTING1, 2)) else { return };
+    let mut lab = Lab::new(&Setup::new(LISTING1, 2));
     lab.start_all();
     let mut program = lab.connect(0).expect("the daemon runs");
     program.watch(true).expect("every user may");
@@ -175,8 +179,9 @@ fn connected_clients_are_listed_with_their_statistics() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_new_version_appears_in_keys_and_objects() {
-    let Some(mut lab) = Lab::new(&Setup::new(LISTING1, 2)) else { return };
+    let mut lab = Lab::new(&Setup::new(LISTING1, 2));
     lab.start_all();
     let mut program = lab.connect(1).expect("the daemon runs");
     let cluster = program.tree_find("cluster").expect("reading is permitted").objects[0];

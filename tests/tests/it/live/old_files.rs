@@ -18,8 +18,9 @@ fn saved(version: u32) -> Vec<u8> {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_new_version_in_another_encoding_is_distributed_as_utf8() {
-    let Some(mut lab) = Lab::new(&Setup::new(THREE, 3)) else { return };
+    let mut lab = Lab::new(&Setup::new(THREE, 3));
     lab.start_all();
     let conf = |host: usize| lab.home(host).dir().join("cluster.conf");
     fs::write(conf(0), saved(6)).expect("the directory is writable");
@@ -34,8 +35,9 @@ fn a_new_version_in_another_encoding_is_distributed_as_utf8() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_dry_run_refuses_the_same_changes_as_a_real_run() {
-    let Some(mut lab) = Lab::new(&Setup::new(THREE, 3)) else { return };
+    let mut lab = Lab::new(&Setup::new(THREE, 3));
     lab.start_all();
     let text = THREE.replace("config_version=\"5\"", "config_version=\"6\"");
     let other = text.replace("nodeid=\"3\"", "nodeid=\"9\"");

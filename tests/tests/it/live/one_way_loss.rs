@@ -31,9 +31,10 @@ fn transports() -> [String; 2] {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_closed_token_port_is_reported_and_excludes_no_node() {
     for conf in transports() {
-        let Some(mut lab) = Lab::new(&Setup::new(&conf, 3)) else { return };
+        let mut lab = Lab::new(&Setup::new(&conf, 3));
         lab.start_all();
         drop_there(&lab, 2, "udp dport 5404");
         lab.logged(0, "packets to UDP port 5404 of node 3 (iscsi3) do not arrive there");
@@ -49,8 +50,9 @@ fn a_closed_token_port_is_reported_and_excludes_no_node() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_cluster_forms_behind_firewalls_configured_for_corosync() {
-    let Some(mut lab) = Lab::new(&Setup::new(THREE, 3)) else { return };
+    let mut lab = Lab::new(&Setup::new(THREE, 3));
     for host in 0..3 {
         drop_there(&lab, host, "udp dport 5404");
     }
@@ -58,8 +60,9 @@ fn a_cluster_forms_behind_firewalls_configured_for_corosync() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_node_without_unicast_does_not_disturb_the_others() {
-    let Some(mut lab) = Lab::new(&Setup::new(THREE, 3).token(1000)) else { return };
+    let mut lab = Lab::new(&Setup::new(THREE, 3).token(1000));
     lab.start_all();
     let mut watch = lab.watch(0);
     drop_there(&lab, 2, "ip daddr 192.168.10.13 udp dport { 5404, 5405 }");
@@ -76,8 +79,9 @@ fn a_node_without_unicast_does_not_disturb_the_others() {
 }
 
 #[test]
+#[ignore = "root"]
 fn reloading_firewall_rules_excludes_no_node() {
-    let Some(mut lab) = Lab::new(&Setup::new(THREE, 3)) else { return };
+    let mut lab = Lab::new(&Setup::new(THREE, 3));
     lab.start_all();
     let mut watch = lab.watch(0);
     done(

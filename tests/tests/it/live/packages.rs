@@ -131,13 +131,13 @@ fn with_built(image: Image, scratch: &Path, build: &Build<'_>, names: &[&str]) -
 }
 
 /// Adds these packages of the current programs to each host, in `/root/1`.
-pub(super) fn with_current(image: Image, scratch: &Path, names: &[&str]) -> Option<Image> {
-    let build = Build { source: Path::new(SOURCE), programs: &programs()?, version: "1" };
-    Some(with_built(image, scratch, &build, names))
+pub(super) fn with_current(image: Image, scratch: &Path, names: &[&str]) -> Image {
+    let build = Build { source: Path::new(SOURCE), programs: &programs(), version: "1" };
+    with_built(image, scratch, &build, names)
 }
 
 /// The same with the packages of a node that runs services.
-pub(super) fn with_all_packages(image: Image, scratch: &Path) -> Option<Image> {
+pub(super) fn with_all_packages(image: Image, scratch: &Path) -> Image {
     with_current(image, scratch, &[&ALL[..], &["rgmanager"]].concat())
 }
 
@@ -190,7 +190,7 @@ fn configure(hosts: &Machines) {
     let key = hosts.run_ok(1, "base64 -w0 /etc/cluster/key");
     let copied = format!("umask 377; echo {key} | base64 -d >/etc/cluster/key");
     let _ = hosts.run_ok(0, &copied);
-    let example = "/usr/share/doc/clusterd/examples/cluster.conf";
+    let example = "/usr/share/doc/library/examples/cluster.conf";
     for host in 0..2 {
         let _ = hosts.run_ok(
             host,
@@ -267,11 +267,10 @@ fn is_every_package_known(hosts: &Machines, host: usize) {
 }
 
 #[test]
+#[ignore = "root"]
 fn packages_are_installed_upgraded_and_removed() {
-    let Some(programs) = programs() else { return };
-    if !kit::need(Command::new("dh").arg("--version").output().is_ok(), "apt install debhelper") {
-        return;
-    }
+    let programs = programs();
+    kit::need(Command::new("dh").arg("--version").output().is_ok(), "apt install debhelper");
     let scratch = Scratch::new("cluster-packages").expect("the temporary directory is writable");
     let place = scratch.path();
     let source = Path::new(SOURCE);
@@ -284,13 +283,10 @@ fn packages_are_installed_upgraded_and_removed() {
     image = with_built(image, place, &Build { source, programs: &programs, version: "2" }, &ALL);
     let rgmanager = file_name("rgmanager", "2");
     image = image.copy(&place.join("2").join(&rgmanager), &format!("/root/all/{rgmanager}"));
-    // Without the project's history, the current programs replace the older release.
     let former = former();
-    let first = former.as_ref().map_or("1", |former| &former.release);
-    if let Some(former) = &former {
-        image = with_former(image, former, &programs, place);
-    }
-    let Some(mut hosts) = Machines::new(&image, 2) else { return };
+    let first = former.release.as_str();
+    image = with_former(image, &former, &programs, place);
+    let mut hosts = Machines::new(&image, 2);
     for (host, version) in [(0, first), (1, "1")] {
         hosts.boot(host, &[]);
         install(&hosts, host, version);

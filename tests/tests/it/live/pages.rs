@@ -76,11 +76,10 @@ fn play(lab: &Lab, page: &str, place: &str) -> String {
 }
 
 #[test]
+#[ignore = "root"]
 fn commands_in_the_ldap_documentation_print_the_documented_output() {
-    if !kit::need(Path::new("/usr/sbin/slapd").exists(), "apt install slapd") {
-        return;
-    }
-    let Some(lab) = Lab::new(&Setup::new("", 2)) else { return };
+    kit::need(Path::new("/usr/sbin/slapd").exists(), "apt install slapd");
+    let lab = Lab::new(&Setup::new("", 2));
     for host in 0..2 {
         fs::remove_file(lab.home(host).config()).expect("the directory is writable");
     }

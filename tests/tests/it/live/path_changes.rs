@@ -24,8 +24,9 @@ fn done(lab: &Lab, host: usize, line: &str) {
 const MULTICAST: &str = "ip daddr 224.0.0.0/4";
 
 #[test]
+#[ignore = "root"]
 fn missing_multicast_is_reported_and_excludes_no_node() {
-    let Some(mut lab) = Lab::new(&Setup::new(THREE, 3)) else { return };
+    let mut lab = Lab::new(&Setup::new(THREE, 3));
     for host in 0..3 {
         drop_there(&lab, host, MULTICAST);
     }
@@ -48,8 +49,9 @@ fn missing_multicast_is_reported_and_excludes_no_node() {
 }
 
 #[test]
+#[ignore = "root"]
 fn loss_of_multicast_at_runtime_excludes_no_node() {
-    let Some(mut lab) = Lab::new(&Setup::new(THREE, 3)) else { return };
+    let mut lab = Lab::new(&Setup::new(THREE, 3));
     lab.start_all();
     drop_there(&lab, 1, MULTICAST);
     lab.logged(0, "unicast to node 2 (iscsi2) arrives there, multicast of this node does not");
@@ -61,10 +63,11 @@ fn loss_of_multicast_at_runtime_excludes_no_node() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_node_with_a_new_address_joins_over_multicast_and_unicast() {
     for transport in ["udp", "udpu"] {
         let conf = THREE.replace("<cman/>", &format!("<cman transport=\"{transport}\"/>"));
-        let Some(mut lab) = Lab::new(&Setup::new(&conf, 3)) else { return };
+        let mut lab = Lab::new(&Setup::new(&conf, 3));
         lab.start_all();
         lab.terminate(2);
         assert!(lab.ended(2).success());
@@ -87,8 +90,9 @@ fn a_node_with_a_new_address_joins_over_multicast_and_unicast() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_recreated_interface_rejoins_the_multicast_group() {
-    let Some(mut lab) = Lab::new(&Setup::new(THREE, 3)) else { return };
+    let mut lab = Lab::new(&Setup::new(THREE, 3));
     let make = "ip link add link eth0 name san type macvlan mode bridge && \
                 ip link set san up && ip address add 192.168.10.12/24 broadcast + dev san && \
                 ip route replace 224.0.0.0/4 dev san";
@@ -115,9 +119,10 @@ fn a_recreated_interface_rejoins_the_multicast_group() {
 }
 
 #[test]
+#[ignore = "root"]
 fn an_unreachable_host_causes_no_packet_loss_for_others() {
     let conf = THREE.replace("<cman/>", "<cman transport=\"udpu\"/>");
-    let Some(mut lab) = Lab::new(&Setup::new(&conf, 3)) else { return };
+    let mut lab = Lab::new(&Setup::new(&conf, 3));
     // No host answers ARP requests for the third one.
     done(&lab, 2, "ip link set eth0 down");
     for host in [0, 1] {
@@ -149,8 +154,9 @@ fn add_ipv6(lab: &Lab, without: Option<usize>) {
 }
 
 #[test]
+#[ignore = "root"]
 fn mixed_address_families_are_reported_with_both_addresses() {
-    let Some(mut lab) = Lab::new(&Setup::new(THREE, 3)) else { return };
+    let mut lab = Lab::new(&Setup::new(THREE, 3));
     add_ipv6(&lab, Some(2));
     for host in 0..3 {
         lab.start(host, &[]);
@@ -161,8 +167,9 @@ fn mixed_address_families_are_reported_with_both_addresses() {
 }
 
 #[test]
+#[ignore = "root"]
 fn ipv6_names_added_at_runtime_exclude_no_node() {
-    let Some(mut lab) = Lab::new(&Setup::new(THREE, 3)) else { return };
+    let mut lab = Lab::new(&Setup::new(THREE, 3));
     lab.start_all();
     add_ipv6(&lab, None);
     let conf = lab.home(0).dir().join("cluster.conf");

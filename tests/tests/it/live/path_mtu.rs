@@ -37,8 +37,9 @@ fn large_change(lab: &Lab, version: u32) -> Duration {
 }
 
 #[test]
+#[ignore = "root"]
 fn path_mtu_discovery_adapts_to_a_smaller_mtu() {
-    let Some(mut lab) = Lab::new(&Setup::new(THREE, 3)) else { return };
+    let mut lab = Lab::new(&Setup::new(THREE, 3));
     lab.start_all();
     let mut watch = lab.connect(0).expect("the daemon runs");
     let ring = watch.status().expect("the daemon runs").generation;

@@ -14,10 +14,11 @@ const ALL: [usize; 3] = [0, 1, 2];
 const PAUSE: Duration = Duration::from_secs(2);
 
 #[test]
+#[ignore = "root"]
 fn pause_grace_keeps_a_paused_node_in_the_ring() {
     let patient = THREE.replace("<cman/>", "<cman pause_grace=\"10\"/>");
     let setup = Setup::new(&patient, 3).token(1000);
-    let Some(mut lab) = Lab::new(&setup) else { return };
+    let mut lab = Lab::new(&setup);
     lab.start_all();
     lab.shows(&ALL, "that all have said their release", |status| status.releases.len() == 3);
     let mut watches = ALL.map(|host| lab.watch(host));

@@ -34,31 +34,31 @@ fn conf(disk: &Path, timing: &str) -> String {
 }
 
 fn qdiskd(lab: &Lab, host: usize) -> Process {
-    let mut command = Command::new(programs().expect("the lab exists").join("qdiskd"));
+    let mut command = Command::new(programs().join("qdiskd"));
     lab.home(host).settle(&mut command);
     lab.spawn(host, command.stderr(Stdio::null()))
 }
 
 impl Pair {
     /// Starts both hosts, and waits until the disk has votes on both.
-    fn start() -> Option<Self> {
+    fn start() -> Self {
         Self::with("")
     }
 
     /// The same with more attributes of `quorumd`.
-    fn with(timing: &str) -> Option<Self> {
-        programs()?;
+    fn with(timing: &str) -> Self {
+        programs();
         let scratch = Scratch::new("quorum-disk").expect("the temporary directory is writable");
         let disk = scratch.path().join("disk");
         File::create(&disk).and_then(|file| file.set_len(1 << 20)).expect("it is writable");
-        let mut lab = Lab::new(&Setup::new(&conf(&disk, timing), 2))?;
+        let mut lab = Lab::new(&Setup::new(&conf(&disk, timing), 2));
         let made = lab.run(0, &format!("echo y | mkqdisk -c {} -l pair", disk.display()));
         assert_eq!(made.code, Some(0), "{}", made.stderr);
         lab.start_all();
         let daemons = (0..2).map(|host| qdiskd(&lab, host)).collect();
         let pair = Self { daemons, lab, scratch };
         (0..2).for_each(|host| pair.until(host, |status| status.quorum.device == 1));
-        Some(pair)
+        pair
     }
 
     /// Waits until the state of a host satisfies `wanted`.
@@ -114,8 +114,9 @@ fn is_alone(status: &Status) -> bool {
 }
 
 #[test]
+#[ignore = "root"]
 fn the_last_of_two_hosts_is_quorate_with_the_disk() {
-    let Some(mut pair) = Pair::start() else { return };
+    let mut pair = Pair::start();
     let failed = pair.master();
     let other = 1 - failed;
     let shown = pair.lab.run(other, "cman_tool status | grep -E '^(Quorum|Total)'").stdout;
@@ -145,8 +146,9 @@ fn the_last_of_two_hosts_is_quorate_with_the_disk() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_restart_of_qdiskd_does_not_cost_the_last_host_its_quorum() {
-    let Some(mut pair) = Pair::with("tko=\"25\" tko_up=\"1\" master_wait=\"2\"") else { return };
+    let mut pair = Pair::with("tko=\"25\" tko_up=\"1\" master_wait=\"2\"");
     // Every user who could open the lock file could keep the daemon from starting.
     assert_eq!(pair.lab.run(0, "stat -c %a $CLUSTER_RUN_DIR/qdiskd.lock").stdout, "600\n");
     // The block of the failed master stays on the disk, and would delay a new election.
@@ -178,8 +180,9 @@ fn a_restart_of_qdiskd_does_not_cost_the_last_host_its_quorum() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_new_qdiskd_does_not_inherit_the_vote_of_a_crashed_one() {
-    let Some(mut pair) = Pair::with("tko=\"100\" tko_up=\"1\" master_wait=\"2\"") else { return };
+    let mut pair = Pair::with("tko=\"100\" tko_up=\"1\" master_wait=\"2\"");
     let master = pair.master();
     pair.daemons.clear();
     // It writes that it is no master, so the other node could become one at once.
@@ -192,8 +195,9 @@ fn a_new_qdiskd_does_not_inherit_the_vote_of_a_crashed_one() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_dead_disk_is_a_warning() {
-    let Some(pair) = Pair::start() else { return };
+    let pair = Pair::start();
     File::create(pair.disk()).expect("the test owns it");
     (0..2).for_each(|host| pair.until(host, |status| status.quorum.device == 0));
     let shown = pair.lab.run(0, "cluster status").stdout;
@@ -201,8 +205,9 @@ fn a_dead_disk_is_a_warning() {
 }
 
 #[test]
+#[ignore = "root"]
 fn an_isolated_host_loses_the_votes_of_the_disk() {
-    let Some(pair) = Pair::start() else { return };
+    let pair = Pair::start();
     let isolated = pair.master();
     let other = 1 - isolated;
     let flag = pair.lab.home(isolated).dir().join(ISOLATED);

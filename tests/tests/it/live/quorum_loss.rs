@@ -33,10 +33,11 @@ fn recommended(lab: &Lab) -> String {
 }
 
 #[test]
+#[ignore = "root"]
 fn adding_a_node_that_would_cost_quorum_needs_force() {
     // Without `wait_for_all`, as most clusters of CMAN.
     let text = |version, nodes| text(version, nodes).replace(" wait_for_all=\"1\"", "");
-    let Some(mut lab) = Lab::new(&Setup::new(&text(1, 2), 3)) else { return };
+    let mut lab = Lab::new(&Setup::new(&text(1, 2), 3));
     let mut watch = {
         lab.start(0, &[]);
         lab.start(1, &[]);
@@ -94,10 +95,11 @@ fn adding_a_node_that_would_cost_quorum_needs_force() {
 /// A new node waits on the ring, because it has a newer file. The change in its log admits it, and
 /// the survivor of two nodes stays quorate.
 #[test]
+#[ignore = "root"]
 fn a_waiting_node_joins_with_a_new_version_without_a_loss_of_quorum() {
     // Without a key, the members would ignore a host that their configuration does not list.
     let text = |version, nodes| text(version, nodes).replace("<totem ", "<totem key=\"secret\" ");
-    let Some(mut lab) = Lab::new(&Setup::new(&text(1, 2), 5)) else { return };
+    let mut lab = Lab::new(&Setup::new(&text(1, 2), 5));
     lab.start(0, &[]);
     lab.start(1, &[]);
     lab.agree(&[0, 1]);
@@ -134,8 +136,9 @@ fn a_waiting_node_joins_with_a_new_version_without_a_loss_of_quorum() {
 }
 
 #[test]
+#[ignore = "root"]
 fn runtime_votes_persist_until_a_version_changes_votes() {
-    let Some(mut lab) = Lab::new(&Setup::new(&text(1, 3), 3)) else { return };
+    let mut lab = Lab::new(&Setup::new(&text(1, 3), 3));
     lab.start(0, &[]);
     lab.agree(&[0]);
     let good = |command: &str| {
@@ -158,9 +161,10 @@ fn runtime_votes_persist_until_a_version_changes_votes() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_revert_needs_force_if_other_nodes_could_be_quorate() {
     let plain = |version, nodes| text(version, nodes).replace(" wait_for_all=\"1\"", "");
-    let Some(mut lab) = Lab::new(&Setup::new(&plain(1, 1), 3)) else { return };
+    let mut lab = Lab::new(&Setup::new(&plain(1, 1), 3));
     lab.start(0, &[]);
     lab.agree(&[0]);
     edit(&lab, 0, &plain(2, 3));

@@ -19,8 +19,9 @@ fn cut(lab: &Lab, [from, to]: [usize; 2], broken: bool) {
 }
 
 #[test]
+#[ignore = "root"]
 fn two_hosts_that_cannot_reach_each_other_stay_and_talk_through_the_third() {
-    let Some(mut lab) = Lab::new(&Setup::new(THREE, 3)) else { return };
+    let mut lab = Lab::new(&Setup::new(THREE, 3));
     lab.start_all();
     let lab = &lab;
     let both = |broken| [[1, 2], [2, 1]].into_iter().for_each(|ends| cut(lab, ends, broken));
@@ -43,8 +44,9 @@ fn two_hosts_that_cannot_reach_each_other_stay_and_talk_through_the_third() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_host_that_restarts_joins_through_another_one() {
-    let Some(mut lab) = Lab::new(&Setup::new(THREE, 3)) else { return };
+    let mut lab = Lab::new(&Setup::new(THREE, 3));
     lab.start_all();
     [[0, 2], [2, 0]].into_iter().for_each(|ends| cut(&lab, ends, true));
     lab.terminate(2);
@@ -55,14 +57,15 @@ fn a_host_that_restarts_joins_through_another_one() {
 }
 
 #[test]
+#[ignore = "root"]
 fn nodes_of_two_releases_relay_for_each_other() {
     relay_with(LAST);
 }
 
 /// The host with this release is first one end of the broken path, and then the relay.
 fn relay_with(release: &str) {
-    let Some(mut lab) = Lab::new(&Setup::new(THREE, 3)) else { return };
-    let Some(former) = built(release) else { return };
+    let mut lab = Lab::new(&Setup::new(THREE, 3));
+    let former = built(release);
     lab.install(2, &former.programs);
     let both = |lab: &Lab, [a, b]: [usize; 2], broken| {
         [[a, b], [b, a]].into_iter().for_each(|ends| cut(lab, ends, broken));
@@ -80,13 +83,14 @@ fn relay_with(release: &str) {
 }
 
 #[test]
+#[ignore = "root"]
 fn neighbours_in_a_large_cluster_find_a_relay() {
     let hosts = 40;
     let node = |id| format!("<clusternode name=\"iscsi{id}\" nodeid=\"{id}\"/>");
     let nodes: String = (1..=hosts).map(node).collect();
     let nodes = format!("<clusternodes>{nodes}</clusternodes>");
     let text = format!("<cluster name=\"large\" config_version=\"1\">{nodes}</cluster>");
-    let Some(mut lab) = Lab::new(&Setup::new(&text, hosts)) else { return };
+    let mut lab = Lab::new(&Setup::new(&text, hosts));
     lab.start_all();
     let both = |lab: &Lab, broken| {
         [[1, 2], [2, 1]].into_iter().for_each(|ends| cut(lab, ends, broken));
@@ -106,6 +110,7 @@ mod long {
     use super::relay_with;
 
     #[test]
+    #[ignore = "root"]
     fn a_node_of_release_0_3_relays_and_uses_a_relay() {
         relay_with(THIRD);
     }

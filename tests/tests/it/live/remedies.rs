@@ -26,7 +26,7 @@ const ON_DEMAND: &str = "[Unit]\nConditionPathExists=/etc/pcsd-wanted\n";
 /// Plays a file on hosts that have `clusterd`, and no cluster yet.
 fn play(file: &str, count: usize) {
     let scratch = Scratch::new("cluster-remedies").expect("the temporary directory is writable");
-    let Some(image) = with_all_packages(Image::default(), scratch.path()) else { return };
+    let image = with_all_packages(Image::default(), scratch.path());
     let mut image = with_ssh(image, scratch.path())
         .copy(&Path::new(DIRECTORY).join("bin"), "/usr/bin")
         .with("/etc/apt/apt.conf.d/plain", APT, 0o644);
@@ -35,7 +35,7 @@ fn play(file: &str, count: usize) {
             image.with(&format!("/etc/systemd/system/{unit}.service.d/a.conf"), ON_DEMAND, 0o644);
     }
     image.administration = true;
-    let Some(mut hosts) = Machines::new(&image, count) else { return };
+    let mut hosts = Machines::new(&image, count);
     for host in 0..count {
         hosts.boot(host, &[]);
         let install = "dpkg --force-unsafe-io -i /root/1/clusterd_* /root/1/libcluster1_*";
@@ -46,26 +46,31 @@ fn play(file: &str, count: usize) {
 }
 
 #[test]
+#[ignore = "root"]
 fn remedies_for_changes_of_the_nodes_work() {
     play("nodes.txt", 4);
 }
 
 #[test]
+#[ignore = "root"]
 fn remedies_for_services_fence_devices_and_alerts_work() {
     play("operations.txt", 2);
 }
 
 #[test]
+#[ignore = "root"]
 fn remedies_for_quorum_devices_the_root_in_memory_and_log_lines_work() {
     play("daemons.txt", 4);
 }
 
 #[test]
+#[ignore = "root"]
 fn remedies_for_the_witness_work() {
     play("witness.txt", 3);
 }
 
 #[test]
+#[ignore = "root"]
 fn remedies_for_clusters_with_a_corosync_conf_work() {
     play("corosync.txt", 3);
 }

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use common::replica::{ReplicaHandle, Shared, Standing};
 use lab::{Lab, Setup, TIMEOUT};
+use runtime::replica::{ReplicaHandle, Shared, Standing};
 use serde::{Deserialize, Serialize};
 
 /// Number of commands. The daemon delivers some of them before it replies to their sender.
@@ -37,10 +37,11 @@ async fn count(mut replica: ReplicaHandle<Counter>) {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_replica_applies_its_own_commands_without_another_event() {
     let conf = "<cluster name=\"one\" config_version=\"1\"><clusternodes>\
                 <clusternode name=\"iscsi1\" nodeid=\"1\"/></clusternodes></cluster>";
-    let Some(mut lab) = Lab::new(&Setup::new(conf, 1)) else { return };
+    let mut lab = Lab::new(&Setup::new(conf, 1));
     lab.start_all();
     let replica = ReplicaHandle::join(&lab.home(0).socket(), b"counter\0", "test");
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build();

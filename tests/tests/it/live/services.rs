@@ -118,11 +118,12 @@ fn answers(lab: &Lab, not: &str) -> (String, Instant) {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_service_recovers_from_process_and_host_failures() {
     let script = Scratch::new("services").expect("the temporary directory is writable");
     let path = httpd(&script);
     let script = script.path();
-    let Some(lab) = Lab::new(&Setup::new(&conf(&path), 3)) else { return };
+    let lab = Lab::new(&Setup::new(&conf(&path), 3));
     let rack = Rack::new(&lab);
     for host in 0..2 {
         // The process ids are only valid on their host.
@@ -168,7 +169,7 @@ fn watched(lab: &Lab, owner: &str) {
     for host in 0..2 {
         until(host, &format!("cman_tool top --once | grep -q '^service:www  started  {owner} '"));
     }
-    let programs = programs().expect("live tests are enabled");
+    let programs = programs();
     let mut monitor = Command::new(programs.join("cluster-monitor"));
     lab.home(0).settle(&mut monitor);
     let _monitor = lab.spawn(0, monitor.stdin(Stdio::null()).stderr(Stdio::null()));

@@ -24,8 +24,9 @@ fn seen(ran: &Ran) -> (Option<i32>, &str, &str) {
 }
 
 #[test]
+#[ignore = "root"]
 fn an_objecting_client_prevents_a_leave() {
-    let Some(mut lab) = Lab::new(&Setup::new(LISTING1, 2)) else { return };
+    let mut lab = Lab::new(&Setup::new(LISTING1, 2));
     lab.start_all();
     let mut program = lab.connect(0).expect("the daemon runs");
     program.watch_and_object().expect("it is permitted");
@@ -44,8 +45,9 @@ fn an_objecting_client_prevents_a_leave() {
 }
 
 #[test]
+#[ignore = "root"]
 fn leave_force_ignores_objections() {
-    let Some(mut lab) = Lab::new(&Setup::new(LISTING1, 1)) else { return };
+    let mut lab = Lab::new(&Setup::new(LISTING1, 1));
     lab.start(0, &[]);
     let mut program = lab.connect(0).expect("the daemon runs");
     program.watch_and_object().expect("it is permitted");
@@ -58,8 +60,9 @@ fn leave_force_ignores_objections() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_silent_client_prevents_a_leave() {
-    let Some(mut lab) = Lab::new(&Setup::new(LISTING1, 1)) else { return };
+    let mut lab = Lab::new(&Setup::new(LISTING1, 1));
     lab.start(0, &[]);
     let mut program = lab.connect(0).expect("the daemon runs");
     program.watch_and_object().expect("it is permitted");

@@ -5,8 +5,9 @@ use lab::{Lab, Setup};
 use super::THREE;
 
 #[test]
+#[ignore = "root"]
 fn status_lists_missing_nodes_and_the_reason_for_waiting() {
-    let Some(mut lab) = Lab::new(&Setup::new(THREE, 3)) else { return };
+    let mut lab = Lab::new(&Setup::new(THREE, 3));
     lab.start(0, &[]);
     lab.agree(&[0]);
     let alone = lab.run(0, "cman_tool status").stdout;
@@ -33,9 +34,10 @@ fn status_lists_missing_nodes_and_the_reason_for_waiting() {
 
 /// The other members wait for the token timeout before they remove a node.
 #[test]
+#[ignore = "root"]
 fn a_silent_member_is_reported_before_it_is_removed() {
     let conf = THREE.replace("<cman/>", "<cman/><totem token=\"30000\"/>");
-    let Some(mut lab) = Lab::new(&Setup::new(&conf, 3)) else { return };
+    let mut lab = Lab::new(&Setup::new(&conf, 3));
     lab.start_all();
     // The daemon sends no notice when the state of a link changes.
     let works = "all 2 to other members work";
@@ -55,8 +57,9 @@ mod long {
     use super::*;
 
     #[test]
+    #[ignore = "root"]
     fn a_node_with_another_key_is_not_advised_to_continue_alone() {
-        let Some(mut lab) = Lab::new(&Setup::new(THREE, 3)) else { return };
+        let mut lab = Lab::new(&Setup::new(THREE, 3));
         for (host, byte) in [1_u8, 2].into_iter().enumerate() {
             let key = lab.home(host).dir().join("key");
             fs::write(&key, [byte; 128]).expect("the directory is writable");

@@ -3,9 +3,8 @@
 
 use std::path::Path;
 
-use lab::managers;
 use lab::systemd::{Image, Machines};
-use lab::{Ran, programs};
+use lab::{Ran, managers, programs};
 use testbed::scratch::Scratch;
 
 use super::{LISTING1, THREE};
@@ -35,8 +34,8 @@ pub(super) const UNITS: [&str; 4] =
     ["clusterd.service", "clusterd-engine.service", "cman-quorum.service", "cman.target"];
 
 /// An image for a node with the programs, the units and `conf`.
-pub(super) fn node(conf: Option<&str>) -> Option<Image> {
-    let programs = programs()?;
+pub(super) fn node(conf: Option<&str>) -> Image {
+    let programs = programs();
     let mut image = Image::default();
     for program in PROGRAMS {
         image = image.copy(&programs.join(program), &format!("/usr/sbin/{program}"));
@@ -50,10 +49,10 @@ pub(super) fn node(conf: Option<&str>) -> Option<Image> {
         "cman.target",
         "app",
     ]);
-    Some(match conf {
+    match conf {
         Some(conf) => image.with("/etc/cluster/cluster.conf", conf, 0o644),
         None => image,
-    })
+    }
 }
 
 /// States of units, separated by spaces.
@@ -74,14 +73,15 @@ CLUSTER_NO_REALTIME=No
 ";
 
 #[test]
+#[ignore = "root"]
 fn services_start_with_quorum_and_stop_with_the_daemon() {
-    let Some(image) = node(None) else { return };
+    let image = node(None);
     let image = image
         .with("/etc/default/cman", DEFAULTS, 0o644)
         .with("/etc/site/cluster.conf", THREE, 0o644)
         // A hanging daemon is detected sooner than with the default.
         .with("/etc/systemd/system/clusterd.service.d/a.conf", "[Service]\nWatchdogSec=3\n", 0o644);
-    let Some(mut hosts) = Machines::new(&image, 2) else { return };
+    let mut hosts = Machines::new(&image, 2);
     hosts.boot(0, &[]);
     hosts.until(0, "systemctl is-active clusterd && systemctl is-active multi-user.target");
     hosts.until(0, "test $(systemctl is-active cman-quorum) != inactive");
@@ -172,14 +172,15 @@ fn remedy(hosts: &Machines, finding: &str) -> String {
 }
 
 #[test]
+#[ignore = "root"]
 fn recommended_commands_work_on_hosts_with_systemd() {
     // Only the first node is quorate alone. In two-node mode, the second one would start a cluster
     // with its own file whenever the first one answers late.
     let conf = LISTING1
         .replace("<cman two_node=\"1\" expected_votes=\"1\"/>", "<cman/>")
         .replace("\"iscsi1\" votes=\"1\"", "\"iscsi1\" votes=\"2\"");
-    let Some(image) = node(Some(&conf)) else { return };
-    let Some(mut hosts) = Machines::new(&image, 2) else { return };
+    let image = node(Some(&conf));
+    let mut hosts = Machines::new(&image, 2);
     hosts.boot(0, &[]);
     hosts.until(0, "systemctl is-active app");
 
@@ -214,9 +215,10 @@ fn recommended_commands_work_on_hosts_with_systemd() {
 }
 
 #[test]
+#[ignore = "root"]
 fn an_unconfigured_host_boots_without_errors_or_daemons() {
-    let Some(image) = node(None) else { return };
-    let Some(mut hosts) = Machines::new(&image, 1) else { return };
+    let image = node(None);
+    let mut hosts = Machines::new(&image, 1);
     let quiet = |hosts: &Machines, why: &str| {
         let state = hosts.run(0, "systemctl is-system-running --wait").stdout;
         let output =
@@ -250,9 +252,10 @@ ExecStart=/bin/sh -c 'tail --pid=$$(pidof clusterd) -f /dev/null; exit 1'
 ";
 
 #[test]
+#[ignore = "root"]
 fn units_of_debian_packages_run_with_clusterd() {
-    let Some(image) = node(Some(LISTING1)) else { return };
-    let programs = programs().expect("live tests are enabled");
+    let image = node(Some(LISTING1));
+    let programs = programs();
     let scratch = Scratch::new("cluster-libraries").expect("the temporary directory is writable");
     managers::install(&programs.join("clusterd"), scratch.path()).expect("cargo build -p capi");
     let mut image = image.copy(scratch.path(), "/usr/lib/cluster").with(
@@ -265,7 +268,7 @@ fn units_of_debian_packages_run_with_clusterd() {
     image = image.copy(&own, &format!("{device}/clusterd.conf"));
     image = image.with(&format!("{device}/witness.conf"), DEVICE, 0o644);
     image.managers = true;
-    let Some(mut hosts) = Machines::new(&image, 1) else { return };
+    let mut hosts = Machines::new(&image, 1);
     hosts.boot(0, &[]);
     let _ = hosts.run_ok(0, "ldconfig && systemctl stop cman.target");
     let _ = hosts.run_ok(0, "systemctl start pacemaker corosync-notifyd");

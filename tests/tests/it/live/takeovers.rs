@@ -10,7 +10,7 @@
 //!
 //! ```text
 //! # cargo build --bins && cd tests
-//! # TAKEOVERS=600 HOSTS=4 SEEDS=2 CLUSTER_LIVE=1 CLUSTER_BIN=$PWD/../target/debug \
+//! # TAKEOVERS=600 HOSTS=4 SEEDS=2 CLUSTER_BIN=$PWD/../target/debug \
 //!     cargo test --test it live::takeovers -- --nocapture
 //! ```
 //!
@@ -140,13 +140,12 @@ pub(super) struct Services {
 
 impl Services {
     /// Creates a lab of this many hosts with these services, and one more for the fence device.
-    /// Returns `None` if live tests are disabled.
-    pub(super) fn new(hosts: usize) -> Option<(Self, Lab)> {
+    pub(super) fn new(hosts: usize) -> (Self, Lab) {
         static LABS: AtomicUsize = AtomicUsize::new(0);
         let number = LABS.fetch_add(1, Ordering::Relaxed);
         let name = format!("takeovers-{}-{number}", std::process::id());
         let dir = std::env::temp_dir().join(name);
-        let lab = Lab::new(&Setup::new(&conf(&dir, hosts, 1, SERVICES), hosts + 1))?;
+        let lab = Lab::new(&Setup::new(&conf(&dir, hosts, 1, SERVICES), hosts + 1));
         fs::create_dir_all(&dir).expect("temporary files have a place");
         for number in 0..SERVICES {
             let script = dir.join(format!("s{number}"));
@@ -156,7 +155,7 @@ impl Services {
         for host in 0..hosts {
             fs::write(lab.home(host).dir().join("also"), ALSO).expect("the directory is ours");
         }
-        Some((Self { dir, hosts }, lab))
+        (Self { dir, hosts }, lab)
     }
 
     /// Number of owners that the services have had so far.
@@ -192,10 +191,11 @@ impl Drop for Services {
 }
 
 #[test]
+#[ignore = "root"]
 fn every_service_has_at_most_one_owner_during_failures() {
     let hosts = usize::try_from(number("HOSTS", 3)).expect("a few");
     assert!((2..=4).contains(&hosts), "HOSTS is 2, 3 or 4");
-    let Some((services, lab)) = Services::new(hosts) else { return };
+    let (services, lab) = Services::new(hosts);
     let rack = Rack::new(&lab);
     let mut story = Story::new(&lab, &rack, &services, kit::seeds(1..2).start);
     rack.on(&(0..hosts).collect::<Vec<usize>>());

@@ -37,17 +37,19 @@ fn split(lab: &Lab) -> [bool; 3] {
 }
 
 #[test]
+#[ignore = "root"]
 fn one_of_three_nodes_wins_no_tie_after_a_removed_node_has_returned() {
-    let Some(mut lab) = Lab::new(&Setup::new(CONF, 3)) else { return };
+    let mut lab = Lab::new(&Setup::new(CONF, 3));
     remove_and_return(&mut lab);
     assert_eq!(split(&lab), [false, true, true]);
 }
 
 /// The remedy of the manual.
 #[test]
+#[ignore = "root"]
 fn beside_the_last_release_the_expected_votes_of_an_operator_prevent_that_tie() {
-    let Some(mut lab) = Lab::new(&Setup::new(CONF, 3)) else { return };
-    let Some(former) = lab::old_release::former() else { return };
+    let mut lab = Lab::new(&Setup::new(CONF, 3));
+    let former = lab::old_release::former();
     lab.install(1, &former.programs);
     remove_and_return(&mut lab);
     assert_eq!(lab.run(0, "cman_tool expected -e 3").code, Some(0));

@@ -20,89 +20,102 @@ pub(super) fn check(lab: &mut Lab, written: &str) {
 }
 
 #[test]
+#[ignore = "root"]
 fn output_of_two_nodes_matches_cman() {
-    let Some(mut lab) = Lab::new(&Setup::new(LISTING1, 2)) else { return };
+    let mut lab = Lab::new(&Setup::new(LISTING1, 2));
     lab.start_all();
     check(&mut lab, include_str!("two-nodes.txt"));
 }
 
 #[test]
+#[ignore = "root"]
 fn output_of_leave_and_join_matches_cman() {
-    let Some(mut lab) = Lab::new(&Setup::new(LISTING1, 2)) else { return };
+    let mut lab = Lab::new(&Setup::new(LISTING1, 2));
     lab.start_all();
     check(&mut lab, include_str!("leave-and-join.txt"));
 }
 
 #[test]
+#[ignore = "root"]
 fn output_of_kill_matches_cman() {
-    let Some(mut lab) = Lab::new(&Setup::new(LISTING1, 2)) else { return };
+    let mut lab = Lab::new(&Setup::new(LISTING1, 2));
     lab.start_all();
     check(&mut lab, include_str!("kill.txt"));
 }
 
 #[test]
+#[ignore = "root"]
 fn join_options_match_cman() {
-    let Some(mut lab) = Lab::new(&Setup::new(LISTING1, 2)) else { return };
+    let mut lab = Lab::new(&Setup::new(LISTING1, 2));
     check(&mut lab, include_str!("join-options.txt"));
 }
 
 #[test]
+#[ignore = "root"]
 fn output_after_one_of_two_nodes_failed_matches_cman() {
-    let Some(mut lab) = Lab::new(&Setup::new(LISTING1, 2)) else { return };
+    let mut lab = Lab::new(&Setup::new(LISTING1, 2));
     lab.start_all();
     check(&mut lab, include_str!("failure-of-two.txt"));
 }
 
 #[test]
+#[ignore = "root"]
 fn output_of_three_nodes_matches_cman() {
-    let Some(mut lab) = Lab::new(&Setup::new(THREE, 3)) else { return };
+    let mut lab = Lab::new(&Setup::new(THREE, 3));
     check(&mut lab, include_str!("three-nodes.txt"));
 }
 
 #[test]
+#[ignore = "root"]
 fn output_after_failures_of_three_nodes_matches_cman() {
-    let Some(mut lab) = Lab::new(&Setup::new(THREE, 3)) else { return };
+    let mut lab = Lab::new(&Setup::new(THREE, 3));
     lab.start_all();
     check(&mut lab, include_str!("failure-of-three.txt"));
 }
 
 #[test]
+#[ignore = "root"]
 fn setting_votes_of_two_nodes_matches_cman() {
-    let Some(mut lab) = Lab::new(&Setup::new(LISTING1, 2)) else { return };
+    let mut lab = Lab::new(&Setup::new(LISTING1, 2));
     lab.start_all();
     check(&mut lab, include_str!("votes-of-two.txt"));
 }
 
 #[test]
+#[ignore = "root"]
 fn setting_votes_of_three_nodes_matches_cman() {
-    let Some(mut lab) = Lab::new(&Setup::new(THREE, 3)) else { return };
+    let mut lab = Lab::new(&Setup::new(THREE, 3));
     lab.start_all();
     check(&mut lab, include_str!("votes-of-three.txt"));
 }
 
 #[test]
+#[ignore = "root"]
 fn output_of_version_matches_cman_except_as_noted() {
-    let Some(mut lab) = Lab::new(&Setup::new(LISTING1, 2)) else { return };
+    let mut lab = Lab::new(&Setup::new(LISTING1, 2));
     lab.start_all();
     check(&mut lab, include_str!("new-version.txt"));
 }
 
 #[test]
+#[ignore = "root"]
 fn what_if_prints_the_outcome_without_changing_votes() {
-    let Some(mut lab) = Lab::new(&Setup::new(THREE, 3)) else { return };
+    let mut lab = Lab::new(&Setup::new(THREE, 3));
     lab.start_all();
     check(&mut lab, include_str!("what-if.txt"));
 }
 
 #[test]
+#[ignore = "root"]
 fn output_of_objctl_matches_corosync() {
-    let Some(mut lab) = Lab::new(&Setup::new(LISTING1, 2)) else { return };
+    let mut lab = Lab::new(&Setup::new(LISTING1, 2));
     lab.start_all();
     check(&mut lab, include_str!("objctl.txt"));
 }
 
 #[test]
+#[ignore = "root"]
 fn every_cman_tool_command_prints_its_recorded_output() {
-    let Some(mut lab) = Lab::new(&Setup::new(LISTING1, 2)) else { return };
+    let mut lab = Lab::new(&Setup::new(LISTING1, 2));
     check(&mut lab, include_str!("every-word.txt"));
 }

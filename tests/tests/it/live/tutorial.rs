@@ -156,9 +156,9 @@ fn play_with(hosts: &mut Machines, page: &str, expect: Expect) {
 }
 
 /// The hosts as the section "Before" describes them.
-fn prepared(image: Image, page: &str, scratch: &Path) -> Option<Machines> {
+fn prepared(image: Image, page: &str, scratch: &Path) -> Machines {
     let tests = Path::new(SOURCE).join("tests/tests/it/live");
-    let mut image = with_all_packages(image, scratch)?
+    let mut image = with_all_packages(image, scratch)
         .copy(&tests.join("remedies/bin"), "/usr/bin")
         .with("/usr/bin/ipmitool", include_str!("tutorial/ipmitool.sh"), 0o755)
         .with(
@@ -172,7 +172,7 @@ fn prepared(image: Image, page: &str, scratch: &Path) -> Option<Machines> {
     }
     image = image.enable(&["reset.path"]);
     image.tutorial = true;
-    let mut hosts = Machines::new(&image, HOSTS.len())?;
+    let mut hosts = Machines::new(&image, HOSTS.len());
     let names = blocks(page, "text\n").next().expect("the page shows /etc/hosts");
     for (host, name) in HOSTS.iter().enumerate() {
         hosts.write(host, "/etc/hostname", name);
@@ -187,5 +187,5 @@ fn prepared(image: Image, page: &str, scratch: &Path) -> Option<Machines> {
         let _ = hosts.run_ok(host, "install -D -m 600 /shared/key /root/.ssh/authorized_keys");
         let _ = hosts.run_ok(0, &format!("answer-yes ssh {} true", HOSTS[host]));
     }
-    Some(hosts)
+    hosts
 }

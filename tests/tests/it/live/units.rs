@@ -22,8 +22,9 @@ fn command(unit: &str, key: &str) -> String {
 }
 
 #[test]
+#[ignore = "root"]
 fn unit_commands_start_wait_for_quorum_and_stop() {
-    let Some(lab) = Lab::new(&Setup::new(LISTING1, 2)) else { return };
+    let lab = Lab::new(&Setup::new(LISTING1, 2));
     let start = command("clusterd.service", "ExecStart");
     let strict = command("clusterd.service", "ExecStartPre");
     let member = command("clusterd.service", "ExecStartPost");
@@ -79,8 +80,9 @@ fn unit_commands_start_wait_for_quorum_and_stop() {
 }
 
 #[test]
+#[ignore = "root"]
 fn systemd_analyze_accepts_the_units() {
-    let Some(programs) = programs() else { return };
+    let programs = programs();
     let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("units-{}", std::process::id()));
     fs::create_dir_all(&dir).expect("cargo's directory for tests is writable");
     let units = super::systemd::UNITS.map(|unit| {
@@ -97,7 +99,7 @@ fn systemd_analyze_accepts_the_units() {
     let security = ["security", "--offline=yes", "--threshold=50"];
     let judged = Command::new("systemd-analyze").args(security).arg(&units[0]).output();
     fs::remove_dir_all(&dir).expect("the file is writable");
-    let Some(asked) = kit::need_ok(asked.map_err(|_| "apt install systemd")) else { return };
+    let asked = kit::need_ok(asked.map_err(|_| "apt install systemd"));
     let exposed = judged.expect("it was there a moment ago");
     assert!(exposed.status.success(), "{}", String::from_utf8_lossy(&exposed.stdout));
     let output = String::from_utf8_lossy(&asked.stderr);

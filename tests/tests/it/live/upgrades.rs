@@ -76,7 +76,7 @@ fn tools_agree(lab: &Lab, former: &OldRelease, host: usize) {
     let by = |programs: &Path, words: &str| {
         output(lab, host, &format!("PATH={}:$PATH cman_tool {words}", programs.display()))
     };
-    let now = programs().expect("there is a lab");
+    let now = programs();
     for words in ["nodes -F id,type,name", "version"] {
         assert_eq!(by(&former.programs, words), by(&now, words), "{words}");
     }
@@ -159,12 +159,9 @@ fn wait_for_files(lab: &Lab, version: u32) {
 }
 
 fn upgrade(transport: &str) {
-    if programs().is_none() {
-        return;
-    }
-    let Some(former) = former() else { return };
+    let former = former();
     let conf = THREE.replace("<cman/>", &format!("<cman transport=\"{transport}\"/>"));
-    let Some(mut lab) = Lab::new(&Setup::new(&conf, 3)) else { return };
+    let mut lab = Lab::new(&Setup::new(&conf, 3));
     ALL.into_iter().for_each(|host| lab.install(host, &former.programs));
     lab.start_all();
     let mut copies: Vec<KvReplica> =
@@ -176,7 +173,7 @@ fn upgrade(transport: &str) {
     let manager = compiled_with(&former.programs, capi, &lab, "manager");
     let before = ALL.map(|host| shown(&lab, host, &manager));
     assert!(before[0].contains("quorate: 1\ncount: 3\n"), "{}", before[0]);
-    let now = programs().expect("there is a lab");
+    let now = programs();
     let forward = ALL.map(|host| (host, &*now));
     let back = [1, 2, 0].map(|host| (host, &*former.programs));
     let mut waits = Vec::new();
@@ -192,11 +189,13 @@ fn upgrade(transport: &str) {
 }
 
 #[test]
+#[ignore = "root"]
 fn rolling_upgrade_and_downgrade_keep_the_cluster_running() {
     upgrade("udp");
 }
 
 #[test]
+#[ignore = "root"]
 fn rolling_upgrade_and_downgrade_work_over_unicast() {
     upgrade("udpu");
 }

@@ -35,9 +35,10 @@ fn numbered(text: &str, version: u32) -> String {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_change_reaches_five_nodes_within_a_second_and_keeps_the_old_file() {
     let text = |version| text(version, 5, 10_000);
-    let Some(mut lab) = Lab::new(&Setup::new(&text(1), 5)) else { return };
+    let mut lab = Lab::new(&Setup::new(&text(1), 5));
     lab.start_all();
     let mut times = Vec::new();
     for version in 2..=6 {
@@ -71,8 +72,9 @@ fn a_change_reaches_five_nodes_within_a_second_and_keeps_the_old_file() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_change_that_the_loss_of_a_node_interrupts_is_repeated() {
-    let Some(mut lab) = Lab::new(&Setup::new(&text(1, 3, 1000), 3)) else { return };
+    let mut lab = Lab::new(&Setup::new(&text(1, 3, 1000), 3));
     lab.start_all();
     edit(&lab, 0, &text(2, 3, 1000));
     let commands = [(2, "cman_tool version -r"), (3, "corosync-objctl -w totem.token=1100")];
@@ -88,8 +90,9 @@ fn a_change_that_the_loss_of_a_node_interrupts_is_repeated() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_returning_node_gets_the_current_version_before_it_joins() {
-    let Some(mut lab) = Lab::new(&Setup::new(THREE, 3).token(1000)) else { return };
+    let mut lab = Lab::new(&Setup::new(THREE, 3).token(1000));
     lab.start_all();
     let mut watch = lab.watch(0);
     lab.kill(2);
@@ -111,8 +114,9 @@ fn a_returning_node_gets_the_current_version_before_it_joins() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_version_that_one_node_rejects_changes_no_node() {
-    let Some(mut lab) = Lab::new(&Setup::new(LISTING1, 2)) else { return };
+    let mut lab = Lab::new(&Setup::new(LISTING1, 2));
     lab.start_all();
     let old = conf(&lab, 1);
     // The second host cannot create the file, because a directory has its name.
@@ -130,8 +134,9 @@ fn a_version_that_one_node_rejects_changes_no_node() {
 }
 
 #[test]
+#[ignore = "root"]
 fn nodes_and_timeouts_can_change_at_runtime() {
-    let Some(mut lab) = Lab::new(&Setup::new(&text(7, 2, 1000), 3)) else { return };
+    let mut lab = Lab::new(&Setup::new(&text(7, 2, 1000), 3));
     for host in 0..2 {
         lab.start(host, &[]);
     }
@@ -160,8 +165,9 @@ fn nodes_and_timeouts_can_change_at_runtime() {
 }
 
 #[test]
+#[ignore = "root"]
 fn keys_and_logging_change_without_a_membership_change() {
-    let Some(mut lab) = Lab::new(&Setup::new(&text(1, 3, 1000), 3)) else { return };
+    let mut lab = Lab::new(&Setup::new(&text(1, 3, 1000), 3));
     let [first, second, log] = ["key1", "key2", "new.log"].map(|name| lab.scratch().join(name));
     fs::write(&first, [1; 128]).expect("the directory is writable");
     fs::write(&second, [2; 128]).expect("the directory is writable");
@@ -199,8 +205,9 @@ fn keys_and_logging_change_without_a_membership_change() {
 }
 
 #[test]
+#[ignore = "root"]
 fn the_running_configuration_can_be_dumped_after_its_file_changed() {
-    let Some(mut lab) = Lab::new(&Setup::new(LISTING1, 2)) else { return };
+    let mut lab = Lab::new(&Setup::new(LISTING1, 2));
     lab.start_all();
     let on_disk = lab.run(1, "ccs_config_dump");
     let running = lab.run(1, "ccs_config_dump -r");
@@ -226,8 +233,9 @@ fn the_running_configuration_can_be_dumped_after_its_file_changed() {
 }
 
 #[test]
+#[ignore = "root"]
 fn disallowed_mode_and_shutdown_timeout_can_change_at_runtime() {
-    let Some(mut lab) = Lab::new(&Setup::new(&text(1, 2, 1000), 2)) else { return };
+    let mut lab = Lab::new(&Setup::new(&text(1, 2, 1000), 2));
     lab.start_all();
     let mut program = lab.connect(0).expect("the daemon runs");
     program.watch_and_object().expect("it is permitted");
@@ -247,8 +255,9 @@ fn disallowed_mode_and_shutdown_timeout_can_change_at_runtime() {
 }
 
 #[test]
+#[ignore = "root"]
 fn node_specific_values_are_reported_with_their_source() {
-    let Some(mut lab) = Lab::new(&Setup::new(&text(1, 2, 1000), 2)) else { return };
+    let mut lab = Lab::new(&Setup::new(&text(1, 2, 1000), 2));
     let local = lab.home(0).dir().join("local.conf");
     fs::write(&local, "<cluster>\n<logging debug=\"on\"/></cluster>")
         .expect("the file is writable");
@@ -297,8 +306,9 @@ fn key(lab: &Lab, host: usize, byte: u8) {
 const FOUND_OUT: &str = "refuses: its new key differs from that of node";
 
 #[test]
+#[ignore = "root"]
 fn a_different_next_key_is_detected_before_the_key_changes() {
-    let Some(lab) = Lab::new(&Setup::new(&text(1, 2, 1000), 2)) else { return };
+    let lab = Lab::new(&Setup::new(&text(1, 2, 1000), 2));
     (0..2).for_each(|host| join(&lab, host));
     lab.settle();
     key(&lab, 0, 1);
@@ -318,8 +328,9 @@ fn a_different_next_key_is_detected_before_the_key_changes() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_joining_node_with_a_different_next_key_is_reported() {
-    let Some(lab) = Lab::new(&Setup::new(&text(1, 3, 1000), 3)) else { return };
+    let lab = Lab::new(&Setup::new(&text(1, 3, 1000), 3));
     let reload = |conf: &str| {
         edit(&lab, 0, conf);
         lab.run(0, "cman_tool version -r")

@@ -2,13 +2,13 @@
 
 mod long;
 
-use lab::internal::Witnessed;
+use lab::Witnessed;
 
 /// The end of the line that an outdated node logs.
 const REFUSED: &str = "If that state is lost for good, run here: cluster witness accept-loss";
 
 /// Running nodes with a token timeout of 2 s.
-fn running(nodes: usize) -> Option<Witnessed> {
+fn running(nodes: usize) -> Witnessed {
     Witnessed::running(&Witnessed::conf(nodes, "", "<totem token=\"2000\"/>"), nodes)
 }
 
@@ -30,8 +30,9 @@ fn start_refused(site: &mut Witnessed, host: usize, waits_for: &str) {
 }
 
 #[test]
+#[ignore = "root"]
 fn one_host_takes_over_without_a_gap_and_the_other_one_is_outdated() {
-    let Some(mut site) = running(2) else { return };
+    let mut site = running(2);
     site.kill(0);
     site.until_current(&[1]);
     assert_eq!(losses(&site, 1), 0, "{}", site.lab.log(1));

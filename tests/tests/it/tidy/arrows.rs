@@ -10,12 +10,12 @@ use serde_json::Value;
 use super::{nothing, root};
 
 /// These depend on no other crate, and every crate may use them.
-const LEAVES: [&str; 2] = ["host", "text"];
+const LEAVES: [&str; 2] = ["os", "text"];
 
 /// Every crate with the crates that it may depend on, directly or through them. A row names only
 /// crates of earlier rows.
 const ARROWS: &[(&str, &[&str])] = &[
-    ("host", &[]),
+    ("os", &[]),
     ("text", &[]),
     ("totem", &[]),
     ("quorum", &["totem"]),
@@ -29,19 +29,19 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("witness", &["confdb", "quorum"]),
     ("clusterd", &["daemon", "witness"]),
     ("agents", &[]),
-    ("common", &["client"]),
+    ("runtime", &["client"]),
     ("health", &["client"]),
-    ("resources", &["agents", "common", "confdb"]),
-    ("qdisk", &["agents", "common", "confdb"]),
-    ("fence", &["agents", "common", "confdb", "health"]),
+    ("resources", &["agents", "runtime", "confdb"]),
+    ("qdisk", &["agents", "runtime", "confdb"]),
+    ("fence", &["agents", "runtime", "confdb", "health"]),
     ("memroot", &["fence"]),
     ("services", &["fence", "resources"]),
-    ("api", &["memroot", "services"]),
-    ("cluster-witness", &["api", "witness"]),
-    ("tools", &["api", "totem"]),
+    ("control", &["memroot", "services"]),
+    ("cluster-witness", &["services", "witness"]),
+    ("tools", &["control", "totem"]),
     ("top", &["tools"]),
-    ("files", &["api"]),
-    ("monitor", &["files"]),
+    ("files", &["confdb", "runtime"]),
+    ("monitor", &["control"]),
     ("kit", &[]),
     // The lab and the simulator do not depend on each other, so that a change of one does not
     // rebuild the other.
@@ -50,7 +50,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("races", &["daemon", "lab"]),
     ("kernel", &["fence", "lab"]),
     ("failover", &["cluster-witness", "daemon"]),
-    ("fuzz", &["cluster-witness", "clusterd", "monitor", "qdisk", "simulator", "tools"]),
+    ("fuzz", &["cluster-witness", "clusterd", "files", "monitor", "qdisk", "simulator", "tools"]),
     ("world", &[]),
     ("tests", &["races", "simulator"]),
 ];

@@ -64,7 +64,7 @@ fn only_the_linked_stack_joins_stack_and_transport() {
         "update_links(",
     ];
     let sources = sources();
-    for name in ["daemon/src/shell", "clusterd/src/testing", "tests/simulator/src/"] {
+    for name in ["daemon/src/shell", "library/src/testing", "tests/simulator/src/"] {
         assert!(of(&sources, name).next().is_some(), "{name} has moved");
         nothing(&naming(&sources, name, &words), "leave this to `LinkedStack`");
     }
@@ -73,7 +73,7 @@ fn only_the_linked_stack_joins_stack_and_transport() {
 #[test]
 fn the_protocols_of_the_library_do_no_io() {
     let words = ["std::fs", "std::net", "Instant", "SystemTime", "std::thread", "tokio", "host::"];
-    for name in ["clusterd/src/replication", "clusterd/src/leader/table"] {
+    for name in ["library/src/replication", "library/src/leader/table"] {
         nothing(&naming(&sources(), name, &words), "these state machines are pure");
     }
 }

@@ -14,7 +14,7 @@ use super::{nothing, root, sources, walk};
 /// Source files with remedies.
 const FILES: [&str; 8] = [
     "daemon/src/",
-    "managers/api/src/witness/",
+    "tools/control/src/witness/",
     "managers/health/src/",
     "managers/memroot/src/prepare.rs",
     "managers/memroot/src/report.rs",

@@ -1,15 +1,16 @@
 //! A manager as a member of its group. The core of `client::strict` and the rules of
-//! `common::replica` make all decisions. Queues replace their sockets and threads.
+//! `runtime::replica` make all decisions. Queues replace their sockets and threads.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
 
 use client::GroupEvent;
-use client::internal::strict::{Action, Core, Input};
 use client::strict::Event;
-use common::internal::replica::{self, Pulse, Replica, Snapshot};
-use common::replica::{Shared, Standing, State, common_rules};
+use client::strict::core::{Action, Core, Input};
+use runtime::replica::heartbeat::Pulse;
+use runtime::replica::rules::{self as replica, Replica, Snapshot};
+use runtime::replica::{Shared, Standing, State, common_rules};
 use serde_json::Value;
 
 use super::{Observed, Session};

@@ -4,10 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use client::Member;
-use common::replica::{Shared, Standing, announce};
-use fence::internal::stamp_lock_commands;
 use fence::locks::agent::{Agent, Cluster, Status};
 use fence::locks::table::{Request, Table};
+use runtime::replica::{Shared, Standing, announce};
 
 use crate::group::Group;
 use crate::ring::Ring;
@@ -278,7 +277,7 @@ impl World {
         let cluster = Cluster { table: &manager.copy, names: &self.names, is_stopped };
         let commands = agent.step(Duration::from_millis(self.now * STEP), &cluster);
         let unix = if self.no_clock { 0 } else { self.now };
-        for command in stamp_lock_commands(agent, &manager.copy, commands, unix) {
+        for command in agent.stamp(&manager.copy, commands, unix) {
             // Some messages are lost.
             if self.random.u32(0..10) > 0 {
                 self.group.send(id, (self.now + 1) * STEP, &command);

@@ -34,10 +34,9 @@ fn backup_and_mode_are_kept() {
 }
 
 #[test]
+#[ignore = "root"]
 fn owner_is_kept_when_root_writes() {
-    if !kit::need(rustix::process::geteuid().is_root(), "run as root, to change an owner") {
-        return;
-    }
+    kit::need(rustix::process::geteuid().is_root(), "run as root, to change an owner");
     let scratch = Scratch::with("one");
     let path = scratch.conf();
     std::os::unix::fs::chown(&path, Some(4711), Some(4712)).expect("root may do that");

@@ -85,7 +85,7 @@ fn stale_lines(host: &str, survey: &Survey, access: &AccessList) -> Option<Findi
 /// The administrator's lines that accept a key of a dropped host.
 fn own_lines(host: &str, output: &Output, access: &AccessList) -> Vec<Finding> {
     let finding = |(node, dropped): (&String, &super::Dropped)| {
-        let lines = output.lines_with(&dropped.marks);
+        let lines = output.lines(&dropped.marks);
         let what = format!("the old host of {node} can still log in there: {}", lines.join(", "));
         let remedy = "delete the line with that number; if other hosts share the key, replace it";
         (!lines.is_empty()).then(|| Finding::warning([host], what, remedy))

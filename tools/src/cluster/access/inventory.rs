@@ -6,18 +6,17 @@ use std::path::Path;
 
 use confdb::Cluster;
 use confdb::edit::own_file;
-use text::internal::secrets::Secrets;
+use text::secrets::Secrets;
 
 use super::ssh;
-use crate::cluster::KEY;
 use crate::cluster::finding::Finding;
 use crate::cluster::host_report::Host;
 use crate::cluster::key::usual_file;
 use crate::cluster::plan::witness::QDEVICE;
 use crate::cluster::plan::{Action, CONF_MODE, HostTask, Stages, shell_quote};
-use crate::cluster::redact;
 use crate::cluster::remote::Remote;
 use crate::cluster::witness::{store, vote};
+use crate::cluster::{KEY, redact};
 use crate::loader::Environment;
 
 /// Where a secret is stored.

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use confdb::cluster::ring::Key;
 use confdb::{Configuration, Handle};
-use text::internal::secrets::has_secret;
+use text::secrets::has_secret;
 
 use super::ssh::{self, Survey};
 use super::witness::{self, Witness};

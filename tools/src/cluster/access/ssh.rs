@@ -50,7 +50,7 @@ impl Output {
     }
 
     /// The administrator's lines that accept one of these keys, as `FILE:LINE`.
-    pub(super) fn lines_with(&self, marks: &BTreeSet<String>) -> Vec<&str> {
+    pub(super) fn lines(&self, marks: &BTreeSet<String>) -> Vec<&str> {
         let accepts = |line: &&str| public_key(line).is_some_and(|it| marks.contains(&mark(&it)));
         self.all("foreign").filter(accepts).filter_map(|line| line.split(' ').next()).collect()
     }

@@ -105,7 +105,7 @@ fn only_marked_lines_change_and_keep_the_options_of_the_administrator() {
     assert_eq!(host.apply(&list), format!("{own}{moved}{b} t AAAAc clusterd:b\n"));
 
     let found = host.survey();
-    let lines = found.output.lines_with(&[mark("t AAAAown"), mark("t AAAAold")].into());
+    let lines = found.output.lines(&[mark("t AAAAown"), mark("t AAAAold")].into());
     assert!(matches!(lines[..], [line] if line.ends_with("/shared:1")), "{lines:?}");
 }
 
@@ -246,7 +246,7 @@ fn a_copy_of_the_line_of_a_dropped_host_is_found() {
     host.run("cp shared second && sed -n '2s/$/ old/p' second >>shared");
     list.drop_host("b", BTreeSet::new());
     host.apply(&list);
-    assert_eq!(host.survey().output.lines_with(&list.dropped["b"].marks).len(), 2);
+    assert_eq!(host.survey().output.lines(&list.dropped["b"].marks).len(), 2);
 }
 
 #[test]

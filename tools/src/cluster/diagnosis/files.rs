@@ -10,7 +10,7 @@ use confdb::Severity;
 use confdb::cluster::ring::Key;
 use confdb::load::configuration;
 use confdb::load::corosync::{common_digest, is_corosync};
-use health::internal::{Code, CodedProblem};
+use health::{Code, CodedProblem};
 
 use super::{group_by, has_known_cause, names_of, short_list, usual_and_others};
 use crate::cluster::finding::{Finding, Level};

@@ -176,7 +176,7 @@ fn required(tree: &Tree) -> Vec<(Program, Level)> {
 pub(in crate::cluster) fn packages(conf: &Configuration) -> Vec<&'static str> {
     let mut packages = vec!["clusterd", "libcluster1"];
     packages.extend(required(&conf.tree).into_iter().map(|(it, _)| it.package()));
-    if confdb::internal::witness::of(&conf.tree).is_some() {
+    if confdb::witness::of(&conf.tree).is_some() {
         packages.push("cluster-witness");
     } else if conf.cluster.voting.device_votes.is_some() {
         packages.push("corosync-qdevice");

@@ -5,12 +5,10 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::time::Duration;
 
-use api::Managers;
-use api::internal::Witness;
 use client::Connection;
 use client::picture::Picture;
-use health::Severity;
-use health::internal::CodedProblem;
+use control::{Managers, Witness};
+use health::{CodedProblem, Severity};
 
 use crate::cluster::NAME;
 use crate::cluster::finding::{Finding, Level};
@@ -40,7 +38,7 @@ pub(in crate::cluster) fn report(environment: &Environment, probe: bool) -> Opti
     };
     let problems = witness.problems(&Picture::take(&mut daemon).ok()?);
     let credentials = environment.stored_file().with_file_name("witness.credentials");
-    let runs = witness.view != Err(api::Unknown::NotRunning);
+    let runs = witness.view != Err(control::Unknown::NotRunning);
     Some(WitnessReport {
         is_absent: !runs && !is_installed("cluster-witness"),
         is_disabled: runs && is_disabled("cluster-witness.service"),

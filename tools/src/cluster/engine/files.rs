@@ -148,7 +148,7 @@ fn sync_directories(path: &Path) -> io::Result<()> {
 /// renames it.
 fn replace(path: &Path, make: impl FnOnce(&Path) -> io::Result<()>) -> io::Result<()> {
     path.parent().map_or(Ok(()), fs::create_dir_all)?;
-    host::internal::file::replace_with(path, &path.with_extension("new"), make)?;
+    os::file::replace_with(path, &path.with_extension("new"), make)?;
     sync_directories(path)
 }
 

@@ -1,8 +1,8 @@
 //! `cluster fence node`, `confirm`, `check` and `history`.
 
-use api::forecast::Change;
-use api::{Facts, FenceRecord};
 use client::picture::is_there;
+use control::forecast::Change;
+use control::{Facts, FenceRecord};
 use health::Remedy;
 use serde_json::json;
 
@@ -87,7 +87,7 @@ impl Session<'_, '_, '_> {
     }
 
     pub(super) fn check_devices(&mut self) -> Status {
-        let devices = api::questions::fence_devices(NAME)?;
+        let devices = control::questions::fence_devices(NAME)?;
         let broken = devices.iter().filter(|it| !it.works).count();
         let result = format!("{} devices checked, {broken} problems", devices.len());
         let lines = devices.iter().map(ToString::to_string).chain([result]).collect();

@@ -6,16 +6,16 @@ use std::collections::BTreeMap;
 use std::num::NonZeroU32;
 use std::path::Path;
 
-use api::forecast::{Change, Effect, EffectKind, policy};
-use api::{Facts, Goal, Operation};
 use client::{Connection, NodeState};
 use confdb::cluster::fencing::port_conflicts;
 use confdb::diff::restart_needed;
-use confdb::internal::is_check;
 use confdb::load::normalize::normalize;
 use confdb::load::{Configuration, configuration};
 use confdb::resources::TOP_LEVEL;
+use confdb::resources::checks::is_check;
 use confdb::{Handle, Problem, Severity, Tree};
+use control::forecast::{Change, Effect, EffectKind, policy};
+use control::{Facts, Goal, Operation};
 use health::Remedy;
 
 use super::approval::Approval;

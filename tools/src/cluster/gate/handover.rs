@@ -3,9 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use api::internal::{Caveat, caveat_of_copies, stray, stray_problem};
-use api::{Phase, ServiceView};
-use health::internal::Code;
+use control::{Caveat, Phase, ServiceView, stray_problem};
+use health::Code;
 
 use crate::cluster::command::{Checked, Step};
 use crate::cluster::finding::Finding;
@@ -57,7 +56,7 @@ fn warn_of_confirmation(view: &ServiceView, name: &str) -> Option<Step> {
 
 /// A copy beside that of the owner, which the cluster could not stop.
 fn stuck_copy(view: &ServiceView, name: &str) -> Option<Finding> {
-    let copy = stray(&view.services, name).filter(|it| it.error.is_some())?;
+    let copy = view.services.stray(name).filter(|it| it.error.is_some())?;
     let found = stray_problem(view, name).filter(|it| it.code == Code::SecondCopy)?;
     let health::Problem { what, why, remedy, .. } = found.problem;
     Some(Finding::problem([copy.node], format!("{what}: {why}"), remedy))
@@ -65,7 +64,7 @@ fn stuck_copy(view: &ServiceView, name: &str) -> Option<Finding> {
 
 /// A copy that has failed to stop before its service was disabled, or before the current attempt.
 fn earlier_failure(view: &ServiceView, name: &str) -> Option<Finding> {
-    let copy = caveat_of_copies(&view.services, name)?;
+    let copy = view.services.caveat_of_copies(name)?;
     let Caveat::NotStopped(node) = &copy else { return None };
     Some(Finding::problem([node.clone()], format!("{name}: {copy}"), copy.remedy()))
 }
@@ -100,7 +99,7 @@ pub(super) fn objections(
         let what = format!("{id} could use {used} before {old} has released it");
         let Some(owner) = live::parts(view, old).find_map(|(_, it)| it.owner) else {
             let copy =
-                live::parts(view, old).find_map(|(it, _)| caveat_of_copies(&view.services, it))?;
+                live::parts(view, old).find_map(|(it, _)| view.services.caveat_of_copies(it))?;
             return Some(Finding::problem(
                 None::<String>,
                 format!("{what}: {copy}"),

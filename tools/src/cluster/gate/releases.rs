@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use confdb::internal::is_check;
+use confdb::resources::checks::is_check;
 use confdb::{Handle, Tree};
 
 use crate::cluster::backend::Inspect;

@@ -5,7 +5,7 @@ use std::time::{Duration, SystemTime};
 
 use client::corosync::CorosyncState;
 use client::picture::Picture;
-use client::{Connection, Error, Link, Map, Node, NodeState, Way};
+use client::{Connection, Error, Link, Map, Node, NodeState};
 
 use crate::cluster::NAME;
 use crate::cluster::host_report::{Daemon, PeerPath};
@@ -72,10 +72,14 @@ fn state(Picture { status, nodes }: Picture, release: String) -> Daemon {
 }
 
 /// The paths that the daemon has tested. No answer of a member that has just joined proves nothing.
-fn tested<'w>(paths: &'w [Way], links: &[Link], nodes: &[Node]) -> impl Iterator<Item = &'w Way> {
+fn tested<'w>(
+    paths: &'w [client::PeerPath],
+    links: &[Link],
+    nodes: &[Node],
+) -> impl Iterator<Item = &'w client::PeerPath> {
     let now = now() / 1000;
     let is_recent = move |since: i64| now.saturating_sub(since) < PATH_TEST;
-    let is_new = move |path: &Way| {
+    let is_new = move |path: &client::PeerPath| {
         let mut links = links.iter().filter(|link| link.way.node == path.node).peekable();
         let new = |link: &Link| link.outages == 0 && is_recent(link.since);
         // The node may have been configured, but absent, for a long time.
@@ -85,8 +89,8 @@ fn tested<'w>(paths: &'w [Way], links: &[Link], nodes: &[Node]) -> impl Iterator
     paths.iter().filter(move |path| path.answers || path.hears || !is_new(path))
 }
 
-fn peer_path(path: &Way, nodes: &[Node]) -> Option<PeerPath> {
-    let Way { node, answers, copies, unheard, fits, hears } = *path;
+fn peer_path(path: &client::PeerPath, nodes: &[Node]) -> Option<PeerPath> {
+    let client::PeerPath { node, answers, copies, unheard, fits, hears } = *path;
     let node = nodes.iter().find(|it| it.id == node)?.name.clone();
     Some(PeerPath { node, hears, answers, copies, unheard, fits })
 }

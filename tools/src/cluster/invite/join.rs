@@ -18,7 +18,7 @@ use crate::channel::{self, Token};
 use crate::cluster::command::Status;
 use crate::cluster::finding::Finding;
 use crate::cluster::flags::ChangeOptions;
-use crate::cluster::remote::link::{Hello, Kind, Link, Message, Verdict};
+use crate::cluster::remote::link::{Admission, Hello, Kind, Link, Message};
 use crate::cluster::remote::{Remote, hostname};
 use crate::cluster::{EXIT_PROBLEM, NAME, Session};
 
@@ -182,22 +182,22 @@ fn resolve(address: &str) -> io::Result<Vec<SocketAddr>> {
 
 /// Exchanges keys, and proves that this host has the token.
 fn handshake(stream: &TcpStream, token: &Token, hello: &Hello) -> Result<Link, Finding> {
-    let talk = || -> io::Result<(Option<Verdict>, Link)> {
+    let talk = || -> io::Result<(Option<Admission>, Link)> {
         let mut timed = Timed { stream, end: Instant::now() + HANDSHAKE_TIMEOUT };
         let mut keys = channel::connect(&mut timed, token)?;
         keys.sending.send(&mut timed, &serde_json::to_vec(hello)?)?;
         let mut verdict = [0];
         timed.read_exact(&mut verdict)?;
         let [verdict] = verdict;
-        Ok((Verdict::ALL.into_iter().find(|it| it.code() == verdict), Link::new(stream, keys)?))
+        Ok((Admission::ALL.into_iter().find(|it| it.code() == verdict), Link::new(stream, keys)?))
     };
     match talk() {
-        Ok((Some(Verdict::Welcome), link)) => Ok(link),
-        Ok((Some(Verdict::WrongToken), _)) => Err(Finding::new(
+        Ok((Some(Admission::Welcome), link)) => Ok(link),
+        Ok((Some(Admission::WrongToken), _)) => Err(Finding::new(
             "the token is wrong, or belongs to an earlier invitation",
             "copy the command that cluster invite has printed last on the member",
         )),
-        Ok((Some(Verdict::Busy), _)) => Err(Finding::new(
+        Ok((Some(Admission::Busy), _)) => Err(Finding::new(
             "another host is joining with this invitation",
             "wait until it has joined, then run cluster invite again on the member",
         )),

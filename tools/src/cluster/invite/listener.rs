@@ -12,7 +12,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use crate::channel::{self, Token};
-use crate::cluster::remote::link::{Hello, Link, Verdict};
+use crate::cluster::remote::link::{Admission, Hello, Link};
 
 /// Time for the key exchange and the first message.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -103,20 +103,20 @@ impl InvitationState {
     fn handshake(&self, stream: &TcpStream, address: IpAddr) -> io::Result<Option<Event>> {
         let mut timed = Timed { stream, end: Instant::now() + HANDSHAKE_TIMEOUT };
         let mut keys = channel::accept(&mut timed, &self.token)?;
-        let verdict = |verdict: Verdict| (&mut &*stream).write_all(&[verdict.code()]);
+        let verdict = |verdict: Admission| (&mut &*stream).write_all(&[verdict.code()]);
         let hello = match keys.receiving.receive(&mut timed) {
             Ok(hello) => serde_json::from_slice(&hello)?,
             Err(why) if why.kind() == ErrorKind::InvalidData => {
-                verdict(Verdict::WrongToken)?;
+                verdict(Admission::WrongToken)?;
                 return Ok(Some(Event::WrongToken(address)));
             }
             Err(why) => return Err(why),
         };
         if self.is_busy.swap(true, Ordering::AcqRel) {
-            verdict(Verdict::Busy)?;
+            verdict(Admission::Busy)?;
             return Ok(None);
         }
-        let link = verdict(Verdict::Welcome).and_then(|()| Link::new(stream, keys));
+        let link = verdict(Admission::Welcome).and_then(|()| Link::new(stream, keys));
         let link = link.inspect_err(|_| self.is_busy.store(false, Ordering::Release))?;
         Ok(Some(Event::Visitor(Box::new(Visitor { address, hello, link }))))
     }

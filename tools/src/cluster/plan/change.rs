@@ -5,7 +5,7 @@
 //! configuration, which all nodes apply or none.
 
 use confdb::Configuration;
-use confdb::internal::witness::Address;
+use confdb::witness::Address;
 use text::quote;
 
 use super::config::TWO_NODE_KEYS;

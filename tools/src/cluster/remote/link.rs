@@ -34,14 +34,14 @@ pub(in crate::cluster) struct Hello {
 
 /// Reply of the member to the first message: one byte, which is not encrypted.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(in crate::cluster) enum Verdict {
+pub(in crate::cluster) enum Admission {
     Welcome,
     WrongToken,
     /// Another host is joining with the same token.
     Busy,
 }
 
-impl Verdict {
+impl Admission {
     pub(in crate::cluster) const ALL: [Self; 3] = [Self::Welcome, Self::WrongToken, Self::Busy];
 
     pub(in crate::cluster) const fn code(self) -> u8 {

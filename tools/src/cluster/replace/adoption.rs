@@ -4,12 +4,11 @@
 //! `cluster-files adopt` and reboots. The machine records the progress, so any member can continue
 //! after a failure.
 
-use std::fs;
-use std::io;
 use std::path::PathBuf;
+use std::{fs, io};
 
-use api::Facts;
 use client::NodeState;
+use control::Facts;
 use text::quote;
 
 use super::machine::{self, Machine, Phase};

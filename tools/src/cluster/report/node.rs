@@ -13,8 +13,8 @@ use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, Zoned};
 use serde::{Deserialize, Serialize};
-use text::internal::password;
-use text::internal::secrets::Secrets;
+use text::password;
+use text::secrets::Secrets;
 
 use crate::cluster::{redact, source};
 use crate::loader::Environment;
@@ -157,9 +157,9 @@ pub(in crate::cluster) fn gather(
         files.add(name, &output(&line.replace("FROM", &from).replace("TO", &to)), &secrets);
     }
     let run_dir = environment.socket.parent().unwrap_or(Path::new("/"));
-    match api::internal::witness(run_dir) {
+    match control::witness(run_dir) {
         Ok(view) => files.add("witness.txt", &format!("{view:#?}\n"), &secrets),
-        Err(api::Unknown::NotRunning) => {}
+        Err(control::Unknown::NotRunning) => {}
         Err(why) => files.add("witness.txt", &format!("cluster-witness {why}\n"), &secrets),
     }
     for path in files_in(&log_dir(), |name| name.contains(".log")) {

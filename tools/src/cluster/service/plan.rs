@@ -116,7 +116,7 @@ pub(super) fn add(editor: &mut Editor, name: &str, parts: &Parts) -> Result<Serv
             let remedy = "add them to a service of their own";
             return Err(Finding::new("a vm has no other resources", remedy));
         }
-    } else if resources.iter().all(|it| confdb::internal::is_check(&it.kind)) {
+    } else if resources.iter().all(|it| confdb::resources::checks::is_check(&it.kind)) {
         let remedy = "name at least one: --ip, --fs, --systemd, --script or --resource";
         return Err(Finding::new(format!("{name} has no resources"), remedy));
     }
@@ -214,8 +214,9 @@ fn set_status_interval(
     let (tree, element) = (editor.tree(), service.require(editor.tree())?);
     let all =
         (service.kind == "vm").then_some(element).into_iter().chain(descendants(tree, element));
-    let has_status =
-        |it: &Handle| tree.name(*it) != "action" && !confdb::internal::is_check(tree.name(*it));
+    let has_status = |it: &Handle| {
+        tree.name(*it) != "action" && !confdb::resources::checks::is_check(tree.name(*it))
+    };
     let paths: Vec<String> = all.filter(has_status).map(|it| tree.path(it).to_string()).collect();
     for path in paths {
         let tree = editor.tree();

@@ -1,10 +1,9 @@
 //! `cluster service promote`: an operator's consent to the promotion of an instance that may have
 //! missed writes.
 
-use api::forecast::{Change, policy};
-use api::internal::{CONSENT, accepts_consent, is_primary};
-use api::{Facts, Operation, Phase};
 use confdb::load::Configuration;
+use control::forecast::{Change, policy};
+use control::{CONSENT, Facts, Operation, Phase};
 
 use super::options::Target;
 use crate::cluster::backend::Inspect;
@@ -23,7 +22,7 @@ pub(super) fn plan(
     let name = live::service_name(facts, &target.name)?;
     let name = live::whole(&name).replacen("clone:", "service:", 1);
     let refuse = |what: String| Finding::problem([facts.here()], what, gate::show_command(&name));
-    let primary = view.services.services().get(&name).filter(|_| is_primary(&view.services, &name));
+    let primary = view.services.services().get(&name).filter(|_| view.services.is_primary(&name));
     let Some(primary) = primary else {
         let what = format!("{} is no promotable clone", target.name);
         return Err(Finding::problem([facts.here()], what, gate::SHOW_SERVICES).into());
@@ -39,11 +38,12 @@ pub(super) fn plan(
         // The gate would take the reply to a consent for a refusal.
         let mut assumed = facts.clone();
         if let Ok(view) = &mut assumed.services {
-            *view = api::forecast::forecast(view, &[Change::Operate(consent.clone(), start)]).after;
+            *view =
+                control::forecast::forecast(view, &[Change::Operate(consent.clone(), start)]).after;
         }
         let start_it = [Change::Operate(name.clone(), start)];
         gate::check(cluster, &assumed, &start_it, target.options.force)?;
-        let is_guarded = accepts_consent(&view.services, node.id);
+        let is_guarded = view.services.accepts_consent(node.id);
         plan.steps.extend(is_guarded.then_some(Step::Operate(vec![consent], start)));
         plan.steps.push(Step::Attempt(vec![name.clone()], start));
     } else if primary.owner != Some(node.id) || primary.phase == Phase::Failed {
@@ -62,7 +62,7 @@ pub(in crate::cluster) fn announce_new_clones(
     new: &Configuration,
 ) -> Option<Step> {
     let view = facts.services.as_ref().ok().filter(|_| facts.picture.status.quorum.quorate)?;
-    let accepts = |node: u32| accepts_consent(&view.services, node);
+    let accepts = |node: u32| view.services.accepts_consent(node);
     if !accepts(view.me) || new.cluster.nodes.iter().all(|node| accepts(node.id.get())) {
         return None;
     }

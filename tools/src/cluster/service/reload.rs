@@ -1,8 +1,7 @@
 //! `cluster service reload`: lets the systemd units of a running service read their configuration
 //! again, without a restart.
 
-use api::Facts;
-use api::internal::resource_lists;
+use control::{Facts, resource_lists};
 
 use crate::cluster::command::{Checked, Plan, Step};
 use crate::cluster::condition::Condition;

@@ -3,11 +3,11 @@
 //! A request that `rgmanager` would refuse is refused before any change. The closing line shows the
 //! service, and all others that the request has affected.
 
-use api::forecast::Change;
-use api::internal::{
-    checks_text, is_primary, primary_of, recent_restarts, resource_lists, restarts_text,
+use control::forecast::Change;
+use control::{
+    Facts, Goal, Operation, Phase, ServiceRecord, ServiceView, checks_text, resource_lists,
+    restarts_text,
 };
-use api::{Facts, Goal, Operation, Phase, ServiceRecord, ServiceView};
 use health::duration;
 use jiff::Timestamp;
 use serde_json::json;
@@ -81,7 +81,7 @@ pub(in crate::cluster) fn plan(
         Verb::Freeze => !it.frozen,
         Verb::Unfreeze => it.frozen,
     };
-    let primary = primary_of(&view.services, &name).filter(|_| is_clone && verb == Verb::Restart);
+    let primary = view.services.primary_of(&name).filter(|_| is_clone && verb == Verb::Restart);
     let names = in_order(view, parts(view, &name).filter(is_needed), primary);
     let changes = Vec::from_iter(names.iter().map(|it| Change::Operate(it.clone(), operation)));
     let effects = gate::check(cluster, facts, &changes, force)?;
@@ -209,7 +209,7 @@ impl Session<'_, '_, '_> {
         let mut services = assessment.services.unwrap_or_default();
         if let Some(name) = &name {
             // A primary is shown with the instances of its clone.
-            let short = name.strip_prefix("service:").filter(|_| is_primary(&view.services, name));
+            let short = name.strip_prefix("service:").filter(|_| view.services.is_primary(name));
             let clone = short.map_or_else(|| name.clone(), |it| format!("clone:{it}"));
             services.retain(|it| it.name == *name || whole(&it.name) == clone);
             services.sort_by_key(|it| it.name != *name);
@@ -224,7 +224,7 @@ impl Session<'_, '_, '_> {
             let (checks, restarts) =
                 (checks_text(view, &service.name), restarts_text(view, &service.name, now));
             object["checks"] = json!(checks);
-            object["recent_restarts"] = json!(recent_restarts(&view.services, &service.name, now));
+            object["recent_restarts"] = json!(view.services.recent_restarts(&service.name, now));
             let resources = resources.get(whole(&service.name));
             object["resources"] = json!(resources);
             objects.push(object);

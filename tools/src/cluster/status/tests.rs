@@ -1,5 +1,5 @@
 use client::{Connection, HistoryEvent};
-use health::internal::{Precondition, Wait};
+use health::{Precondition, Wait};
 
 use super::*;
 use crate::cman::managers::FenceRecord;
@@ -57,7 +57,7 @@ fn shown(view: &ClusterView) -> String {
     };
     let waits = [("service:www".to_owned(), wait)].into();
     let more = MoreFacts { waits, ..MoreFacts::default() };
-    let problems = health::internal::problems(&view.facts(), &more);
+    let problems = health::problems(&view.facts(), &more);
     text(Some(view), &problems, Screen::default(), &TimeZone::UTC, NOW)
 }
 
@@ -186,7 +186,7 @@ fn a_large_cluster_shows_all_services_and_the_rest_on_one_screen() {
 #[test]
 fn without_a_daemon_the_problem_is_shown() {
     let facts = Facts { away: Some(("gone", None)), ..Facts::default() };
-    let problems = health::internal::problems(&facts, &MoreFacts::default());
+    let problems = health::problems(&facts, &MoreFacts::default());
     assert_eq!(object(None, &problems, false)["problems"][0]["code"], "daemon_down");
     let text = text(None, &problems, Screen::default(), &TimeZone::UTC, NOW);
     let expected = "PROBLEM the cluster daemon of this node does not answer\n        gone\n        \

@@ -397,6 +397,6 @@ fn disable_does_not_confirm_a_stop_that_fails_during_the_command() {
     let (remote, mut out) = (Remote::new("false", false, []), Vec::new());
     let options = StepOptions { dry_run: false, seconds: 15 };
     assert_ne!(Steps::new(&model, &remote, options, &mut out).carry_out(plan).status, 0);
-    assert_eq!(record().phase, api::Phase::Failed);
+    assert_eq!(record().phase, control::Phase::Failed);
     assert_eq!(model.command(Typed::Service(name, Verb::Disable), u32::MAX).0.status, 0);
 }

@@ -4,8 +4,8 @@
 //! the old witness or the new one. The old one is cleaned up only when the new one votes.
 
 use confdb::Configuration;
-use confdb::internal::witness::{Address, Kind};
 use confdb::load::configuration;
+use confdb::witness::{Address, Kind};
 
 use super::record::Voters;
 use super::store::{self, Store};

@@ -4,8 +4,8 @@
 use std::path::Path;
 
 use confdb::Configuration;
-use confdb::internal::witness::Address;
 use confdb::load::configuration;
+use confdb::witness::Address;
 
 use super::change::Switch;
 use super::store::attributes;

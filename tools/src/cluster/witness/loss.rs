@@ -1,9 +1,9 @@
 //! `cluster witness accept-loss`: an operator's consent that a node continues although it is not
 //! current. It needs no quorum.
 
-use api::internal::vote::{Health, Request, Standing, VOTE, View};
 use clap::Args;
 use confdb::Configuration;
+use control::vote::{Health, Request, Standing, VOTE, WitnessView};
 
 use super::record::{self, Lack};
 use super::store;
@@ -116,7 +116,7 @@ fn hosts_ahead(here: &Host, conf: &Configuration) -> Result<Option<Vec<String>>,
 
 /// Whether the peer that uses another store is known to be absent. A member still reaches that
 /// store, even if its cluster-witness does not run now. `members` is `None` without a daemon.
-fn is_split_from_absent(view: &View, members: Option<&[u32]>) -> bool {
+fn is_split_from_absent(view: &WitnessView, members: Option<&[u32]>) -> bool {
     let Health::Split(peer) = &view.health else { return false };
     members.is_some_and(|it| !it.contains(peer)) && !view.identities.contains_key(peer)
 }
@@ -144,11 +144,11 @@ mod tests {
 
     #[test]
     fn a_split_is_overridden_only_if_the_other_side_is_known_to_be_absent() {
-        let split = View { health: Health::Split(2), ..View::default() };
+        let split = WitnessView { health: Health::Split(2), ..WitnessView::default() };
         assert!(is_split_from_absent(&split, Some(&[1])));
         assert!(!is_split_from_absent(&split, Some(&[1, 2])));
         assert!(!is_split_from_absent(&split, None));
-        let connected = View { identities: [(2, 20)].into(), ..split };
+        let connected = WitnessView { identities: [(2, 20)].into(), ..split };
         assert!(!is_split_from_absent(&connected, Some(&[1])));
     }
 }

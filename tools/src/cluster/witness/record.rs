@@ -5,10 +5,9 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use api::Unknown;
-use api::internal::ask_witness;
-use api::internal::vote::{Health, Request, Standing, VOTE, View};
-use confdb::internal::witness::Address;
+use confdb::witness::Address;
+use control::vote::{Health, Request, Standing, VOTE, WitnessView};
+use control::{Unknown, ask_witness};
 
 use crate::cluster::command::Step;
 use crate::cluster::finding::Finding;
@@ -68,19 +67,19 @@ impl Lack {
 }
 
 /// Sends a request to the program of this host.
-pub(in crate::cluster) fn ask(request: &Request) -> Result<View, Unknown> {
+pub(in crate::cluster) fn ask(request: &Request) -> Result<WitnessView, Unknown> {
     let socket = Environment::from_env().socket;
     ask_witness(socket.parent().unwrap_or(Path::new("/")), request, REPLY_TIMEOUT)
 }
 
 /// The view of this host after a new access to the witness.
-pub(in crate::cluster) fn probe() -> Result<View, String> {
+pub(in crate::cluster) fn probe() -> Result<WitnessView, String> {
     ask(&Request::Probe).map_err(|why| format!("cluster-witness {why}"))
 }
 
 /// The view of a node that reaches the witness with this address.
-fn view_of(remote: &Remote, node: &str, address: &Address) -> Result<View, Lack> {
-    let reply = match Question::Witness.send::<Result<View, String>>(remote, node) {
+fn view_of(remote: &Remote, node: &str, address: &Address) -> Result<WitnessView, Lack> {
+    let reply = match Question::Witness.send::<Result<WitnessView, String>>(remote, node) {
         Ok(Some(reply)) => reply,
         Ok(None) => Err("it has an older release".to_owned()),
         Err(why) => Err(format!("its view of the witness is unknown: {}", why.cause())),
@@ -89,7 +88,7 @@ fn view_of(remote: &Remote, node: &str, address: &Address) -> Result<View, Lack>
     if view.url.as_ref() == Some(&address.url) { working(view) } else { Err(Lack::Undecided) }
 }
 
-pub(super) fn working(view: View) -> Result<View, Lack> {
+pub(super) fn working(view: WitnessView) -> Result<WitnessView, Lack> {
     match view.health {
         Health::Working => Ok(view),
         Health::Unknown => Err(Lack::Undecided),
@@ -101,7 +100,7 @@ pub(super) fn working(view: View) -> Result<View, Lack> {
 
 /// Checks that the node of a view votes, and that the record lists the copies of its ring. Returns
 /// their node ids.
-fn current(view: &View) -> Result<BTreeSet<u32>, Lack> {
+fn current(view: &WitnessView) -> Result<BTreeSet<u32>, Lack> {
     let own = view.claims.get(VOTE).ok_or(Lack::Undecided)?;
     match own.standing {
         Standing::Granted if view.votes => {}
@@ -116,7 +115,7 @@ fn current(view: &View) -> Result<BTreeSet<u32>, Lack> {
 }
 
 /// Checks that the record has the present key, and lists this number of members.
-fn complete(view: &View, members: usize) -> Result<(), Lack> {
+fn complete(view: &WitnessView, members: usize) -> Result<(), Lack> {
     if current(view)?.len() != members {
         return Err(Lack::OtherCopies);
     }
@@ -199,7 +198,7 @@ impl Voters {
 
 #[cfg(test)]
 mod tests {
-    use api::internal::vote::{Claim, ClaimState};
+    use control::vote::{Claim, ClaimState};
 
     use super::*;
 
@@ -207,22 +206,22 @@ mod tests {
     fn a_record_is_complete_only_with_the_present_copies_and_key() {
         let claim = |second| Claim { term: 1, copies: [(1, 10), (2, second)].into() };
         let own = ClaimState { claim: claim(20), standing: Standing::Granted, is_missing: false };
-        let good = View {
+        let good = WitnessView {
             votes: true,
             is_key_current: true,
             claims: [(VOTE.to_owned(), own.clone())].into(),
             recorded: [(VOTE.to_owned(), claim(20))].into(),
-            ..View::default()
+            ..WitnessView::default()
         };
         assert_eq!(complete(&good, 2), Ok(()));
         assert_eq!(complete(&good, 3), Err(Lack::OtherCopies));
-        let with = |own| View { claims: [(VOTE.to_owned(), own)].into(), ..good.clone() };
+        let with = |own| WitnessView { claims: [(VOTE.to_owned(), own)].into(), ..good.clone() };
         let outdated = Standing::Outdated(claim(21).copies);
         let replaced = [(VOTE.to_owned(), claim(21))].into();
         for (view, lack) in [
-            (View { is_key_current: false, ..good.clone() }, Lack::OldKey),
-            (View { votes: false, ..good.clone() }, Lack::Undecided),
-            (View { recorded: replaced, ..good.clone() }, Lack::OtherCopies),
+            (WitnessView { is_key_current: false, ..good.clone() }, Lack::OldKey),
+            (WitnessView { votes: false, ..good.clone() }, Lack::Undecided),
+            (WitnessView { recorded: replaced, ..good.clone() }, Lack::OtherCopies),
             (with(ClaimState { is_missing: true, ..own.clone() }), Lack::OtherCopies),
             (with(ClaimState { standing: outdated, ..own.clone() }), Lack::Outdated),
         ] {

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use confdb::Configuration;
 use confdb::cluster::ring::Key;
-use confdb::internal::witness::{Address, Kind};
+use confdb::witness::{Address, Kind};
 
 use super::vote;
 use crate::cluster::command::Step;
@@ -229,7 +229,7 @@ pub(in crate::cluster) fn prove_join(
 
 /// The address of the witness of a configuration, unless that is `corosync-qnetd`.
 pub(in crate::cluster) fn address(conf: &Configuration) -> Option<Address> {
-    confdb::internal::witness::of(&conf.tree)
+    confdb::witness::of(&conf.tree)
 }
 
 /// The attributes of the element `witness`.

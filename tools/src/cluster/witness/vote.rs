@@ -1,6 +1,6 @@
 //! Starts and stops `cluster-witness vote` on the nodes.
 
-use confdb::internal::witness::{Address, Kind};
+use confdb::witness::{Address, Kind};
 
 use super::store;
 use crate::cluster::command::Step;

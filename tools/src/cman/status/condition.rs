@@ -3,12 +3,11 @@
 
 use std::path::Path;
 
-use api::Managers;
-use api::internal::Witness;
 use client::Connection;
 pub(in crate::cman) use client::picture::Condition;
 use client::picture::Picture;
-use health::internal::{Code, CodedProblem};
+use control::{Managers, Witness};
+use health::{Code, CodedProblem};
 use serde_json::{Value, json};
 
 /// The condition, to explain a timeout. `None` if the cluster is healthy or the daemon does not

@@ -7,7 +7,7 @@ const LISTING2: &str = include_str!("../../../../confdb/src/load/testdata/listin
 const LISTING3: &str = include_str!("../../../../confdb/src/load/testdata/listing3.conf");
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Verdict {
+enum Validity {
     /// Exit status 0.
     Good,
     /// Exit status 3.
@@ -16,16 +16,16 @@ enum Verdict {
     NoXml,
 }
 
-use Verdict::{Bad, Good, NoXml};
+use Validity::{Bad, Good, NoXml};
 
 /// A part of Listing 1, and its replacement.
 type Change = (&'static str, &'static str);
 
 /// A different verdict with its reason.
-type Ours = Option<(Verdict, &'static str)>;
+type Ours = Option<(Validity, &'static str)>;
 
 /// File name, changes to Listing 1, verdict of CMAN, and a different verdict if there is one.
-type Row = (&'static str, &'static [Change], Verdict, Ours);
+type Row = (&'static str, &'static [Change], Validity, Ours);
 
 const VERSION: &str = "config_version=\"5\"";
 const CMAN: &str = "<cman two_node=\"1\" expected_votes=\"1\"/>";
@@ -179,7 +179,7 @@ const CHANGED: &[Row] = &[
 ];
 
 /// Test files that are not based on Listing 1.
-const OTHERS: &[(&str, &str, Verdict, Ours)] = &[
+const OTHERS: &[(&str, &str, Validity, Ours)] = &[
     ("empty", "", NoXml, None),
     ("noclusternodes", "<cluster name=\"x\" config_version=\"1\"/>\n", Bad, None),
     (
@@ -198,7 +198,7 @@ const OTHERS: &[(&str, &str, Verdict, Ours)] = &[
 ];
 
 #[track_caller]
-fn judged(name: &str, text: &str, reference: Verdict, ours: Ours) {
+fn judged(name: &str, text: &str, reference: Validity, ours: Ours) {
     let scratch = Scratch::with(text);
     let line = format!("-f {}", scratch.conf().display());
     let found = run_tool(run, &environment(&scratch), &line);

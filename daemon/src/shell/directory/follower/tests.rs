@@ -39,10 +39,10 @@ fn only_the_polling_node_proposes_newer_versions() {
 #[test]
 fn older_and_equal_versions_are_never_proposed() {
     let mut follower = follower(true);
-    assert_eq!(follower.found(edition(5), edition(5), true), Verdict::default());
+    assert_eq!(follower.found(edition(5), edition(5), true), Reaction::default());
     let older = follower.found(edition(4), edition(5), true);
     assert!(!older.propose && older.line.is_some());
-    assert_eq!(follower.found(edition(4), edition(5), true), Verdict::default(), "logged once");
+    assert_eq!(follower.found(edition(4), edition(5), true), Reaction::default(), "logged once");
     let other = Edition { digest: Digest::of(b"other"), ..edition(5) };
     let other = follower.found(other, edition(5), true);
     assert!(!other.propose && other.line.is_some());
@@ -62,7 +62,7 @@ fn a_directory_failure_and_its_recovery_are_logged_once() {
     assert!(follower.failed("a: wrong password", false).is_some(), "another error");
     let back = texts(follower.found(edition(5), edition(5), true).line).expect("a message");
     assert!(back.contains("answers"), "{back}");
-    assert_eq!(follower.found(edition(5), edition(5), true), Verdict::default());
+    assert_eq!(follower.found(edition(5), edition(5), true), Reaction::default());
     assert!(follower.failed("a: wrong password", false).is_some(), "anew");
 }
 
@@ -93,7 +93,7 @@ fn a_refused_version_is_proposed_again_with_backoff() {
     assert_eq!(proposed, expected);
     assert!(follower.found(edition(7), edition(5), true).propose, "no backoff for another text");
     follower.taken();
-    assert_eq!(follower.found(edition(7), edition(7), true), Verdict::default());
+    assert_eq!(follower.found(edition(7), edition(7), true), Reaction::default());
 }
 
 #[test]

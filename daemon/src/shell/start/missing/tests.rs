@@ -53,11 +53,10 @@ fn startup_waits_for_a_name_to_resolve_if_other_settings_are_valid() {
 }
 
 #[test]
+#[ignore = "a network address"]
 fn a_former_node_waits_for_its_name_or_address_at_startup() {
     let nodes = ["198.51.100.1", "198.51.100.2"];
-    if !kit::need(!host_addresses::addresses().is_empty(), "give this host a network address") {
-        return;
-    }
+    kit::need(!host_addresses::addresses().is_empty(), "give this host a network address");
     let (error, dir) = start("stranger", nodes, &[]);
     assert!(matches!(error, StartError::Local(LocalError::Unknown { .. })), "{error}");
     let two = NodeId::new(2).expect("not zero");

@@ -1,4 +1,4 @@
-use quorum::{DecidingRule, Verdict, Votes};
+use quorum::{DecidingRule, Tally, Votes};
 use totem::{Evidence, RingId, RingSeq};
 
 use super::super::super::api::nodes::Departure;
@@ -21,7 +21,7 @@ fn event(seq: u64, members: &[u32], joined: &[u32], left: &[u32]) -> MembershipE
         members: set(members),
         joined: set(joined),
         left: left.iter().map(silent).collect(),
-        verdict: Verdict {
+        verdict: Tally {
             quorate: true,
             present,
             needed,

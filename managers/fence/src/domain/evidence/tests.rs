@@ -1,6 +1,6 @@
 use super::{Domain, Evidence};
 use crate::domain::{
-    Call, Command, FenceAttempt, FenceReason, Host, Proof, RULES, Report, Seen, Verdict,
+    Call, Command, FenceAttempt, FenceReason, Host, Proof, RULES, Report, RoundResult, Seen,
 };
 
 /// Fence domain with two nodes. All daemons support the new rules.
@@ -65,7 +65,7 @@ fn fencing_of_an_earlier_incarnation_is_no_evidence() {
     report(&mut domain, &[1], false);
     let shooting = domain.duty(1).orders[0].shooting;
     assert_eq!(shooting, FenceAttempt { victim: 2, incarnation: 1, attempt: 0 });
-    let verdict = Verdict { stopped: true, method: "power".into(), words: String::new() };
+    let verdict = RoundResult { stopped: true, method: "power".into(), words: String::new() };
     let call = Call { shooting, number: 0, gives: false };
     domain.on_command(1, Command::Begin(call));
     domain.on_command(1, Command::End { shooting, verdict, at: 3, millis: 1 });
@@ -89,7 +89,7 @@ fn a_fencing_that_ends_after_the_return_of_an_unknown_node_does_not_cover_its_ne
         let call = Call { shooting, number: 0, gives: false };
         domain.on_command(1, Command::Begin(call));
         report(&mut domain, &[1, 2], false);
-        let verdict = Verdict { stopped: true, method: "power".into(), words: String::new() };
+        let verdict = RoundResult { stopped: true, method: "power".into(), words: String::new() };
         domain.on_command(1, Command::End { shooting, verdict, at: 3, millis: 1 });
         report(&mut domain, &[1], false);
         domain.on_command(1, Command::Guard { node: 2, boot: "second".to_owned() });
@@ -360,7 +360,7 @@ fn a_fencing_does_not_cover_a_boot_that_became_known_after_it_began() {
         domain.on_command(1, Command::Begin(Call { shooting, number: 0, gives: false }));
         report(&mut domain, &[1, 2], false);
         report(&mut domain, &[1], false);
-        let verdict = Verdict { stopped: true, method: "bmc".into(), words: String::new() };
+        let verdict = RoundResult { stopped: true, method: "bmc".into(), words: String::new() };
         let end = Command::End { shooting, verdict, at: 5, millis: 1 };
         let is_unknown = domain.nodes()[&2].boot.is_empty();
         for (order, old_rules_cover) in [([&guard, &end], true), ([&end, &guard], is_unknown)] {

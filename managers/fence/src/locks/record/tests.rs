@@ -1,11 +1,11 @@
-use super::{Record, grant, is_running, is_valid, running, store_number, stored_number};
+use super::{HolderFile, grant, is_running, is_valid, running, store_number, stored_number};
 use crate::locks::table::Request;
 
 #[test]
 fn a_record_lasts_as_long_as_its_process() {
     let scratch = tempfile::tempdir().unwrap();
     let dir = scratch.path();
-    let record = Record::create(dir, "one").unwrap();
+    let record = HolderFile::create(dir, "one").unwrap();
     let request = Request { id: "one".to_owned(), ..Request::default() };
     assert!(is_running(dir, "one") && running(dir).is_empty(), "it is not granted yet");
     grant(dir, &request, 7).unwrap();
@@ -18,7 +18,7 @@ fn a_record_lasts_as_long_as_its_process() {
 fn a_process_group_counts_without_the_inherited_file() {
     let scratch = tempfile::tempdir().unwrap();
     let dir = scratch.path();
-    let mut record = Record::create(dir, "one").unwrap();
+    let mut record = HolderFile::create(dir, "one").unwrap();
     let group = rustix::process::getpgrp().as_raw_nonzero().get();
     record.add_group(u32::try_from(group).unwrap()).unwrap();
     drop(record);

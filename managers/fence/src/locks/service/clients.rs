@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use common::replica::Standing;
+use runtime::replica::Standing;
 use tokio::sync::watch;
 
 use super::Service;

@@ -1,6 +1,6 @@
 use std::collections::BTreeMap;
 
-use common::replica::Shared;
+use runtime::replica::Shared;
 
 use super::{Command, Report, Request, Table};
 

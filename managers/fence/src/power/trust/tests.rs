@@ -2,7 +2,7 @@ use std::fs;
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::Path;
 
-use confdb::internal::off::{self, AGENTS, OPTIONS, Off};
+use confdb::cluster::fencing::off::{self, AGENTS, OPTIONS, Off};
 
 use super::Trust;
 use crate::plan::{Device, Method, NodePlan};
@@ -10,8 +10,8 @@ use crate::plan::{Device, Method, NodePlan};
 const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/fencing.md");
 const VIRSH: &str = "/usr/sbin/fence_virsh";
 
-fn are_installed() -> bool {
-    kit::need(Path::new(VIRSH).exists(), "apt-get install fence-agents")
+fn need_agents() {
+    kit::need(Path::new(VIRSH).exists(), "apt-get install fence-agents");
 }
 
 /// The reason why `trust_status` is ignored for a node with one method for each agent.
@@ -30,10 +30,9 @@ async fn refusal(agents: &[&Path]) -> Option<String> {
 }
 
 #[test]
+#[ignore = "package fence-agents"]
 fn every_installed_agent_has_a_row() {
-    if !are_installed() {
-        return;
-    }
+    need_agents();
     let files = fs::read_dir("/usr/sbin").unwrap().map(|entry| entry.unwrap().file_name());
     let mut names: Vec<String> = files.map(|name| name.to_string_lossy().into_owned()).collect();
     names.retain(|name| {
@@ -56,10 +55,9 @@ fn every_installed_agent_has_a_row() {
 }
 
 #[tokio::test]
+#[ignore = "package fence-agents"]
 async fn an_agent_is_recognized_under_another_name() {
-    if !are_installed() {
-        return;
-    }
+    need_agents();
     let dir = tempfile::tempdir().unwrap();
     let path = |name: &str| dir.path().join(name);
     let script = |name: &str, text: &str| {

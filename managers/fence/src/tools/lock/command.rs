@@ -28,7 +28,7 @@ use crate::locks::KILL_DELAY;
 use crate::locks::cgroup::Cgroup;
 use crate::locks::control::State;
 use crate::locks::processes::{Processes, has_own_proc};
-use crate::locks::record::Record;
+use crate::locks::record::HolderFile;
 
 /// Interval for repeating SIGKILL, for processes that were forked in the meantime.
 const KILL_INTERVAL: Duration = Duration::from_millis(200);
@@ -38,7 +38,7 @@ const EXIT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A running command.
 pub(super) struct Job<'r> {
-    record: &'r Record,
+    record: &'r HolderFile,
     /// The first process or its keeper, and the exit status once the command has ended.
     first: Option<Pid>,
     pub(super) status: Option<u8>,
@@ -54,7 +54,7 @@ pub(super) struct Job<'r> {
 pub(super) async fn supervise(
     options: &Options,
     number: u64,
-    mut record: Record,
+    mut record: HolderFile,
     follower: &mut Follower,
     signals: &mut Signals,
 ) -> u8 {
@@ -107,7 +107,7 @@ impl<'r> Job<'r> {
     fn start_keeper(
         words: &[OsString],
         variables: &[(&str, String)],
-        record: &'r Record,
+        record: &'r HolderFile,
     ) -> io::Result<Self> {
         let exits = unix::signal(SignalKind::child())?;
         set_child_subreaper(Some(getpid()))?;
@@ -120,7 +120,7 @@ impl<'r> Job<'r> {
     pub(super) fn start(
         words: &[OsString],
         variables: &[(&str, String)],
-        record: &'r mut Record,
+        record: &'r mut HolderFile,
     ) -> io::Result<Self> {
         let mut words = words.iter();
         let mut command = Command::new(words.next().ok_or(ErrorKind::NotFound)?);

@@ -19,7 +19,7 @@ use tokio::net::unix::pipe;
 
 use super::command::{Job, not_started};
 use super::{NAME, Signals};
-use crate::locks::record::Record;
+use crate::locks::record::HolderFile;
 
 /// First argument of a keeper. The record, the number of a pipe for the exit status, and the
 /// command follow.
@@ -30,7 +30,7 @@ pub(super) const FLAG: &str = "--as-keeper";
 pub(super) fn spawn(
     words: &[OsString],
     variables: &[(&str, String)],
-    record: &Record,
+    record: &HolderFile,
 ) -> io::Result<(u32, pipe::Receiver)> {
     let (reader, writer) = io::pipe()?;
     let status = pipe::Receiver::from_owned_fd(reader.into())?;
@@ -51,7 +51,7 @@ async fn keep(record: &OsString, pipe: &OsString, words: &[OsString]) -> io::Res
     let pipe: RawFd = pipe.to_string_lossy().parse().map_err(io::Error::other)?;
     let mut parent = Some(File::options().write(true).open(format!("/proc/self/fd/{pipe}"))?);
     close(pipe)?;
-    let (mut record, mut signals) = (Record::keep(record.into())?, Signals::new()?);
+    let (mut record, mut signals) = (HolderFile::keep(record.into())?, Signals::new()?);
     let id = record.id.clone();
     let mut job = Job::start(words, &[], &mut record)?;
     detach(&id);

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use super::note::Note;
 use super::{AGENT_OUTPUT, HostPaths};
-use crate::domain::{Record, Work};
+use crate::domain::{FenceRecord, Work};
 use crate::shell::control::{Answer, Asker, ControlRequest, View};
 use crate::tools::connect;
 
@@ -88,7 +88,7 @@ impl UnderWay {
         let mut domain = Domain::follow(&self.paths.run_dir, Instant::now() + limit + MARGIN);
         let mut last = self.work;
         while let Some(view) = domain.next() {
-            if let Some(Record { stopped, words, .. }) = self.record(&view) {
+            if let Some(FenceRecord { stopped, words, .. }) = self.record(&view) {
                 if verbose && !stopped {
                     words.lines().try_for_each(|line| writeln!(err, "{AGENT_OUTPUT}{line}"))?;
                 }
@@ -108,10 +108,11 @@ impl UnderWay {
     }
 
     /// The result that the domain has recorded since the request.
-    fn record<'v>(&self, view: &'v View) -> Option<&'v Record> {
+    fn record<'v>(&self, view: &'v View) -> Option<&'v FenceRecord> {
         // After a partition, the history may have the fencing of an earlier incarnation.
         let node = view.domain.nodes().get(&self.node)?;
-        let is_valid = |record: &Record| !record.stopped || self.before.acting || node.is_safe();
+        let is_valid =
+            |record: &FenceRecord| !record.stopped || self.before.acting || node.is_safe();
         let known = self.before.domain.history();
         let mut new = view.domain.history().iter().filter(|record| !known.contains(record));
         new.rfind(|record| record.victim == self.node && is_valid(record))

@@ -26,7 +26,7 @@ impl Note {
     /// `None` if another process fences the node, or if the file cannot be written: then a `fenced`
     /// that restarts fences the node again.
     pub(crate) fn new(run_dir: &Path, node: u32, incarnation: u64) -> Option<Self> {
-        let mut file = host::internal::file::open_lock(&path(run_dir, node)).ok()?;
+        let mut file = os::file::open_lock(&path(run_dir, node)).ok()?;
         flock(&file, FlockOperation::NonBlockingLockExclusive).ok()?;
         file.set_len(0).and_then(|()| writeln!(file, "{incarnation}")).ok()?;
         Some(Self(file))

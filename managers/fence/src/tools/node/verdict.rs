@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 /// Value of the field `verdict`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Verdict {
+pub enum FenceOutcome {
     Success,
     /// The devices reported success, but the node still runs: they control another machine.
     StillMember,
@@ -16,13 +16,13 @@ pub enum Verdict {
     Failed,
 }
 
-impl Verdict {
+impl FenceOutcome {
     /// Reads the output of a `fence_node --json` that has exited with an error.
     #[must_use]
     pub fn of_failure(output: &str) -> Self {
         #[derive(Deserialize)]
         struct Output {
-            verdict: Option<Verdict>,
+            verdict: Option<FenceOutcome>,
             result: String,
         }
         match serde_json::from_str(output) {
@@ -40,7 +40,7 @@ impl Verdict {
 
 #[cfg(test)]
 mod tests {
-    use super::Verdict;
+    use super::FenceOutcome;
 
     #[test]
     fn the_output_of_every_release_is_understood() {
@@ -48,14 +48,17 @@ mod tests {
         for (output, expected) in [
             (
                 r#"{"verdict":"still_member","result":"other words"}"#.to_owned(),
-                Verdict::StillMember,
+                FenceOutcome::StillMember,
             ),
-            (r#"{"verdict":"new_kind","result":"other words"}"#.to_owned(), Verdict::Failed),
-            (format!(r#"{{"result":"{still}"}}"#), Verdict::StillMember),
-            (format!(r#"{{"result":"failed","asked":[{{"words":"{still}"}}]}}"#), Verdict::Failed),
-            (String::new(), Verdict::Failed),
+            (r#"{"verdict":"new_kind","result":"other words"}"#.to_owned(), FenceOutcome::Failed),
+            (format!(r#"{{"result":"{still}"}}"#), FenceOutcome::StillMember),
+            (
+                format!(r#"{{"result":"failed","asked":[{{"words":"{still}"}}]}}"#),
+                FenceOutcome::Failed,
+            ),
+            (String::new(), FenceOutcome::Failed),
         ] {
-            assert_eq!(Verdict::of_failure(&output), expected, "{output}");
+            assert_eq!(FenceOutcome::of_failure(&output), expected, "{output}");
         }
     }
 }

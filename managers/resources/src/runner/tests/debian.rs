@@ -6,21 +6,20 @@ use std::path::Path;
 use super::Lab;
 use crate::runner::{Host, Outcome};
 
-/// Uses the agents of this machine. `None` if there are none, or without root privileges.
-fn lab(name: &str) -> Option<Lab> {
+/// Uses the agents of this machine.
+fn lab(name: &str) -> Lab {
     let dir = std::env::temp_dir().join(format!("resources-{}-{name}", std::process::id()));
     let host = Host { work: dir.join("work"), ..Host::default() };
     let agent = host.folders.ocf.join("resource.d/heartbeat/Dummy");
     let is_root = rustix::process::geteuid().is_root();
-    if !kit::need(agent.is_file() && is_root, "apt install resource-agents, and run as root") {
-        return None;
-    }
-    Some(Lab::of(dir, host))
+    kit::need(agent.is_file() && is_root, "apt install resource-agents, and run as root");
+    Lab::of(dir, host)
 }
 
 #[tokio::test]
+#[ignore = "root"]
 async fn an_ocf_agent_runs_unchanged() {
-    let Some(lab) = lab("dummy") else { return };
+    let lab = lab("dummy");
     let state = lab.dir.join("state");
     let service = lab
         .service(&format!("<ocf type=\"heartbeat:Dummy\" state=\"{}\"/>", state.display()))
@@ -32,8 +31,9 @@ async fn an_ocf_agent_runs_unchanged() {
 }
 
 #[tokio::test]
+#[ignore = "root"]
 async fn stopping_a_file_system_kills_processes_that_use_it() {
-    let Some(lab) = lab("mount") else { return };
+    let lab = lab("mount");
     let (source, target) = (lab.dir.join("source"), lab.dir.join("target"));
     fs::create_dir(&source).unwrap();
     fs::create_dir(&target).unwrap();
@@ -53,8 +53,9 @@ async fn stopping_a_file_system_kills_processes_that_use_it() {
 
 /// An operator has a shell in the mount point, and `force_unmount` is off.
 #[tokio::test]
+#[ignore = "root"]
 async fn users_of_a_busy_mount_are_reported() {
-    let Some(lab) = lab("busy") else { return };
+    let lab = lab("busy");
     let (source, target) = (lab.dir.join("source"), lab.dir.join("target"));
     fs::create_dir(&source).unwrap();
     fs::create_dir(&target).unwrap();
@@ -78,8 +79,9 @@ async fn users_of_a_busy_mount_are_reported() {
 
 /// A loop device without blocks fails no read, so the device node is replaced by one of no disk.
 #[tokio::test]
+#[ignore = "root"]
 async fn a_mounted_cluster_file_system_does_not_start_without_its_disk() {
-    let Some(lab) = lab("lost-disk") else { return };
+    let lab = lab("lost-disk");
     let run = |line: &str| {
         let mut shell = std::process::Command::new("sh");
         let output = shell.args(["-ec", line]).current_dir(&lab.dir).output().unwrap();
@@ -101,11 +103,11 @@ async fn a_mounted_cluster_file_system_does_not_start_without_its_disk() {
 
 /// The script stays when the package is removed, or arrives with the files of another node.
 #[tokio::test]
+#[ignore = "root"]
 async fn the_init_script_of_a_missing_package_is_no_running_service() {
     for name in ["nginx", "ssh", "slapd"] {
         let script = fs::read_to_string(format!("/etc/init.d/{name}"));
         let script = kit::need_ok(script.map_err(|_| format!("install the package of {name}")));
-        let Some(script) = script else { continue };
         let lab = Lab::new(&format!("orphan-{name}"));
         lab.program(name, &script.replace("/usr/sbin/", "/nonexistent/"));
         let file = lab.dir.join(name);

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::{Lab, failed};
-use crate::internal::{Primary, is_promoted};
+use crate::Primary;
 use crate::order::Layout;
 use crate::plan::{FailureScope, Plan, Service};
 use crate::runner::{Outcome, Runner};
@@ -245,9 +245,9 @@ async fn a_primary_that_was_promoted_by_hand_counts_after_its_next_check() {
                  <action name=\"status\" interval=\"10\"/></ocf></clone>";
     let primary = services(&lab, clone).await.remove(1);
     std::fs::write(lab.dir.join("role"), "8").unwrap();
-    assert!(!is_promoted(&lab.runner, &primary));
+    assert!(!lab.runner.is_promoted(&primary));
     lab.runner.check(&primary).await;
     lab.runner.expire_checks(&primary.name);
     assert!(lab.runner.check(&primary).await.outcome.is_good());
-    assert!(is_promoted(&lab.runner, &primary));
+    assert!(lab.runner.is_promoted(&primary));
 }

@@ -64,30 +64,35 @@ domstate) pgrep -f '^guest' >/dev/null && echo running || echo 'error: domain no
 esac
 "#;
 
-#[test]
-fn every_type_runs_the_server_of_debians_package() {
+#[tokio::test]
+#[ignore = "root"]
+async fn every_type_runs_the_server_of_debians_package() {
+    if std::env::var_os(INSIDE).is_some() {
+        run_all_servers().await
+    } else {
+        repeat_in_namespaces()
+    }
+}
+
+fn repeat_in_namespaces() {
     let programs = ["apache2", "nginx", "mysqld", "named", "slapd", "smbd"];
     let there = programs.iter().all(|name| Path::new("/usr/sbin").join(name).exists());
     let others = ["/usr/share/tomcat10", "/etc/postgresql", "/usr/lib/ocf/resource.d/heartbeat"];
     let there = there && others.iter().all(|path| Path::new(path).exists());
-    let remedy = "as root, run tests/run servers";
-    if !kit::need(there && rustix::process::geteuid().is_root(), remedy) {
-        return;
-    }
+    let remedy = "as root, run tests/release packages";
+    kit::need(there && rustix::process::geteuid().is_root(), remedy);
     let spaces = ["--mount", "--net", "--pid", "--ipc", "--uts", "--fork", "--kill-child"];
     let own = std::env::current_exe().expect("the test has a path");
     let mut host = Command::new("unshare");
     host.args(spaces).args(["sh", "-c", HOST, "sh"]).arg(own).env(INSIDE, "1");
-    let ran = host.args(["--exact", "runner::tests::servers::inside"]).output().expect("it starts");
+    host.args(["--ignored", "--exact"])
+        .arg(std::thread::current().name().expect("a test has a name"));
+    let ran = host.output().expect("it starts");
     let output = [ran.stdout, ran.stderr].concat();
     assert!(ran.status.success(), "{}", String::from_utf8_lossy(&output));
 }
 
-#[tokio::test]
-async fn inside() {
-    if std::env::var_os(INSIDE).is_none() {
-        return;
-    }
+async fn run_all_servers() {
     let virsh = "/usr/local/bin/virsh";
     std::fs::write(virsh, VIRSH).expect("it is writable");
     std::fs::set_permissions(virsh, PermissionsExt::from_mode(0o755)).expect("it is writable");

@@ -11,7 +11,7 @@ use crate::machine::{
 };
 use crate::policy::{ClusterPolicy, Domain, NodePolicy, Policy};
 use crate::promotion::Report;
-use crate::shell::control::View;
+use crate::shell::control::ServiceView;
 
 const CLONE: &str = "clone:db";
 const PRIMARY: &str = "service:db";
@@ -288,7 +288,7 @@ fn a_forecast_assumes_no_confirmation_by_a_manager_that_hangs() {
             services.on_message(id, Message::Report(PRIMARY.to_owned(), Report::default()));
         }
         services.unresponsive.extend(hangs.then_some(3));
-        let view = View { services, me: 1, members: vec![1, 2, 3], acting: true };
+        let view = ServiceView { services, me: 1, members: vec![1, 2, 3], acting: true };
         let is_stranded = forecast(&view, &[Change::Fence(3)]).stranded().next().is_some();
         assert_eq!(is_stranded, hangs);
     }
@@ -304,7 +304,7 @@ fn a_forecast_does_not_count_on_a_secondary_that_still_starts() {
             cluster.ask(&instance(*id), Operation::Restart);
         }
         let (services, members) = (cluster.services, vec![1, 2, 3]);
-        let view = View { services, me: 1, members, acting: true };
+        let view = ServiceView { services, me: 1, members, acting: true };
         for change in [Change::Leave(3), Change::Standby(3, true), Change::Fence(3)] {
             let predicted = forecast(&view, &[change]);
             assert_eq!(predicted.stranded().next().is_some(), is_stranded, "{starting:?}");
@@ -337,7 +337,8 @@ fn a_forecast_of_a_forecast_does_not_repeat_its_reply() {
     let mut cluster = Cluster::started();
     cluster.ask(PRIMARY, Operation::Disable);
     cluster.work();
-    let view = View { services: cluster.services, me: 1, members: vec![1, 2, 3], acting: true };
+    let view =
+        ServiceView { services: cluster.services, me: 1, members: vec![1, 2, 3], acting: true };
     let start = |name| [Change::Operate(name, Operation::Enable { target: Some(2), only: true })];
     let consented = forecast(&view, &start(format!("{CONSENT}{PRIMARY}"))).after;
     let started = forecast(&consented, &start(PRIMARY.to_owned()));

@@ -73,7 +73,8 @@ fn cost(count: u32, limit: Duration) -> Duration {
     assert!(services.facts(&[1, 2], true).iter().all(health::Service::is_running));
     let stop = |name: &String| Change::Operate(name.clone(), Operation::Stop);
     let stops: Vec<Change> = services.services().keys().map(stop).collect();
-    let view = crate::shell::control::View { me: 1, members: vec![1, 2], acting: true, services };
+    let view =
+        crate::shell::control::ServiceView { me: 1, members: vec![1, 2], acting: true, services };
     assert_eq!(forecast(&view, &stops).effects.len(), stops.len());
     thread_time() - began
 }

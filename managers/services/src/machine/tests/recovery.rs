@@ -3,7 +3,7 @@
 use super::modes::{configure, maintain, new};
 use super::{WWW, ask, done, job, words};
 use crate::machine::promotion::Message;
-use crate::machine::recovery::{CheckStatus, HealthReport, Verdict};
+use crate::machine::recovery::{CheckOutcome, CheckStatus, HealthReport};
 use crate::machine::{Job, Operation, Outcome, Phase, RULES, RULES_3, RULES_4, Services};
 use crate::policy::Recovery;
 
@@ -34,7 +34,11 @@ fn run(services: &mut Services, gateways: &[u32], servers: &[u32], starts: &[u32
                 Some(Job::Look | Job::Watch) | None => {}
             }
             let verdict = |good: &[u32]| {
-                if good.contains(&id) { Verdict::Passes } else { Verdict::Fails("no".to_owned()) }
+                if good.contains(&id) {
+                    CheckOutcome::Passes
+                } else {
+                    CheckOutcome::Fails("no".to_owned())
+                }
             };
             let it = &services.services()[WWW];
             let runs = it.phase == Phase::Started && it.owner == Some(id);
@@ -152,8 +156,8 @@ fn checks_are_shown_as_suspended_beside_an_old_manager() {
         let mut services = new();
         services.on_rules(rules);
         services.show_suspended_checks([WWW.to_owned()].iter());
-        services.check_verdict(WWW)
+        services.last_check_verdict(WWW)
     };
-    let suspended = Verdict::Unknown("a node runs an older rgmanager".to_owned());
+    let suspended = CheckOutcome::Unknown("a node runs an older rgmanager".to_owned());
     assert_eq!((shown(RULES_3), shown(RULES_4)), (Some(suspended), None));
 }

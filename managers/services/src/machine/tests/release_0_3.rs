@@ -272,7 +272,7 @@ fn random_histories_end_as_in_release_0_3() {
 #[test]
 fn the_histories_reveal_gaps_in_the_worklist() {
     for bug in ["DependentsSkipped", "CompetitorsSkipped"] {
-        common::planted::plant(Some(bug));
+        runtime::planted::plant(Some(bug));
         assert!((0..).zip(DIGESTS).any(|(number, digest)| batch(number) != digest), "{bug}");
     }
 }

@@ -1,7 +1,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use common::now::Now;
+use runtime::now::Now;
 
 use super::super::{Action, Input, NodeAgent, Standing};
 use crate::machine::{Command, Done, Outcome, RULES, Services};

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use common::internal::witness::View;
-use common::now::Now;
-use common::planted::plant;
-use common::replica::{Standing, announce};
+use runtime::now::Now;
+use runtime::planted::plant;
+use runtime::replica::{Standing, announce};
+use runtime::witness::WitnessView;
 
 use super::{MAX_PAUSE, Promotions, Records};
 use crate::clones::ClonePolicy;
@@ -77,7 +77,7 @@ impl Pair {
     /// Adds a witness that never replies.
     fn with_witness(mut self) -> Self {
         for agent in self.agents.values_mut() {
-            Promotions::of(agent).unwrap().set_witness(Some(View::default()));
+            Promotions::of(agent).unwrap().set_witness(Some(WitnessView::default()));
         }
         self.run([]);
         self

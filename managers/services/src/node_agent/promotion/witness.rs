@@ -1,14 +1,14 @@
 //! Keeps the current instances of each clone in the record of the witness.
 //!
-//! Each clone is a topic of [`common::internal::copies`]. Only the node of the primary claims it,
+//! Each clone is a topic of [`runtime::copies`]. Only the node of the primary claims it,
 //! for itself and the secondaries that are current. The record can lag, because a witness may be
 //! gone. So a node that sees a primary without its instance also notes that on its own disk.
 
 use std::collections::BTreeSet;
 
-use common::internal::copies::{Side, Verdict};
-use common::internal::witness::{Health, Request, View};
-use common::planted;
+use runtime::copies::{Currency, Side};
+use runtime::planted;
+use runtime::witness::{Health, Request, WitnessView};
 
 use super::Promotions;
 use crate::machine::Services;
@@ -28,7 +28,7 @@ fn side<'s>(services: &'s Services, name: &str, me: u32) -> Side<'s> {
 
 impl Promotions {
     /// Sets the view of `cluster-witness vote`; `None` if the configuration has no witness.
-    pub fn set_witness(&mut self, view: Option<View>) {
+    pub fn set_witness(&mut self, view: Option<WitnessView>) {
         self.view = view;
     }
 
@@ -85,7 +85,7 @@ impl Promotions {
             return (false, true);
         }
         let (side, nodes) = (side(services, name, self.me), services.instance_nodes(name));
-        let is_granted = side.verdict() == Verdict::Granted
+        let is_granted = side.verdict() == Currency::Granted
             && side.ballots.get(&self.me).copied() == self.ballots.get(name);
         let record = |id: &u32| Some(&services.evidence(name)?.reports.get(id)?.record);
         let is_harmless =

@@ -40,7 +40,7 @@ impl Jobs {
     /// Whether a change may have demoted a primary, which the state still shows as running.
     pub(in crate::shell) fn may_be_demoted(&self, primary: &str, instance: &str) -> bool {
         let used = self.had.get(primary).and_then(|all| all.first());
-        let is_promoted = used.is_some_and(|it| resources::internal::is_promoted(&self.runner, it));
+        let is_promoted = used.is_some_and(|it| self.runner.is_promoted(it));
         !is_promoted || self.is_changing(primary) || self.is_changing(instance)
     }
 
@@ -143,7 +143,7 @@ impl Jobs {
                 return Err(words);
             }
             let reach = || reached.send_modify(|all| put_first(all, &new));
-            let applied = resources::internal::apply(&runner, &old, &new, reach).await;
+            let applied = runner.apply_with(&old, &new, reach).await;
             drop(alone);
             journal.log_service(&new.name, &applied.delta.to_string());
             runner.hold_triggers(&new, true).await;

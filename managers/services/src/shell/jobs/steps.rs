@@ -29,7 +29,7 @@ pub(super) async fn look(
     let (service, older) = (&*definitions[0], &definitions[1..]);
     let mut reason = String::new();
     let found = loop {
-        let found = resources::internal::probe(runner, service, older).await;
+        let found = runner.probe_with(service, older).await;
         let Some(unanswered) = found.unanswered.first() else { break found };
         let now = format!("{}: {}", unanswered.resource, unanswered.reason);
         if now != reason {
@@ -60,7 +60,11 @@ pub(super) fn started(came: &Came) -> Outcome {
 /// Stops the service with all definitions that it may have been started with.
 pub(super) async fn stop(runner: &Runner, all: &[Arc<Service>], hang: Option<Duration>) -> Outcome {
     for service in all {
-        if let Some(words) = broken(&resources::internal::stop(runner, service, hang).await) {
+        let stopped = match hang {
+            Some(grace) => runner.stop_hung(service, grace).await,
+            None => runner.stop(service).await,
+        };
+        if let Some(words) = broken(&stopped) {
             return Outcome::NotStopped(host_name::quote_own(&words));
         }
     }
@@ -95,7 +99,7 @@ pub(super) async fn watch(
     loop {
         let only_probes = maintenance.load(Ordering::Relaxed);
         let (checked, stopped) = if only_probes {
-            probed(resources::internal::probe(runner, service, older).await)
+            probed(runner.probe_with(service, older).await)
         } else {
             (runner.check(service).await, false)
         };

@@ -1,4 +1,4 @@
-use witness::internal::rule::{Memory, Record, Request};
+use witness::rule::{Memory, Record, Request};
 
 use super::*;
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 use super::super::inputs::{EXPECT_FIVE, WAIT_FOR_ALL};
 use super::super::plan::{Change, Situation, Step};
 use super::super::site::let_pass;
-use super::super::view::View;
+use super::super::view::Observed;
 use super::{Cluster, Views};
 
 pub(super) const RELOAD: &str = "corosync-cfgtool -R";
@@ -17,7 +17,7 @@ pub(super) const RELOAD: &str = "corosync-cfgtool -R";
 pub(super) fn intended(
     step: Option<&Step>,
     [theirs, ours]: [&Views; 2],
-    outcomes: &[View; 2],
+    outcomes: &[Observed; 2],
 ) -> Option<&'static str> {
     let differ_only_in = |name: &str| {
         let mut pairs = theirs.values().zip(ours.values());
@@ -69,11 +69,11 @@ impl Cluster<'_> {
         now: &Situation,
         work: impl FnOnce() -> Result<(), String>,
     ) -> Result<bool, String> {
-        let (_, before) = View::quorum(&self.site, host)?;
+        let (_, before) = Observed::quorum(&self.site, host)?;
         work()?;
         // A broken ring forms again within token + consensus.
         let_pass(Duration::from_millis(u64::from(now.conf.token) * 5 / 2));
-        Ok(before == View::quorum(&self.site, host)?.1)
+        Ok(before == Observed::quorum(&self.site, host)?.1)
     }
 
     /// Gives the user and the group `tester` an id, and admits both by name.

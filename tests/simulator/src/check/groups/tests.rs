@@ -27,7 +27,7 @@ fn view(
 ) -> GroupNotice {
     let changes =
         |them: &[(u32, GroupReason)]| them.iter().map(|(it, why)| (address(*it), *why)).collect();
-    GroupNotice::View(View {
+    GroupNotice::View(GroupView {
         group: Bytes::from_static(b"g"),
         members: members.iter().map(|it| address(*it)).collect(),
         joined: changes(joined),

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use totem::RingId;
 
 use crate::check::group::NodeIndexSet;
-use crate::check::history::{History, View};
+use crate::check::history::{History, Membership};
 use crate::check::{Breach, CheckResult};
 
 /// A node and the number of its start.
@@ -33,7 +33,7 @@ impl FirstQuorum {
 
     /// The members have exchanged their states. The first member that has received all of them
     /// records the result for all.
-    pub(super) fn meet(&mut self, history: &History, view: &View) {
+    pub(super) fn meet(&mut self, history: &History, view: &Membership) {
         if self.rings.contains_key(&view.ring) {
             return;
         }

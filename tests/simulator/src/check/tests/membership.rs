@@ -1,6 +1,6 @@
 use super::{Story, breaks, group, ring};
 use crate::check::group::NodeIndexSet;
-use crate::check::history::{Change, View, What};
+use crate::check::history::{Change, Membership, What};
 use crate::check::liveness::Missing;
 use crate::check::quorum::Counting;
 use crate::check::versions::Event;
@@ -101,15 +101,19 @@ fn members_synchronize_once_after_all_have_installed_the_ring() {
     story.passes(1, 1, [0, 1]).expect("a good installation");
     story.synced(0).expect("now all are there");
     breaks(story.synced(0), synchronization::NAME);
-    let stale =
-        View { ring: ring(9), members: group([1]), joined: group([1]), left: NodeIndexSet::EMPTY };
+    let stale = Membership {
+        ring: ring(9),
+        members: group([1]),
+        joined: group([1]),
+        left: NodeIndexSet::EMPTY,
+    };
     breaks(story.observe(1, What::Synced(stale)), synchronization::NAME);
 }
 
 #[test]
 fn only_disallowed_mode_splits_a_ring_into_disjoint_sides() {
     let view =
-        |members| View { ring: ring(1), members, joined: members, left: NodeIndexSet::EMPTY };
+        |members| Membership { ring: ring(1), members, joined: members, left: NodeIndexSet::EMPTY };
     for keeps_out in [false, true] {
         let mut story = Story::of([1, 1, 1]);
         story.checks = story.checks.with_disallowed(keeps_out);

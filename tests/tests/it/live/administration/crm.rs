@@ -20,9 +20,10 @@ const JOIN: &str = "\
     ssh iscsi2 systemctl enable --now pacemaker";
 
 #[test]
+#[ignore = "root"]
 fn crm_initializes_and_extends_a_cluster() {
     let scratch = Scratch::new("cluster-crm").expect("the temporary directory is writable");
-    let Some(hosts) = hosts(scratch.path(), 2) else { return };
+    let hosts = hosts(scratch.path(), 2);
     (0..2).for_each(|host| drop(hosts.run_ok(host, PREPARE)));
     let _ = run(&hosts, 0, "crm cluster init -y --name example -i eth0");
     await_members(&hosts, &["iscsi1"], "Quorate");

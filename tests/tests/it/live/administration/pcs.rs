@@ -8,9 +8,10 @@ use super::{await_members, hosts, run};
 const NODES: usize = 3;
 
 #[test]
+#[ignore = "root"]
 fn pcs_sets_up_changes_and_destroys_a_cluster() {
     let scratch = Scratch::new("cluster-pcs").expect("the temporary directory is writable");
-    let Some(hosts) = hosts(scratch.path(), NODES + 1) else { return };
+    let hosts = hosts(scratch.path(), NODES + 1);
     for host in 0..=NODES {
         let _ = hosts.run_ok(host, "echo hacluster:secret | chpasswd");
         hosts.until(host, "systemctl is-active pcsd");

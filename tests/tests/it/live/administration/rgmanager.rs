@@ -1,6 +1,5 @@
 //! Pacemaker and `rgmanager` on the same nodes: a clone runs on both, and a service on one.
 
-use lab::programs;
 use lab::systemd::{Image, Machines};
 use testbed::scratch::Scratch;
 
@@ -18,19 +17,17 @@ const CLONE: &str = "<clone id=\"all\"><primitive id=\"one\" class=\"ocf\" provi
                      type=\"Dummy\"/></clone>";
 
 #[test]
+#[ignore = "root"]
 fn pacemaker_runs_a_clone_beside_a_service_of_rgmanager() {
-    if programs().is_none() {
-        return;
-    }
     let scratch = Scratch::new("cluster-clone").expect("the temporary directory is writable");
-    let image = with_packages(Image::default(), scratch.path()).and_then(with_managers);
-    let Some(image) = image else { return };
+    let image = with_managers(with_packages(Image::default(), scratch.path()));
+
     let image = image.with("/etc/systemd/system/page.service", PAGE, 0o644).with(
         "/etc/cluster/cluster.conf",
         LISTING1.replace("<rm/>", SERVICE),
         0o644,
     );
-    let Some(mut hosts) = Machines::new(&image, 2) else { return };
+    let mut hosts = Machines::new(&image, 2);
     for host in 0..2 {
         hosts.boot(host, &[]);
         let _ = hosts.run_ok(host, INSTALL);

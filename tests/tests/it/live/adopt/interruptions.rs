@@ -70,6 +70,7 @@ fn finish(hosts: &Machines, words: &str, engine: &str, service: &[(usize, String
 }
 
 #[test]
+#[ignore = "root"]
 fn an_interrupted_switch_of_a_cluster_with_sbd_is_finished_by_the_next_run() {
     let scratch = Scratch::new("cluster-resume").expect("the temporary directory is writable");
     let mut image = Image::default()
@@ -85,7 +86,7 @@ fn an_interrupted_switch_of_a_cluster_with_sbd_is_finished_by_the_next_run() {
     // Debian enables sbd when it is installed.
     let prepare = "systemctl disable sbd_remote && cp /root/.ssh/authorized_keys /root/keys && \
                    systemctl start --no-block dlm pve-cluster";
-    let Some(mut hosts) = cluster_of(image, scratch.path(), prepare) else { return };
+    let mut hosts = cluster_of(image, scratch.path(), prepare);
     let service = processes(&hosts);
 
     let _ = hosts.run_ok(1, "systemctl disable sbd");

@@ -79,6 +79,7 @@ fn check_finds_a_stopped_device(hosts: &Machines) {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_cluster_with_sbd_and_a_witness_keeps_its_quorum_from_adoption_to_the_way_back() {
     let scratch = Scratch::new("cluster-story").expect("the temporary directory is writable");
     let mut image = Image::default().with("/etc/default/sbd", SBD, 0o644);
@@ -87,11 +88,9 @@ fn a_cluster_with_sbd_and_a_witness_keeps_its_quorum_from_adoption_to_the_way_ba
         let path = format!("/etc/systemd/system/{unit}.service.d/slow.conf");
         image = image.with(&path, "[Service]\nTimeoutStartSec=400\n", 0o644);
     }
-    let Some(mut image) = with_packages(image, scratch.path()) else { return };
+    let mut image = with_packages(image, scratch.path());
     image.sbd = true;
-    let Some(mut hosts) = Machines::new(&with_ssh(image, scratch.path()), HOSTS + 1) else {
-        return;
-    };
+    let mut hosts = Machines::new(&with_ssh(image, scratch.path()), HOSTS + 1);
     set_up(&mut hosts);
     install(&hosts);
     check_finds_a_stopped_device(&hosts);

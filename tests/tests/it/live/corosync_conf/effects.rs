@@ -7,13 +7,14 @@ use super::{Cluster, PCS_THREE, PCS_TWO};
 use crate::live::cman::compiled;
 
 /// Two nodes, with more lines in `totem`.
-fn pair(lines: &str) -> Option<Cluster> {
+fn pair(lines: &str) -> Cluster {
     Cluster::start(&PCS_TWO.replace("version: 2", &format!("version: 2\n{lines}")), 2)
 }
 
 #[test]
+#[ignore = "root"]
 fn ip_dscp_marks_all_packets() {
-    let Some(cluster) = pair("ip_dscp: af41") else { return };
+    let cluster = pair("ip_dscp: af41");
     let count = "nft 'add table ip t; add chain ip t in { type filter hook input priority 0; }; \
                  add rule ip t in udp dport 5404-5406 ip dscp af41 counter accept; \
                  add rule ip t in udp dport 5404-5406 counter'
@@ -24,8 +25,9 @@ fn ip_dscp_marks_all_packets() {
 }
 
 #[test]
+#[ignore = "root"]
 fn the_map_has_the_keys_that_monitoring_reads() {
-    let Some(cluster) = pair("join: 60\nmax_messages: 20") else { return };
+    let cluster = pair("join: 60\nmax_messages: 20");
     // Trento.
     for (name, value) in [("join", 60), ("max_messages", 20)].into_iter().chain([
         ("token_retransmits_before_loss_const", 4),
@@ -56,8 +58,9 @@ fn the_map_has_the_keys_that_monitoring_reads() {
 }
 
 #[test]
+#[ignore = "root"]
 fn corosync_blackbox_prints_the_recent_changes() {
-    let Some(mut cluster) = pair("") else { return };
+    let mut cluster = pair("");
     let mut watch = cluster.lab.watch(0);
     cluster.lab.terminate(1);
     watch.lost(1);
@@ -70,8 +73,9 @@ fn corosync_blackbox_prints_the_recent_changes() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_node_that_restarts_with_a_new_key_joins_after_the_reload() {
-    let Some(mut cluster) = Cluster::start(PCS_THREE, 3) else { return };
+    let mut cluster = Cluster::start(PCS_THREE, 3);
     std::fs::write(cluster.lab.scratch().join("authkey"), [8; 256]).expect("the file is ours");
     cluster.lab.terminate(2);
     assert!(cluster.lab.ended(2).success());
@@ -83,8 +87,9 @@ fn a_node_that_restarts_with_a_new_key_joins_after_the_reload() {
 }
 
 #[test]
+#[ignore = "root"]
 fn the_functions_of_the_next_libvotequorum_work() {
-    let Some(cluster) = pair("") else { return };
+    let cluster = pair("");
     let ran = cluster.lab.run(0, &compiled(&cluster.lab, "model"));
     let expected = "unknown model: 7\ninitialize: 1\ntrack: 1\nquorate 1 with 2 nodes\n\
                     get: 1, size 0\nset nothing: 1\nset: 19\n";
@@ -93,9 +98,10 @@ fn the_functions_of_the_next_libvotequorum_work() {
 
 /// `tests/hosts` runs this test. Without these keys, the limit is 10 s.
 #[test]
+#[ignore = "root"]
 fn a_long_pause_is_tolerated_for_token_and_consensus() {
     let text = PCS_THREE.replace("token: 5000", "token: 3000\nconsensus: 17000");
-    let Some(cluster) = Cluster::start(&text, 3) else { return };
+    let cluster = Cluster::start(&text, 3);
     let lab = &cluster.lab;
     lab.shows(&[0, 1, 2], "the releases of all", |status| status.releases.len() == 3);
     let mut watch = lab.watch(0);

@@ -10,7 +10,7 @@ use super::{Cluster, PCS_THREE, RELOADED};
 const RELOAD: &str = "corosync-cfgtool -R";
 
 /// Three nodes with a token timeout of 1000 ms. A `version` of 0 is left out.
-fn three(version: u32) -> Option<Cluster> {
+fn three(version: u32) -> Cluster {
     let number = if version > 0 { format!("\nconfig_version: {version}") } else { String::new() };
     Cluster::new(&PCS_THREE.replace("token: 5000", &format!("token: 1000{number}")), 3)
 }
@@ -33,7 +33,7 @@ fn with_nodes(text: &str, ids: &[u32]) -> String {
 }
 
 /// Hosts with a file that has these nodes, and no `wait_for_all`.
-fn listing(ids: &[u32], hosts: usize) -> Option<Cluster> {
+fn listing(ids: &[u32], hosts: usize) -> Cluster {
     let text = PCS_THREE.replace("token: 5000", "token: 1000").replace("wait_for_all: 1", "");
     Cluster::new(&with_nodes(&text, ids), hosts)
 }
@@ -63,8 +63,9 @@ impl Cluster {
 }
 
 #[test]
+#[ignore = "root"]
 fn an_edit_survives_the_reload_of_another_one() {
-    let Some(mut cluster) = three(0) else { return };
+    let mut cluster = three(0);
     cluster.start_all();
     let [one, other] = [900, 800].map(|token| changed(&cluster.text(0), token));
     assert_eq!(cluster.reports_unused(1), [false; 2]);
@@ -84,8 +85,9 @@ fn an_edit_survives_the_reload_of_another_one() {
 
 /// Otherwise a partition with the new node could be quorate beside one with the replaced node.
 #[test]
+#[ignore = "root"]
 fn the_replacement_of_a_running_node_is_refused() {
-    let Some(mut cluster) = three(0) else { return };
+    let mut cluster = three(0);
     cluster.start_all();
     let new = cluster.text(0).replace("node3", "node4").replace("nodeid: 3", "nodeid: 4");
     let new = new.replace("168.10.13", "168.10.14").replace("168.11.13", "168.11.14");
@@ -95,8 +97,9 @@ fn the_replacement_of_a_running_node_is_refused() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_reload_is_refused_if_a_member_cannot_write_its_file() {
-    let Some(mut cluster) = three(5) else { return };
+    let mut cluster = three(5);
     cluster.start_all();
     let obstacle = format!("{}.6.0.new", cluster.file(1).display());
     std::fs::create_dir(&obstacle).expect("the directory is ours");
@@ -111,8 +114,9 @@ fn a_reload_is_refused_if_a_member_cannot_write_its_file() {
 
 /// The three absent nodes could be quorate.
 #[test]
+#[ignore = "root"]
 fn members_without_quorum_do_not_wait_for_a_new_node() {
-    let Some(mut cluster) = listing(&[1, 2, 3, 4, 5], 2) else { return };
+    let mut cluster = listing(&[1, 2, 3, 4, 5], 2);
     cluster.lab.start(0, &[]);
     cluster.lab.start(1, &[]);
     cluster.lab.agree(&[0, 1]);
@@ -123,8 +127,9 @@ fn members_without_quorum_do_not_wait_for_a_new_node() {
 
 /// `wait_for_all` prevents the quorum.
 #[test]
+#[ignore = "root"]
 fn an_edit_before_the_first_quorum_is_kept_until_a_reload_applies_it() {
-    let Some(mut cluster) = three(0) else { return };
+    let mut cluster = three(0);
     (0..2).for_each(|host| cluster.lab.start(host, &[]));
     cluster.lab.agree(&[0, 1]);
     cluster.lab.shows(&[0, 1], "no quorum", |it| it.quorum.present == 2 && !it.quorum.quorate);
@@ -146,8 +151,9 @@ fn an_edit_before_the_first_quorum_is_kept_until_a_reload_applies_it() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_reload_that_gives_the_first_quorum_replaces_the_other_files() {
-    let Some(mut cluster) = listing(&[1, 2, 3, 4], 2) else { return };
+    let mut cluster = listing(&[1, 2, 3, 4], 2);
     cluster.lab.start(0, &[]);
     cluster.lab.start(1, &[]);
     cluster.lab.agree(&[0, 1]);
@@ -159,8 +165,9 @@ fn a_reload_that_gives_the_first_quorum_replaces_the_other_files() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_reload_is_refused_if_only_other_members_have_a_new_key() {
-    let Some(mut cluster) = three(0) else { return };
+    let mut cluster = three(0);
     let keys = [0, 1, 2].map(|host| format!("{}/key{host}", cluster.lab.scratch().display()));
     let write = |host: usize, byte: u8| {
         std::fs::write(&keys[host], [byte; 256]).expect("the directory is ours");
@@ -177,8 +184,9 @@ fn a_reload_is_refused_if_only_other_members_have_a_new_key() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_refused_reload_changes_no_setting() {
-    let Some(mut cluster) = three(0) else { return };
+    let mut cluster = three(0);
     cluster.start_all();
     let text = cluster.text(0);
     let token = || cluster.key(0, "totem.token");
@@ -203,8 +211,9 @@ fn a_refused_reload_changes_no_setting() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_lower_version_applies_only_if_all_members_have_it() {
-    let Some(mut cluster) = three(5) else { return };
+    let mut cluster = three(5);
     cluster.start_all();
     let (old, new) = (cluster.text(0), changed(&cluster.text(0), 900));
     cluster.edit(0, &new);
@@ -228,9 +237,10 @@ mod long {
     use super::{RELOAD, RELOADED, changed, listing, three, with_nodes};
 
     #[test]
+    #[ignore = "root"]
     fn a_reload_stays_when_a_quorum_starts_with_the_older_file() {
         for version in [0, 5] {
-            let Some(mut cluster) = three(version) else { return };
+            let mut cluster = three(version);
             cluster.start_all();
             (1..3).for_each(|host| cluster.stop(host));
             cluster.lab.agree(&[0]);
@@ -247,12 +257,13 @@ mod long {
 
     /// A site loses power while its second node is in repair, and that node returns first.
     #[test]
+    #[ignore = "root"]
     fn a_reload_stays_when_the_witness_votes_for_the_node_with_the_older_file() {
         let device = "device {\nvotes: 1\nmodel: net\nnet {\nhost: 192.168.10.13\ntls: off\n}\n}";
         for number in ["", "\nconfig_version: 5"] {
             let text = PCS_TWO.replace("version: 2", &format!("version: 2\ntoken: 1000{number}"));
             let text = text.replace("two_node: 1", device);
-            let Some(mut cluster) = Cluster::new(&text, 3) else { return };
+            let mut cluster = Cluster::new(&text, 3);
             let vote_for = |cluster: &Cluster, host: usize| {
                 cluster.lab.agree(&[host]);
                 cluster.launch(host, "corosync-qdevice", "");
@@ -278,8 +289,9 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn the_tools_report_each_input_until_the_reload() {
-        let Some(mut cluster) = three(0) else { return };
+        let mut cluster = three(0);
         cluster.start_all();
         cluster.lab.shows(&[0, 1, 2], "all", |it| it.quorum.quorate && it.releases.len() == 3);
         let reload = |name: &str| {
@@ -307,8 +319,9 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn a_revision_of_a_former_cluster_does_not_make_a_file_newer() {
-        let Some(mut cluster) = listing(&[1, 2, 3], 3) else { return };
+        let mut cluster = listing(&[1, 2, 3], 3);
         let lib = cluster.lab.home(2).dir().join("lib");
         std::fs::create_dir_all(&lib).expect("the directory is ours");
         std::fs::write(lib.join("corosync.version"), format!("0.6 {}\n", "0".repeat(64)))
@@ -326,8 +339,9 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn a_reload_in_a_partition_without_quorum_stays_after_the_merge() {
-        let Some(mut cluster) = three(5) else { return };
+        let mut cluster = three(5);
         cluster.start_all();
         cluster.lab.plug(0, 1, false);
         cluster.lab.cut(0);
@@ -341,8 +355,9 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn a_node_that_was_down_keeps_its_edit_and_joins() {
-        let Some(mut cluster) = three(0) else { return };
+        let mut cluster = three(0);
         cluster.start_all();
         cluster.stop(2);
         let [one, other] = [900, 800].map(|token| changed(&cluster.text(0), token));
@@ -360,8 +375,9 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn the_members_remember_the_removal_of_the_node_that_was_asked() {
-        let Some(mut cluster) = three(0) else { return };
+        let mut cluster = three(0);
         cluster.start_all();
         let old = cluster.text(0);
         let start = old.rfind("    node {").expect("it has nodes");
@@ -377,8 +393,9 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn an_addition_waits_until_enough_new_nodes_have_started() {
-        let Some(mut cluster) = listing(&[1], 3) else { return };
+        let mut cluster = listing(&[1], 3);
         cluster.lab.start(0, &[]);
         cluster.lab.shows(&[0], "quorum", |status| status.quorum.quorate);
         let new = with_nodes(&cluster.text(0), &[1, 2, 3, 4]);
@@ -394,8 +411,9 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn a_removal_keeps_waiting_in_a_partition_without_quorum() {
-        let Some(mut cluster) = listing(&[1, 2, 3, 4, 5], 5) else { return };
+        let mut cluster = listing(&[1, 2, 3, 4, 5], 5);
         cluster.start_all();
         let new = with_nodes(&cluster.text(0), &[1, 2, 3]);
         (0..3).for_each(|host| cluster.edit(host, &new));
@@ -413,9 +431,10 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn a_restored_file_withdraws_a_waiting_removal() {
         for restored in [&[0, 1, 2][..], &[1]] {
-            let Some(mut cluster) = listing(&[1, 2, 3], 3) else { return };
+            let mut cluster = listing(&[1, 2, 3], 3);
             cluster.start_all();
             cluster.lab.shows(&[0, 1, 2], "the releases of all", |it| it.releases.len() == 3);
             let old = cluster.text(0);
@@ -434,8 +453,9 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn a_member_that_was_cut_off_learns_of_a_withdrawal() {
-        let Some(mut cluster) = listing(&[1, 2, 3, 4], 4) else { return };
+        let mut cluster = listing(&[1, 2, 3, 4], 4);
         cluster.start_all();
         cluster.lab.shows(&[0, 1, 2, 3], "the releases of all", |it| it.releases.len() == 4);
         let old = cluster.text(0);
@@ -456,8 +476,9 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn a_failed_write_is_repeated() {
-        let Some(mut cluster) = three(5) else { return };
+        let mut cluster = three(5);
         cluster.start_all();
         cluster.stop(1);
         cluster.lab.agree(&[0, 2]);
@@ -474,8 +495,9 @@ mod long {
 
     /// The manual states this limit.
     #[test]
+    #[ignore = "root"]
     fn beside_the_last_release_only_the_tools_report_the_edit_of_another_member() {
-        let (Some(mut cluster), Some(last)) = (three(0), former()) else { return };
+        let (mut cluster, last) = (three(0), former());
         cluster.lab.install(2, &last.programs);
         cluster.start_all();
         let edited = changed(&cluster.text(1), 900);
@@ -488,9 +510,10 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn the_refusal_of_an_lms_witness_names_its_votes() {
         // With `wait_for_all`, the stopped node could not be quorate, and the reload is accepted.
-        let Some(mut cluster) = listing(&[1, 2, 3], 3) else { return };
+        let mut cluster = listing(&[1, 2, 3], 3);
         cluster.start_all();
         cluster.stop(2);
         cluster.lab.agree(&[0, 1]);
@@ -501,8 +524,9 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn a_token_timeout_in_the_map_keeps_a_paused_node() {
-        let Some(mut cluster) = three(0) else { return };
+        let mut cluster = three(0);
         cluster.start_all();
         cluster.lab.shows(&[0, 1, 2], "the releases of all", |status| status.releases.len() == 3);
         for host in 0..3 {
@@ -518,8 +542,9 @@ mod long {
 
     /// Corosync can keep the programs of such a node in their groups, which stops Proxmox VE.
     #[test]
+    #[ignore = "root"]
     fn a_node_with_an_old_file_that_joins_and_ends_leaves_no_member_in_a_group() {
-        let Some(mut cluster) = three(5) else { return };
+        let mut cluster = three(5);
         cluster.start_all();
         let (old, new) = (cluster.text(0), changed(&cluster.text(0), 900));
         cluster.edit(0, &new);
@@ -564,8 +589,9 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn nodes_of_the_last_release_follow_and_are_upgraded() {
-        let (Some(mut cluster), Some(last)) = (three(0), former()) else { return };
+        let (mut cluster, last) = (three(0), former());
         (1..3).for_each(|host| cluster.lab.install(host, &last.programs));
         cluster.start_all();
         let first = cluster.text(0);
@@ -579,7 +605,7 @@ mod long {
             let (other, new) = ((host + 1) % 3, changed(&first, token));
             cluster.edit(other, &new);
             assert_eq!(cluster.output(other, RELOAD), RELOADED);
-            cluster.lab.install(host, &lab::programs().expect("live tests are on"));
+            cluster.lab.install(host, &lab::programs());
             cluster.lab.start(host, &[]);
             cluster.all_use(&new, token);
             let new = changed(&first, token + 50);

@@ -6,14 +6,15 @@ use lab::{Lab, Setup};
 use super::{Cluster, PCS_TWO};
 
 /// Two hosts with these lines in `quorum`. No daemon runs yet.
-fn pair(quorum: &str) -> Option<Cluster> {
+fn pair(quorum: &str) -> Cluster {
     Cluster::new(&PCS_TWO.replace("two_node: 1", quorum), 2)
 }
 
 #[test]
+#[ignore = "root"]
 fn corosync_qdevice_registers_before_the_first_ring() {
     let device = "device {\nvotes: 1\nmodel: net\nnet {\nhost: 192.168.10.12\ntls: off\n}\n}";
-    let Some(mut cluster) = pair(device) else { return };
+    let mut cluster = pair(device);
     cluster.launch(1, "corosync-qnetd", "-s off");
     cluster.lab.start(0, &[]);
     cluster.launch(0, "corosync-qdevice", "");
@@ -21,8 +22,9 @@ fn corosync_qdevice_registers_before_the_first_ring() {
 }
 
 #[test]
+#[ignore = "root"]
 fn the_tools_work_before_the_first_ring() {
-    let Some(mut cluster) = pair("") else { return };
+    let mut cluster = pair("");
     let mut failed = Vec::new();
     for (line, printed) in [
         ("corosync-quorumtool -e 1 && corosync-quorumtool -s", "Quorate:          Yes"),
@@ -42,8 +44,9 @@ fn the_tools_work_before_the_first_ring() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_node_that_restarts_with_an_edited_file_accepts_votes_at_once() {
-    let Some(mut cluster) = pair("") else { return };
+    let mut cluster = pair("");
     cluster.lab.start_all();
     cluster.lab.terminate(0);
     assert!(cluster.lab.ended(0).success());
@@ -53,11 +56,12 @@ fn a_node_that_restarts_with_an_edited_file_accepts_votes_at_once() {
 }
 
 #[test]
+#[ignore = "root"]
 fn the_tools_answer_on_a_node_that_is_never_admitted() {
     let conf = include_str!("../three.conf");
-    let Some(mut lab) = Lab::new(&Setup::new(conf, 3)) else { return };
+    let mut lab = Lab::new(&Setup::new(conf, 3));
     let libraries = lab.scratch().join("libraries");
-    let clusterd = lab::programs().expect("live tests are enabled").join("clusterd");
+    let clusterd = lab::programs().join("clusterd");
     lab::managers::install(&clusterd, &libraries).expect("cargo build -p capi");
     (0..2).for_each(|host| lab.start(host, &[]));
     lab.agree(&[0, 1]);

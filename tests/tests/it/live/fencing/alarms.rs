@@ -8,9 +8,10 @@ use lab::power::Rack;
 use super::{QUICK, SWITCH, all_in, conf, lab, method, until};
 
 #[test]
+#[ignore = "root"]
 fn an_alarm_ends_when_a_check_succeeds() {
     let methods = [1, 2].map(|id| method("switch", &format!("port=\"iscsi{id}\"")));
-    let Some(lab) = lab(&conf(&methods, SWITCH, QUICK)) else { return };
+    let lab = lab(&conf(&methods, SWITCH, QUICK));
     let rack = Rack::new(&lab);
     rack.set_device(Some("fails=1"));
     rack.on(&[0, 1]);
@@ -26,10 +27,11 @@ fn an_alarm_ends_when_a_check_succeeds() {
 }
 
 #[test]
+#[ignore = "root"]
 fn an_alarm_ends_when_the_configuration_is_corrected() {
     let methods = [1, 2].map(|id| method("switch", &format!("port=\"iscsi{id}\"")));
     let [first, _] = &methods;
-    let Some(lab) = lab(&conf(&[first.clone(), String::new()], SWITCH, QUICK)) else { return };
+    let lab = lab(&conf(&[first.clone(), String::new()], SWITCH, QUICK));
     let rack = Rack::new(&lab);
     rack.on(&[0, 1]);
     all_in(&lab, 2);

@@ -24,7 +24,7 @@ fn keep_only(lab: &Lab, hosts: usize, broken: bool, has_edge: impl Fn(usize, usi
 fn nobody_is_fenced(hosts: usize, what: &str, has_edge: fn(usize, usize) -> bool) {
     let methods: Vec<String> =
         (1..=hosts).map(|id| method("switch", &format!("port=\"iscsi{id}\""))).collect();
-    let Some(lab) = super::lab(&conf(&methods, SWITCH, QUICK)) else { return };
+    let lab = super::lab(&conf(&methods, SWITCH, QUICK));
     let rack = Rack::new(&lab);
     rack.on(&(0..hosts).collect::<Vec<_>>());
     all_in(&lab, hosts);
@@ -36,12 +36,14 @@ fn nobody_is_fenced(hosts: usize, what: &str, has_edge: fn(usize, usize) -> bool
 }
 
 #[test]
+#[ignore = "root"]
 fn five_hosts_in_a_row_fence_nobody() {
     let what = "five hosts, each reaches only its neighbours in a row";
     nobody_is_fenced(5, what, |from, to| from.abs_diff(to) == 1);
 }
 
 #[test]
+#[ignore = "root"]
 fn eight_hosts_with_one_way_faults_fence_nobody() {
     // In a circle, each host reaches the next three, and the previous one.
     let what = "eight hosts, half of the paths are broken, most in one direction";

@@ -2,7 +2,7 @@
 //! storage switch.
 
 use fence::domain::CRASH_GRACE;
-use lab::power::{Rack, has};
+use lab::power::{Rack, need};
 use lab::{Lab, id};
 
 use super::super::figure;
@@ -34,12 +34,11 @@ fn checked(lab: &Lab) -> String {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_lost_node_is_fenced_within_seconds_by_a_slow_bmc() {
-    if !has(&BMC) {
-        return;
-    }
+    need(&BMC);
     let methods = [1, 2, 3].map(|id| method(&format!("bmc{id}"), ""));
-    let Some(lab) = lab(&conf(&methods, &bmcs(3, ""), "")) else { return };
+    let lab = lab(&conf(&methods, &bmcs(3, ""), ""));
     let mut rack = Rack::new(&lab);
     for host in 0..3 {
         rack.bmc(host);
@@ -68,10 +67,9 @@ fn a_lost_node_is_fenced_within_seconds_by_a_slow_bmc() {
 }
 
 #[test]
+#[ignore = "root"]
 fn fencing_falls_back_to_the_next_method_or_manual_confirmation() {
-    if !has(&BMC) {
-        return;
-    }
+    need(&BMC);
     let methods = [
         method("bmc1", ""),
         method("bmc2", "") + &method("switch", "port=\"iscsi2\""),
@@ -79,7 +77,7 @@ fn fencing_falls_back_to_the_next_method_or_manual_confirmation() {
     ];
     let devices = bmcs(3, "power_timeout=\"2\" login_timeout=\"1\"") + SWITCH;
     let devices = devices.replacen("secret", "guess", 2).replacen("guess", "secret", 1);
-    let Some(lab) = lab(&conf(&methods, &devices, QUICK)) else { return };
+    let lab = lab(&conf(&methods, &devices, QUICK));
     let mut rack = Rack::new(&lab);
     (0..3).for_each(|host| rack.bmc(host));
     rack.on(&[0, 1, 2]);
@@ -108,16 +106,15 @@ fn fencing_falls_back_to_the_next_method_or_manual_confirmation() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_power_strip_fences_the_nodes_of_listing_3() {
-    if !has(&SNMP) {
-        return;
-    }
+    need(&SNMP);
     // In the tutorial, both nodes have outlet 1. Here each node has its own.
     let methods = [1, 2]
         .map(|id| format!("<method name=\"1\"><device name=\"nps\" port=\"{id}\"/></method>"));
     let strip = "<fencedevice name=\"nps\" agent=\"fence_apc_snmp\" ipaddr=\"iscsi3\" \
                  community=\"redhat123\"/>";
-    let Some(lab) = lab(&conf(&methods, strip, QUICK)) else { return };
+    let lab = lab(&conf(&methods, strip, QUICK));
     let mut rack = Rack::new(&lab);
     rack.strip();
     rack.on(&[0, 1]);
@@ -162,14 +159,13 @@ fn storage(lab: &Lab, nodes: usize) {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_storage_switch_isolates_a_lost_node_until_it_restarts() {
-    if !has(&SNMP) {
-        return;
-    }
+    need(&SNMP);
     let methods = [1, 2, 3].map(|id| method("san", &format!("port=\"san{id}\"")));
     let switch = "<fencedevice name=\"san\" agent=\"fence_ifmib\" ipaddr=\"iscsi4\" \
                   community=\"redhat123\"/>";
-    let Some(lab) = lab(&conf(&methods, switch, QUICK)) else { return };
+    let lab = lab(&conf(&methods, switch, QUICK));
     storage(&lab, 3);
     let mut rack = Rack::new(&lab);
     rack.snmp("san", "");

@@ -17,11 +17,12 @@ const ALSO: &str = "mkfifo \"$home/do\"\nwhile read -r line; do sh -c \"$line\" 
                     <>\"$home/do\" &\n";
 
 #[test]
+#[ignore = "root"]
 fn a_second_request_to_fence_a_node_joins_the_first() {
     // The cluster has lost it long before the device answers.
     let slow = method("switch", "port=\"iscsi3\" action=\"off\" lasts=\"4\"");
     let [one, other] = [1, 2].map(|id| method("switch", &format!("port=\"iscsi{id}\"")));
-    let Some(lab) = lab(&conf(&[one, other, slow], SWITCH, QUICK)) else { return };
+    let lab = lab(&conf(&[one, other, slow], SWITCH, QUICK));
     let rack = Rack::new(&lab);
     fs::write(lab.home(0).dir().join("also"), ALSO).expect("the directory is ours");
     rack.on(&[0, 1, 2]);
@@ -56,11 +57,12 @@ fn a_second_request_to_fence_a_node_joins_the_first() {
 }
 
 #[test]
+#[ignore = "root"]
 fn fence_node_succeeds_after_failed_attempts() {
     let ports = ["port=\"iscsi1\"", "port=\"iscsi2\" action=\"off\""];
     let methods = ports.map(|port| method("switch", port));
     // The cluster detects the loss more than 5 s after the first failure.
-    let Some(lab) = lab(&conf(&methods, SWITCH, "<totem token=\"6000\"/>")) else { return };
+    let lab = lab(&conf(&methods, SWITCH, "<totem token=\"6000\"/>"));
     let rack = Rack::new(&lab);
     rack.on(&[0, 1]);
     all_in(&lab, 2);
@@ -84,10 +86,11 @@ fn fence_node_succeeds_after_failed_attempts() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_request_joins_a_fencing_while_fenced_waits_for_a_peer() {
     let slow = method("switch", "port=\"iscsi4\" action=\"off\" waits=\"8\"");
     let [a, b, c] = [1, 2, 3].map(|id| method("switch", &format!("port=\"iscsi{id}\"")));
-    let Some(lab) = lab(&conf(&[a, b, c, slow], SWITCH, QUICK)) else { return };
+    let lab = lab(&conf(&[a, b, c, slow], SWITCH, QUICK));
     let rack = Rack::new(&lab);
     rack.on(&[0, 1, 2, 3]);
     all_in(&lab, 4);

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use client::map::{Map, Track, Value};
 use fence::domain::Domain;
 use fence::power::TRUSTED_KEY;
-use lab::power::{Rack, has};
+use lab::power::{Rack, need};
 use lab::{Lab, TIMEOUT};
 
 use super::{all_in, conf, is_safe, lab, method, until};
@@ -18,7 +18,7 @@ const SWITCH: &str = "<fencedevice name=\"switch\" agent=\"fence_lab\" trust_sta
 /// Longer than any wait of these tests.
 const NEVER: &str = "<totem token=\"120000\"/>";
 
-fn cluster(nodes: usize, device: &str, totem: &str) -> Option<Lab> {
+fn cluster(nodes: usize, device: &str, totem: &str) -> Lab {
     let methods = (1..=nodes).map(|id| method("switch", &format!("port=\"iscsi{id}\"")));
     lab(&conf(&methods.collect::<Vec<_>>(), device, totem))
 }
@@ -40,10 +40,11 @@ fn log(lab: &Lab, host: usize) -> String {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_host_without_power_is_fenced_without_the_token_timeout() {
     // Of two nodes, the second one would lose the fence race.
     for (nodes, lost, asker, ids) in [(3, 2, 0, "2 3"), (2, 0, 1, "1")] {
-        let Some(lab) = cluster(nodes, SWITCH, NEVER) else { return };
+        let lab = cluster(nodes, SWITCH, NEVER);
         let rack = Rack::new(&lab);
         rack.on(&(0..nodes).collect::<Vec<_>>());
         all_in(&lab, nodes);
@@ -80,9 +81,10 @@ exit $code
 "#;
 
 #[test]
+#[ignore = "root"]
 fn a_host_with_power_keeps_its_timeout_and_the_device_stays_usable() {
     let device = SWITCH.replace("fence_lab", "fence_slow");
-    let Some(lab) = cluster(3, &device, "<totem token=\"4000\"/>") else { return };
+    let lab = cluster(3, &device, "<totem token=\"4000\"/>");
     let rack = Rack::new(&lab);
     install(&lab, "fence_slow", SLOW);
     rack.on(&[0, 1, 2]);
@@ -95,8 +97,9 @@ fn a_host_with_power_keeps_its_timeout_and_the_device_stays_usable() {
 
 /// Members that start together may check the same device at the same time.
 #[test]
+#[ignore = "root"]
 fn a_device_that_was_busy_during_its_check_is_soon_checked_again() {
-    let Some(lab) = cluster(3, &SWITCH.replace("fence_lab", "fence_slow"), NEVER) else { return };
+    let lab = cluster(3, &SWITCH.replace("fence_lab", "fence_slow"), NEVER);
     let (rack, login) = (Rack::new(&lab), lab.scratch().join("rack/login.iscsi2"));
     install(&lab, "fence_slow", SLOW);
     fs::create_dir(&login).expect("it is ours");
@@ -121,15 +124,14 @@ esac
 "#;
 
 #[test]
+#[ignore = "root"]
 fn a_guest_that_migrates_is_not_taken_for_fenced() {
     let device = "<fencedevice name=\"switch\" agent=\"fence_guest\" trust_status=\"1\" \
                   action=\"off\" ip=\"localhost\" username=\"root\" \
                   identity_file=\"/etc/os-release\" ssh_path=\"hypervisor\" \
                   login_timeout=\"30\" shell_timeout=\"30\"/>";
-    let Some(lab) = cluster(3, device, "<totem token=\"7000\"/>") else { return };
-    if !has(&["fence_virsh"]) {
-        return;
-    }
+    let lab = cluster(3, device, "<totem token=\"7000\"/>");
+    need(&["fence_virsh"]);
     let (rack, dir) = (Rack::new(&lab), lab.scratch().join("rack"));
     symlink("/usr/sbin/fence_virsh", dir.join("fence_guest")).expect("it is ours");
     install(&lab, "hypervisor", SSH);

@@ -43,8 +43,9 @@ fn start(lab: &Lab, rack: &Rack<'_>) -> PathBuf {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_remaining_member_does_not_count_as_fenced() {
-    let Some(lab) = Lab::new(&Setup::new(&conf(), 4)) else { return };
+    let lab = Lab::new(&Setup::new(&conf(), 4));
     let rack = Rack::new(&lab);
     let agent = start(&lab, &rack);
     let path = format!("PATH={}:$PATH", agent.parent().expect("it has one").display());
@@ -61,8 +62,9 @@ fn a_remaining_member_does_not_count_as_fenced() {
 
 /// The last node has no quorum, and no other node is left to agree to its leaving.
 #[test]
+#[ignore = "root"]
 fn the_last_node_leaves_without_waiting() {
-    let Some(lab) = Lab::new(&Setup::new(&conf(), 4)) else { return };
+    let lab = Lab::new(&Setup::new(&conf(), 4));
     let rack = Rack::new(&lab);
     let _ = start(&lab, &rack);
     for host in [2, 1] {

@@ -8,19 +8,22 @@ use lab::power::Rack;
 use super::{QUICK, SWITCH, all_in, conf, lab, method, until};
 
 #[test]
+#[ignore = "root"]
 fn the_same_node_always_wins_a_two_node_fence_race() {
     race(QUICK, 10);
 }
 
 #[test]
+#[ignore = "root"]
 fn a_post_fail_delay_does_not_change_the_winner() {
     race(&format!("{QUICK}<fence_daemon post_fail_delay=\"3\"/>"), 3);
 }
 
 /// Each node takes the refusals for a crash of the other daemon, and waits for its restart.
 #[test]
+#[ignore = "root"]
 fn firewalls_that_reject_packets_do_not_change_the_winner() {
-    let Some(lab) = two_nodes("") else { return };
+    let lab = two_nodes("");
     let rack = Rack::new(&lab);
     rack.on(&[0, 1]);
     all_in(&lab, 2);
@@ -36,13 +39,13 @@ fn firewalls_that_reject_packets_do_not_change_the_winner() {
     assert_eq!([0, 1].map(|host| rack.stopped_by(host).len()), [0, 1]);
 }
 
-fn two_nodes(settings: &str) -> Option<Lab> {
+fn two_nodes(settings: &str) -> Lab {
     let methods = [1, 2].map(|id| method("switch", &format!("port=\"iscsi{id}\"")));
     lab(&conf(&methods, SWITCH, settings))
 }
 
 fn race(settings: &str, rounds: usize) {
-    let Some(lab) = two_nodes(settings) else { return };
+    let lab = two_nodes(settings);
     let rack = Rack::new(&lab);
     rack.on(&[0, 1]);
     all_in(&lab, 2);

@@ -24,21 +24,22 @@ RequiredBy=corosync.service
 ";
 
 /// An image for a node with `fenced` enabled.
-fn fencing() -> Option<Image> {
-    let mut image = node(Some(LISTING1))?;
-    let programs = programs().expect("live tests are enabled");
+fn fencing() -> Image {
+    let mut image = node(Some(LISTING1));
+    let programs = programs();
     for program in ["fenced", "fence_tool"] {
         image = image.copy(&programs.join(program), &format!("/usr/sbin/{program}"));
     }
     let unit = "fenced.service";
     let image = image.copy(&Path::new(DIST).join(unit), &format!("/etc/systemd/system/{unit}"));
-    Some(image.enable(&["fenced"]))
+    image.enable(&["fenced"])
 }
 
 #[test]
+#[ignore = "root"]
 fn fenced_starts_before_services_and_stops_after_them() {
-    let Some(image) = fencing() else { return };
-    let Some(mut hosts) = Machines::new(&image, 2) else { return };
+    let image = fencing();
+    let mut hosts = Machines::new(&image, 2);
     (0..2).for_each(|host| hosts.boot(host, &[]));
     for host in 0..2 {
         hosts.until(host, "systemctl is-active app && fence_tool ls | grep '^members       1 2 $'");
@@ -65,8 +66,9 @@ fn fenced_starts_before_services_and_stops_after_them() {
 }
 
 #[test]
+#[ignore = "root"]
 fn sbd_runs_as_long_as_other_nodes_rely_on_it() {
-    let Some(image) = fencing() else { return };
+    let image = fencing();
     let drop_in = "/etc/systemd/system/sbd.service.d/fenced.conf";
     let image = image
         .copy(Path::new("/bin/sleep"), "/root/sbd")
@@ -74,7 +76,7 @@ fn sbd_runs_as_long_as_other_nodes_rely_on_it() {
         .with("/etc/systemd/system/sbd.service", SBD, 0o644)
         .with("/etc/default/cman", "FENCED_MEMBER_DELAY=1\n", 0o644)
         .enable(&["sbd"]);
-    let Some(mut hosts) = Machines::new(&image, 1) else { return };
+    let mut hosts = Machines::new(&image, 1);
     hosts.boot(0, &[]);
     let started = "journalctl -o cat _PID=1 | grep -o '^Started \\(sbd\\|fenced\\).service'";
     hosts.until(0, "systemctl is-active fenced");

@@ -3,13 +3,12 @@
 
 mod faults;
 
-use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::Receiver;
 use std::sync::{Mutex, PoisonError};
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{fs, thread};
 
 use fence::domain::Node;
 use kernel::contract::Contract;
@@ -86,11 +85,11 @@ fn conf(dir: &Path, variant: Variant<'_>) -> String {
 fn with_cluster(variant: Variant<'_>, test: impl FnOnce(&Cluster<'_>)) {
     let scratch = TempDir::new().expect("the temporary directory is writable");
     let dir = scratch.path();
-    let Some(_) = programs() else { return };
+    let _ = programs();
     // The hosts of a lab see only earlier mounts.
     let mount = |host| StandIn::mount(&device(dir, host), variant.driver).expect("root can");
     let watchdogs = [0, 1, 2].map(mount);
-    let Some(mut lab) = lab(&conf(dir, variant)) else { return };
+    let mut lab = lab(&conf(dir, variant));
     if let Some((hosts, programs)) = variant.old {
         hosts.iter().for_each(|host| lab.install(*host, programs));
     }
@@ -156,6 +155,7 @@ impl Cluster<'_> {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_service_fails_over_after_the_watchdog_of_its_host_has_expired() {
     with_cluster(USUAL, |cluster| {
         cluster.close_late();
@@ -165,7 +165,7 @@ fn a_service_fails_over_after_the_watchdog_of_its_host_has_expired() {
 
 /// Runs a test with a watchdog that only reports its expiries.
 fn with_stand_in(driver: Driver, test: impl FnOnce(&Contract<'_>, &Path)) {
-    let Some(_) = programs() else { return };
+    let _ = programs();
     let dir = TempDir::new().expect("the temporary directory is writable");
     let path = device(dir.path(), 0);
     let (_watchdog, expiries) = StandIn::mount(&path, driver).expect("root can mount it");
@@ -173,6 +173,7 @@ fn with_stand_in(driver: Driver, test: impl FnOnce(&Contract<'_>, &Path)) {
 }
 
 #[test]
+#[ignore = "root"]
 fn the_stand_in_keeps_the_contract_of_linux() {
     thread::scope(|scope| {
         scope.spawn(|| with_stand_in(Driver::Nowayout, |contract, _| contract.verify_nowayout()));
@@ -181,6 +182,7 @@ fn the_stand_in_keeps_the_contract_of_linux() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_watchdog_that_stops_at_every_close_is_refused() {
     with_stand_in(Driver::WithoutMagicClose, |contract, dir| {
         let refused = contract.open().arm(Duration::from_secs(10), dir);

@@ -16,10 +16,11 @@ const USERS: [&str; 3] = [
 ];
 
 #[test]
+#[ignore = "root"]
 fn owners_and_acls_travel_by_name_and_accounts_and_identities_stay() {
     let group = "<group name=\"system\"><include path=\"/etc/passwd\"/>\
                  <include path=\"/etc/hostname\"/></group></files>";
-    let Some(hosts) = Hosts::start_with(|conf| conf.replace("</files>", group)) else { return };
+    let hosts = Hosts::start_with(|conf| conf.replace("</files>", group));
     for (host, users) in USERS.iter().enumerate() {
         fs::create_dir(hosts.file(host, "../system")).expect("the directory is ours");
         hosts.write(host, "../system/passwd", users);

@@ -22,7 +22,7 @@ fn fresh_edit(hosts: &Hosts) {
 /// As in `push | head`.
 fn closed_pipe(hosts: &Hosts) {
     hosts.write(0, "piped", "1\n");
-    let mut push = Command::new(programs().expect("they are there").join("cluster-files"));
+    let mut push = Command::new(programs().join("cluster-files"));
     hosts.lab.home(0).settle(&mut push);
     let (_, closed) = std::io::pipe().expect("the process has descriptors");
     let output = push.arg("push").stdout(closed).output().expect("the program exists");
@@ -147,8 +147,9 @@ fn import(hosts: &Hosts) {
 }
 
 #[test]
+#[ignore = "root"]
 fn an_interrupt_cancels_a_push() {
-    let Some(hosts) = Hosts::start() else { return };
+    let hosts = Hosts::start();
     hosts.write(0, "a", "1\n");
     hosts.ok(0, "cluster-files push");
     hosts.write(0, "a", "2\n");
@@ -170,8 +171,9 @@ mod long {
     use super::*;
 
     #[test]
+    #[ignore = "root"]
     fn commands_report_what_is_on_the_disks() {
-        let Some(hosts) = Hosts::start() else { return };
+        let hosts = Hosts::start();
         hosts.check_all(&[
             fresh_edit,
             closed_pipe,
@@ -186,8 +188,9 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn commands_name_a_hanging_node() {
-        let Some(mut hosts) = Hosts::start() else { return };
+        let mut hosts = Hosts::start();
         hosts.write(0, "a", "1\n");
         hosts.ok(0, "cluster-files push");
         hosts.write(0, "a", "2\n");

@@ -116,7 +116,7 @@ fn push_and_compare(hosts: &Hosts) {
     let (busy, ends) = (hosts.file(0, "busy.log"), AtomicBool::new(false));
     fs::write(&busy, vec![b'x'; 256 << 10]).expect("the directory is ours");
     let output = hosts.files.path().join("output");
-    let mut push = Command::new(programs().expect("the programs are there").join("cluster-files"));
+    let mut push = Command::new(programs().join("cluster-files"));
     hosts.lab.home(0).settle(&mut push);
     push.arg("push").stdout(File::create(&output).expect("the directory is ours"));
     let mut push = hosts.lab.spawn(0, &mut push);
@@ -158,8 +158,9 @@ fn push_and_compare(hosts: &Hosts) {
 }
 
 #[test]
+#[ignore = "root"]
 fn unusual_files_are_identical_on_three_hosts() {
-    let Some(hosts) = Hosts::start() else { return };
+    let hosts = Hosts::start();
     push_and_compare(&hosts);
 }
 
@@ -167,8 +168,9 @@ mod long {
     use super::*;
 
     #[test]
+    #[ignore = "root"]
     fn debians_etc_is_identical_on_three_hosts() {
-        let Some(hosts) = Hosts::start() else { return };
+        let hosts = Hosts::start();
         let copied = Command::new("cp").args(["-a", "/etc/."]).arg(hosts.file(0, "")).status();
         assert!(copied.expect("it is installed").success());
         assert!(tree(&hosts.file(0, "")).len() > 500);

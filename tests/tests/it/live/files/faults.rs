@@ -51,7 +51,7 @@ impl Hosts {
         // A test in the background of a shell ignores Ctrl-C, and programs would inherit that.
         let mut program = Command::new("env");
         program.arg("--default-signal=INT");
-        program.arg(programs().expect("they are there").join("cluster-files"));
+        program.arg(programs().join("cluster-files"));
         self.lab.home(host).settle(&mut program);
         let errors = fs::File::create(&path).expect("the directory is ours");
         (self.lab.spawn(host, program.arg(command).stdout(Stdio::null()).stderr(errors)), path)
@@ -71,13 +71,14 @@ impl Hosts {
 
     pub(super) fn restart(&mut self, host: usize) {
         drop(self.daemons[host].take());
-        self.launch(host, &programs().expect("the programs are there"));
+        self.launch(host, &programs());
     }
 }
 
 #[test]
+#[ignore = "root"]
 fn an_unmounted_disk_removes_nothing_and_large_removals_need_consent() {
-    let Some(hosts) = Hosts::start() else { return };
+    let hosts = Hosts::start();
     let (etc, disk) = (hosts.path(0, ""), hosts.path(0, "disk"));
     fs::create_dir(&disk).expect("the directory is ours");
     hosts.write(0, "disk/stray", "below the mount\n");
@@ -102,8 +103,9 @@ fn an_unmounted_disk_removes_nothing_and_large_removals_need_consent() {
 }
 
 #[test]
+#[ignore = "root"]
 fn an_edit_during_a_push_stays_and_is_reported() {
-    let Some(hosts) = Hosts::start() else { return };
+    let hosts = Hosts::start();
     hosts.write(0, "a", "1\n");
     hosts.ok(0, "cluster-files push");
     hosts.write(0, "a", "2\n");
@@ -119,8 +121,9 @@ fn an_edit_during_a_push_stays_and_is_reported() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_push_waits_for_a_flush_with_a_daemon_that_hangs() {
-    let Some(mut hosts) = Hosts::start() else { return };
+    let mut hosts = Hosts::start();
     hosts.write(0, "a", "1\n");
     hosts.signal(2, Signal::STOP);
     hosts.daemons[1] = None;
@@ -132,8 +135,9 @@ fn a_push_waits_for_a_flush_with_a_daemon_that_hangs() {
 }
 
 #[test]
+#[ignore = "root"]
 fn obstacles_refuse_the_whole_push() {
-    let Some(hosts) = Hosts::start() else { return };
+    let hosts = Hosts::start();
     ["a", "b"].iter().for_each(|name| hosts.write(0, name, &"1".repeat(100_000)));
     hosts.ok(0, "cluster-files push");
     ["a", "b"].iter().for_each(|name| hosts.write(0, name, "2"));
@@ -169,12 +173,11 @@ mod long {
 
     /// The included directory is below the mount point, or is the mount point and has a stray file.
     #[test]
+    #[ignore = "root"]
     fn an_unmounted_disk_above_an_included_directory_removes_nothing() {
         let includes =
             "<include path=\"%root%/above/www\"/><include path=\"%root%/point\"/><exclude";
-        let Some(hosts) = Hosts::start_with(|conf| conf.replace("<exclude", includes)) else {
-            return;
-        };
+        let hosts = Hosts::start_with(|conf| conf.replace("<exclude", includes));
         let root = hosts.path(0, "..");
         let mount = "mount -t tmpfs test above && mount -t tmpfs test point && mkdir above/www";
         hosts.ok(0, &format!("cd {root} && mkdir above point && touch point/stray"));
@@ -190,8 +193,9 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn a_returning_node_overwrites_nothing() {
-        let Some(mut hosts) = Hosts::start() else { return };
+        let mut hosts = Hosts::start();
         ["a", "b"].iter().for_each(|name| hosts.write(0, name, "1\n"));
         hosts.ok(0, "cluster-files push");
         drop(hosts.daemons[2].take());
@@ -209,8 +213,9 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn a_returning_node_keeps_a_file_in_the_place_of_a_directory_and_gets_the_rest() {
-        let Some(mut hosts) = Hosts::start() else { return };
+        let mut hosts = Hosts::start();
         hosts.write(0, "z", "1\n");
         hosts.ok(0, "cluster-files push");
         drop(hosts.daemons[2].take());
@@ -226,14 +231,13 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn failures_of_a_node_of_an_action_and_of_a_second_group_are_reported() {
-        let Some(mut hosts) = Hosts::start_with(|conf| {
+        let mut hosts = Hosts::start_with(|conf| {
             let second = "<run command=\"false --password secret\" path=\"%root%/etc/fail\"/>\
                           </group><group name=\"second\"><include path=\"%root%/second\"/></group>";
             conf.replace("</group>", second)
-        }) else {
-            return;
-        };
+        });
         hosts.check_all(&[
             |hosts| {
                 hosts.write(0, "fail", "1\n");
@@ -260,8 +264,9 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn printed_commands_can_be_pasted_and_diffs_have_no_control_characters() {
-        let Some(hosts) = Hosts::start() else { return };
+        let hosts = Hosts::start();
         let name = "my 'file' $(touch pasted)";
         hosts.write(0, name, "mine\x1b[2J\n");
         hosts.write(1, name, "yours\n");
@@ -277,8 +282,9 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn the_history_shows_compares_and_reverts_versions() {
-        let Some(mut hosts) = Hosts::start() else { return };
+        let mut hosts = Hosts::start();
         ["a", "b"].iter().for_each(|name| hosts.write(0, name, "1\n"));
         hosts.ok(0, "cluster-files push -m first");
         drop(hosts.daemons[2].take());
@@ -299,11 +305,10 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn an_automatic_push_leaves_conflicts_trees_and_receivers_alone() {
         let policy = "name=\"web\" auto_push=\"yes\" receive_only=\"iscsi3\" conflicts=\"bigger\"";
-        let Some(hosts) = Hosts::start_with(|conf| conf.replace("name=\"web\"", policy)) else {
-            return;
-        };
+        let hosts = Hosts::start_with(|conf| conf.replace("name=\"web\"", policy));
         fs::create_dir(hosts.file(0, "tree")).expect("the directory is ours");
         ["a", "tree/file"].iter().for_each(|name| hosts.write(0, name, "1\n"));
         hosts.until(0, "true", |_| hosts.contents("tree/file") == ["1\n"; 3]);
@@ -321,6 +326,7 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn each_rule_for_conflicts_lets_only_the_winner_push() {
         // The first host has the older and bigger file. The losing hosts push first.
         let rules = [
@@ -339,9 +345,7 @@ mod long {
             )
         };
         let groups = rules.iter().map(group).collect::<String>() + "</files>";
-        let Some(hosts) = Hosts::start_with(|conf| conf.replace("</files>", &groups)) else {
-            return;
-        };
+        let hosts = Hosts::start_with(|conf| conf.replace("</files>", &groups));
         let contents = ["old and big", "new"];
         for (rule, loser, winner) in rules {
             let (name, push) = (format!("../{rule}"), format!("cluster-files push --group {rule}"));
@@ -361,8 +365,9 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn the_remedy_for_a_new_file_in_a_removed_directory_works_and_typos_fail() {
-        let Some(hosts) = Hosts::start() else { return };
+        let hosts = Hosts::start();
         let etc = hosts.path(0, "");
         hosts.ok(0, &format!("cd {etc} && mkdir tree && touch other tree/a && cluster-files push"));
         hosts.write(1, "tree/new", "1\n");
@@ -384,8 +389,9 @@ mod long {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_long_message_and_large_extended_attributes_are_refused() {
-    let Some(hosts) = Hosts::start() else { return };
+    let hosts = Hosts::start();
     hosts.write(0, "file", "1\n");
     let push =
         format!("cluster-files push -m {} 2>&1; test $? != 0", "a".repeat(4097 - "root".len()));

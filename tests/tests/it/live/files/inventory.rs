@@ -66,8 +66,9 @@ mod long {
     use super::*;
 
     #[test]
+    #[ignore = "root"]
     fn adopt_fails_if_the_predecessor_could_not_list_its_packages() {
-        let Some(mut hosts) = Hosts::start() else { return };
+        let mut hosts = Hosts::start();
         hosts.lose_the_packages();
         hosts.wipe(2);
         set_lister(&hosts.files, "apt-mark", "echo base-files");
@@ -78,8 +79,9 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn a_failed_listing_is_logged_and_repeated() {
-        let Some(mut hosts) = Hosts::start() else { return };
+        let mut hosts = Hosts::start();
         hosts.lose_the_packages();
         let log = hosts.lab.home(2).dir().join("log/cluster-files.log");
         hosts.until(2, &format!("cat {}", log.display()), |ran| ran.stdout.contains("Malformed"));
@@ -88,8 +90,9 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn adopt_changes_nothing_if_this_machine_cannot_list_its_units() {
-        let Some(hosts) = Hosts::start() else { return };
+        let hosts = Hosts::start();
         hosts.until_copy(|copy| copy.contains("package base-files"));
         set_lister(&hosts.files, "systemctl", "echo no bus >&2; exit 1");
         let ran = hosts.run(2, "cluster-files adopt");
@@ -99,8 +102,9 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn adopt_keeps_the_units_if_the_predecessor_has_left_no_list() {
-        let Some(mut hosts) = Hosts::start() else { return };
+        let mut hosts = Hosts::start();
         hosts.until_copy(|copy| copy.contains("package base-files"));
         hosts.replace_with(&["b.service"]);
         hosts.expect(2, "cluster-files adopt", 1, "Units: unknown");
@@ -109,8 +113,9 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn adopt_corrects_the_units_that_systemctl_changes_with_others() {
-        let Some(mut hosts) = Hosts::start() else { return };
+        let mut hosts = Hosts::start();
         hosts.set_units(&["b.service", "c.service"]);
         hosts.restart(2);
         hosts.until_copy(|copy| copy.contains("unit c.service"));

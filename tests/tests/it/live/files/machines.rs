@@ -45,10 +45,10 @@ printf "GET / HTTP/1.0\r\n\r\n" >&3; grep ^configured <&3'"#;
 /// The list of packages and units that the other nodes keep.
 const KEPT: &str = "/var/lib/cluster/files/hosts/iscsi3/state/inventory";
 
-fn image(scratch: &Path) -> Option<Image> {
-    let programs = programs()?;
+fn image(scratch: &Path) -> Image {
+    let programs = programs();
     let dist = Path::new(SOURCE).join("managers/files/dist");
-    let mut image = with_managers(node(Some(&THREE.replace("<rm/>", SERVICE)))?)?
+    let mut image = with_managers(node(Some(&THREE.replace("<rm/>", SERVICE))))
         .copy(&programs.join("cman_keygen"), "/usr/sbin/cman_keygen")
         .copy(&programs.join("rg_test"), "/usr/sbin/rg_test")
         .copy(&programs.join("cluster-files"), "/usr/sbin/cluster-files")
@@ -58,7 +58,7 @@ fn image(scratch: &Path) -> Option<Image> {
         .enable(&["cluster-files"]);
     // Also has the server of ssh.
     image.repository = true;
-    Some(with_ssh(image, scratch))
+    with_ssh(image, scratch)
 }
 
 /// Runs a command that may install packages.
@@ -70,10 +70,11 @@ fn run(hosts: &Machines, host: usize, line: &str) -> String {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_blank_machine_runs_the_service_of_its_predecessor() {
     let scratch = Scratch::new("cluster-files").expect("the temporary directory is writable");
-    let Some(image) = image(scratch.path()) else { return };
-    let Some(mut hosts) = Machines::new(&image, 3) else { return };
+    let image = image(scratch.path());
+    let mut hosts = Machines::new(&image, 3);
     for host in 0..3 {
         hosts.boot(host, &[]);
         let _ = hosts.run_ok(host, "systemctl start ssh");

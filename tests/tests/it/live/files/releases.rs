@@ -5,8 +5,8 @@ use lab::old_release::{LAST, built};
 use super::Hosts;
 
 fn takes_part_and_keeps_its_state(release: &str) {
-    let Some(mut hosts) = Hosts::start() else { return };
-    let Some(old) = built(release) else { return };
+    let mut hosts = Hosts::start();
+    let old = built(release);
     hosts.wipe(2);
     hosts.launch(2, &old.programs);
     hosts.until(0, "cluster-files status", |ran| !ran.stdout.contains("iscsi3"));
@@ -24,8 +24,8 @@ fn takes_part_and_keeps_its_state(release: &str) {
 
 /// A node that was away still has the older release, and starts first after the upgrade.
 fn rolls_no_upgraded_node_back(release: &str) {
-    let Some(mut hosts) = Hosts::start() else { return };
-    let Some(old) = built(release) else { return };
+    let mut hosts = Hosts::start();
+    let old = built(release);
     (0..3).for_each(|host| hosts.wipe(host));
     (0..3).for_each(|host| hosts.launch(host, &old.programs));
     hosts.push_first();
@@ -37,20 +37,22 @@ fn rolls_no_upgraded_node_back(release: &str) {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_node_of_the_last_release_takes_part_and_keeps_its_state_after_the_upgrade() {
     takes_part_and_keeps_its_state(LAST);
 }
 
 #[test]
+#[ignore = "root"]
 fn a_node_of_the_last_release_rolls_no_upgraded_node_back() {
     rolls_no_upgraded_node_back(LAST);
 }
 
 /// The first node falls back from version 4 to the version 3 of the second one. The third one has
 /// stopped after a push that neither version 3 has.
-fn rolled_back() -> Option<Hosts> {
-    let mut hosts = Hosts::start()?;
-    let old = built(LAST)?;
+fn rolled_back() -> Hosts {
+    let mut hosts = Hosts::start();
+    let old = built(LAST);
     (0..3).for_each(|host| hosts.wipe(host));
     (0..3).for_each(|host| hosts.launch(host, &old.programs));
     hosts.push_first();
@@ -63,7 +65,7 @@ fn rolled_back() -> Option<Hosts> {
     hosts.launch(0, &old.programs);
     hosts.until(0, "cluster-files status", |ran| ran.stdout.contains("version 3"));
     hosts.until(0, "true", |_| hosts.contents("b")[0] == "3\n");
-    Some(hosts)
+    hosts
 }
 
 mod long {
@@ -73,19 +75,22 @@ mod long {
     use super::*;
 
     #[test]
+    #[ignore = "root"]
     fn a_node_of_release_0_3_takes_part_and_keeps_its_state_after_the_upgrade() {
         takes_part_and_keeps_its_state(THIRD);
     }
 
     #[test]
+    #[ignore = "root"]
     fn a_node_of_release_0_3_rolls_no_upgraded_node_back() {
         rolls_no_upgraded_node_back(THIRD);
     }
 
     #[test]
+    #[ignore = "root"]
     fn the_state_of_the_last_release_gives_ancestry_and_removals_and_its_daemons_follow_a_merge() {
-        let Some(mut hosts) = Hosts::start() else { return };
-        let Some(old) = built(LAST) else { return };
+        let mut hosts = Hosts::start();
+        let old = built(LAST);
         (0..3).for_each(|host| hosts.wipe(host));
         (0..3).for_each(|host| hosts.launch(host, &old.programs));
         hosts.push_first();
@@ -113,9 +118,10 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn the_logs_of_a_node_of_the_last_release_that_has_dropped_a_version_cause_no_conflict() {
-        let Some(mut hosts) = Hosts::start() else { return };
-        let Some(old) = built(LAST) else { return };
+        let mut hosts = Hosts::start();
+        let old = built(LAST);
         (0..3).for_each(|host| hosts.wipe(host));
         (0..3).for_each(|host| hosts.launch(host, &old.programs));
         hosts.push_first();
@@ -130,16 +136,18 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn an_upgraded_node_that_was_rolled_back_makes_no_other_node_lose_its_push() {
-        let Some(mut hosts) = rolled_back() else { return };
+        let mut hosts = rolled_back();
         hosts.restart(0);
         hosts.restart(2);
         hosts.has_everywhere(&[("a", "one\n"), ("new", "one\n"), ("b", "3\n")]);
     }
 
     #[test]
+    #[ignore = "root"]
     fn a_push_stays_if_only_a_node_that_was_rolled_back_has_the_agreed_version() {
-        let Some(mut hosts) = rolled_back() else { return };
+        let mut hosts = rolled_back();
         drop(hosts.daemons[1].take());
         hosts.restart(2);
         hosts.until(2, "cluster-files status", |ran| ran.stdout.contains("keeps its own edit"));

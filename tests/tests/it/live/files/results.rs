@@ -19,14 +19,15 @@ impl Hosts {
     }
 }
 
-fn with_policy(policy: &str) -> Option<Hosts> {
+fn with_policy(policy: &str) -> Hosts {
     Hosts::start_with(|conf| conf.replace("name=\"web\"", &format!("name=\"web\" {policy}")))
 }
 
 #[test]
+#[ignore = "root"]
 fn a_revert_covers_the_edits_of_all_nodes_and_finds_contents_in_backups() {
     let small = |conf: String| conf.replace("<files ", "<files history_size=\"1\" ");
-    let Some(hosts) = Hosts::start_with(small) else { return };
+    let hosts = Hosts::start_with(small);
     hosts.expect(0, "cluster-files log", 0, "has no version yet");
     hosts.change(0, "echo 1 >a && seq 200000 >large");
     hosts.check_all(&[
@@ -47,16 +48,18 @@ fn a_revert_covers_the_edits_of_all_nodes_and_finds_contents_in_backups() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_second_push_reports_the_failure_of_the_first() {
     let failing = "<run command=\"false\"/></group>";
-    let Some(hosts) = Hosts::start_with(|it| it.replace("</group>", failing)) else { return };
+    let hosts = Hosts::start_with(|it| it.replace("</group>", failing));
     hosts.write(0, "a", "1\n");
     (0..2).for_each(|_| drop(hosts.expect(0, "cluster-files push", 1, "iscsi2 failed to run")));
 }
 
 #[test]
+#[ignore = "root"]
 fn a_new_xfs_on_the_same_device_removes_nothing() {
-    let Some(hosts) = Hosts::start() else { return };
+    let hosts = Hosts::start();
     let (image, disk) = (hosts.path(0, "../image"), hosts.path(0, "disk"));
     let new = format!("truncate -s 300M {image} && mkfs.xfs -q {image} && mkdir {disk}");
     hosts.beside(0, &format!("{new} && mount -o loop {image} {disk} && echo 1 >{disk}/data"));
@@ -72,8 +75,9 @@ mod long {
     use super::*;
 
     #[test]
+    #[ignore = "root"]
     fn a_push_names_excluded_files_replaced_edits_and_the_end_of_its_daemon() {
-        let Some(mut hosts) = with_policy("conflicts=\"first\"") else { return };
+        let mut hosts = with_policy("conflicts=\"first\"");
         hosts.change(0, "echo 1 | tee a cache");
         hosts.check_all(&[
             |hosts| {
@@ -106,10 +110,11 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn a_failed_action_is_reported_until_its_own_settings_change() {
         let failing = "<run command=\"false\"/>";
         let add = |conf: String| conf.replace("</group>", &format!("{failing}</group>"));
-        let Some(hosts) = Hosts::start_with(add) else { return };
+        let hosts = Hosts::start_with(add);
         hosts.write(0, "a", "1\n");
         hosts.expect(0, "cluster-files push", 1, "iscsi2 failed to run");
         hosts.write(1, "cache", "1\n");
@@ -123,12 +128,13 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn a_push_whose_edit_another_node_has_just_pushed_reports_its_failed_action() {
         let second = "<run command=\"until rm $1~; do sleep 0.1; done\" \
                       path=\"%root%/etc/a\"/>\
                       </group><group name=\"second\"><include path=\"%root%/second\"/>\
                       <run command=\"false\"/></group>";
-        let Some(hosts) = Hosts::start_with(|it| it.replace("</group>", second)) else { return };
+        let hosts = Hosts::start_with(|it| it.replace("</group>", second));
         let named =
             format!("{} {}", hosts.path(0, "a"), hosts.path(0, "").replace("/etc", "/second"));
         for (content, files) in [("1\n", ""), ("2\n", &named)] {
@@ -145,8 +151,9 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn accept_reports_a_node_that_cannot_read_the_file_or_is_busy() {
-        let Some(hosts) = Hosts::start() else { return };
+        let hosts = Hosts::start();
         hosts.change(0, "mkdir disk && echo 1 | tee a disk/b");
         let accept = |name| format!("cluster-files accept iscsi2 {}", hosts.path(0, name));
         hosts.beside(1, &format!("mount -t tmpfs test {}", hosts.path(1, "disk")));
@@ -158,11 +165,12 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn accept_names_the_node_that_loses_a_disk_during_an_earlier_group() {
         let second = "<run command=\"until rm $1~; do sleep 0.1; done\" \
                       path=\"%root%/etc/a\"/>\
                       </group><group name=\"second\"><include path=\"%root%/second\"/></group>";
-        let Some(hosts) = Hosts::start_with(|it| it.replace("</group>", second)) else { return };
+        let hosts = Hosts::start_with(|it| it.replace("</group>", second));
         let disk = hosts.path(1, "").replace("/etc", "/second/disk");
         hosts.change(0, "mkdir -p ../second/disk && echo 1 >../second/disk/b");
         for name in ["a", "../second/c", "../second/disk/b"] {
@@ -181,8 +189,9 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn a_file_that_was_excluded_for_a_while_does_not_count_as_removed() {
-        let Some(mut hosts) = Hosts::start() else { return };
+        let mut hosts = Hosts::start();
         hosts.change(0, "echo 1 | tee a cache");
         let (without, with) = ("*~\"/>", "*~\"/><exclude path=\"cache\"/>");
         hosts.reconfigure(2, without, with);
@@ -204,8 +213,9 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn a_second_write_to_a_mapped_page_is_an_edit() {
-        let Some(hosts) = Hosts::start() else { return };
+        let hosts = Hosts::start();
         hosts.change(0, "echo 1 >a");
         // A scan trusts the times of a file only after a second.
         let program = "import mmap, os, sys, time; file = open(sys.argv[1], 'r+b'); \
@@ -217,8 +227,9 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn a_removed_directory_with_an_excluded_file_does_not_come_back() {
-        let Some(hosts) = with_policy("auto_push=\"yes\"") else { return };
+        let hosts = with_policy("auto_push=\"yes\"");
         hosts.change(0, "mkdir -p tree/sub && touch a tree/sub/file");
         hosts.write(1, "tree/sub/file~", "excluded\n");
         hosts.change(0, "rm -r tree");
@@ -228,8 +239,9 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn removals_that_need_consent_are_a_warning_and_hold_up_no_others() {
-        let Some(hosts) = with_policy("auto_push=\"yes\"") else { return };
+        let hosts = with_policy("auto_push=\"yes\"");
         hosts.change(0, "mkdir many && echo 1 | tee a site many/kept $(seq -f many/%g 60)");
         // The daemon must not see a part of the removals.
         hosts.signal(0, Signal::STOP);
@@ -246,8 +258,9 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn an_unmounted_directory_holds_up_no_automatic_push_of_other_files() {
-        let Some(hosts) = with_policy("auto_push=\"yes\"") else { return };
+        let hosts = with_policy("auto_push=\"yes\"");
         hosts.change(0, "mkdir disk && echo 1 >disk/data");
         hosts.beside(1, &format!("mount -t tmpfs test {}", hosts.path(1, "disk")));
         ["disk/data", "other"].iter().for_each(|name| hosts.write(0, name, "2\n"));
@@ -256,8 +269,9 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn a_push_that_is_cut_off_before_the_agreement_has_an_unknown_result() {
-        let Some(hosts) = Hosts::start() else { return };
+        let hosts = Hosts::start();
         hosts.push_first();
         hosts.write(0, "a", "2\n");
         hosts.signal(2, Signal::STOP);

@@ -10,10 +10,10 @@ use super::Hosts;
 
 impl Hosts {
     /// Starts with the files `a`, `b` and `old` as the first version.
-    fn with_version() -> Option<Self> {
-        let hosts = Self::start()?;
+    fn with_version() -> Self {
+        let hosts = Self::start();
         hosts.push_first();
-        Some(hosts)
+        hosts
     }
 
     pub(super) fn push_first(&self) {
@@ -64,11 +64,12 @@ impl Hosts {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_node_that_was_away_and_starts_first_rolls_nothing_back() {
-    let Some(mut hosts) = Hosts::with_version() else { return };
+    let mut hosts = Hosts::with_version();
     drop(hosts.daemons[2].take());
     hosts.change(0, "echo 2 | tee a new && rm old");
-    hosts.start_alone(2, &programs().expect("they are there"));
+    hosts.start_alone(2, &programs());
     (0..2).for_each(|host| hosts.restart(host));
     hosts.has_everywhere(&[("a", "2\n"), ("new", "2\n"), ("old", "")]);
     hosts.change(2, "echo 3 >a");
@@ -76,9 +77,10 @@ fn a_node_that_was_away_and_starts_first_rolls_nothing_back() {
 }
 
 #[test]
+#[ignore = "root"]
 fn diverged_versions_are_merged_and_a_file_of_both_is_a_conflict() {
-    let Some(mut hosts) = Hosts::with_version() else { return };
-    let programs = programs().expect("they are there");
+    let mut hosts = Hosts::with_version();
+    let programs = programs();
     hosts.start_alone(0, &programs);
     hosts.change(0, "echo one | tee a both && rm old");
     hosts.start_alone(1, &programs);
@@ -102,9 +104,7 @@ fn diverged_versions_are_merged_and_a_file_of_both_is_a_conflict() {
 /// Two wiped nodes make this many versions while the third one is away with version 2.
 fn wiped_nodes_distribute_nothing(versions: u8) {
     let policy = "name=\"web\" conflicts=\"bigger\"";
-    let Some(mut hosts) = Hosts::start_with(|it| it.replace("name=\"web\"", policy)) else {
-        return;
-    };
+    let mut hosts = Hosts::start_with(|it| it.replace("name=\"web\"", policy));
     hosts.push_first();
     hosts.change(0, "rm old");
     hosts.stop_all();
@@ -132,14 +132,16 @@ fn wiped_nodes_distribute_nothing(versions: u8) {
 }
 
 #[test]
+#[ignore = "root"]
 fn wiped_nodes_with_a_higher_version_distribute_nothing() {
     wiped_nodes_distribute_nothing(3);
 }
 
 #[test]
+#[ignore = "root"]
 fn the_old_files_of_a_refilled_disk_are_no_edits() {
     let policy = "name=\"web\" conflicts=\"younger\"";
-    let Some(hosts) = Hosts::start_with(|it| it.replace("name=\"web\"", policy)) else { return };
+    let hosts = Hosts::start_with(|it| it.replace("name=\"web\"", policy));
     hosts.change(0, "mkdir disk && echo 1 | tee a disk/a disk/old");
     hosts.change(0, "rm disk/old");
     let disk = hosts.path(2, "disk");
@@ -155,8 +157,9 @@ fn the_old_files_of_a_refilled_disk_are_no_edits() {
 }
 
 #[test]
+#[ignore = "root"]
 fn accepting_a_directory_of_a_new_machine_leaves_its_leftovers_out() {
-    let Some(mut hosts) = Hosts::with_version() else { return };
+    let mut hosts = Hosts::with_version();
     hosts.change(0, "rm old");
     hosts.wipe(2);
     ["b", "old", "stray"].iter().for_each(|name| hosts.write(2, name, "package\n"));
@@ -182,16 +185,15 @@ fn accepting_a_directory_of_a_new_machine_leaves_its_leftovers_out() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_new_machine_pushes_nothing_that_it_had_and_adopt_removes_the_removed_files() {
     let policy = "name=\"web\" auto_push=\"yes\"";
-    let Some(mut hosts) = Hosts::start_with(|it| it.replace("name=\"web\"", policy)) else {
-        return;
-    };
+    let mut hosts = Hosts::start_with(|it| it.replace("name=\"web\"", policy));
     hosts.push_first();
     hosts.change(0, "rm old");
     hosts.wipe(2);
     ["old", "stray"].iter().for_each(|name| hosts.write(2, name, "package\n"));
-    hosts.start_alone(2, &programs().expect("they are there"));
+    hosts.start_alone(2, &programs());
     (0..2).for_each(|host| hosts.restart(host));
     hosts.converge();
     hosts.restart(2);
@@ -216,9 +218,10 @@ mod long {
     use super::*;
 
     #[test]
+    #[ignore = "root"]
     fn a_push_of_a_directory_does_not_change_its_other_files_for_a_merge() {
-        let Some(mut hosts) = Hosts::with_version() else { return };
-        let programs = programs().expect("they are there");
+        let mut hosts = Hosts::with_version();
+        let programs = programs();
         hosts.start_alone(0, &programs);
         hosts.change(0, "echo one >a");
         hosts.start_alone(1, &programs);
@@ -231,9 +234,10 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn a_first_push_needs_no_other_daemon() {
-        let Some(mut hosts) = Hosts::start() else { return };
-        hosts.start_alone(0, &programs().expect("they are there"));
+        let mut hosts = Hosts::start();
+        hosts.start_alone(0, &programs());
         hosts.push_first();
         (1..3).for_each(|host| hosts.restart(host));
         hosts.has_everywhere(&[("a", "1\n")]);
@@ -241,24 +245,25 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn wiped_nodes_with_a_lower_version_distribute_nothing() {
         wiped_nodes_distribute_nothing(1);
     }
 
     #[test]
+    #[ignore = "root"]
     fn a_node_that_can_read_no_file_is_not_called_identical() {
-        let Some(hosts) = Hosts::with_version() else { return };
+        let hosts = Hosts::with_version();
         hosts.beside(2, &format!("mount -t tmpfs test {}", hosts.path(2, "")));
         let status = hosts.expect(0, "cluster-files status", 1, "iscsi3: can read none").stdout;
         assert!(!status.contains("identical"), "{status}");
     }
 
     #[test]
+    #[ignore = "root"]
     fn the_files_of_a_new_machine_win_by_no_rule_for_conflicts() {
         let policy = "name=\"web\" conflicts=\"bigger\"";
-        let Some(mut hosts) = Hosts::start_with(|it| it.replace("name=\"web\"", policy)) else {
-            return;
-        };
+        let mut hosts = Hosts::start_with(|it| it.replace("name=\"web\"", policy));
         hosts.push_first();
         hosts.wipe(2);
         ["a", "stray"].iter().for_each(|name| hosts.write(2, name, "package\n"));
@@ -279,8 +284,9 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn a_restored_host_that_pushes_alone_undoes_nothing() {
-        let Some(mut hosts) = Hosts::with_version() else { return };
+        let mut hosts = Hosts::with_version();
         drop(hosts.daemons[2].take());
         let (state, etc) = (hosts.state(2).display().to_string(), hosts.path(2, ""));
         hosts.ok(2, &format!("cp -a {state} {state}.copy && cp -a {etc} {etc}.copy"));
@@ -297,8 +303,9 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn a_version_that_no_node_has_any_more_does_not_block_the_group() {
-        let Some(mut hosts) = Hosts::with_version() else { return };
+        let mut hosts = Hosts::with_version();
         hosts.stop_all();
         (0..3).for_each(|host| drop(fs::remove_dir_all(hosts.state(host).join("groups/web"))));
         (0..3).for_each(|host| hosts.restart(host));
@@ -310,17 +317,17 @@ mod long {
 
     /// The group has the first two nodes. They were wiped, and only the first one runs, with a new
     /// version 1. The third node remembers version 3.
-    fn with_lost_version() -> Option<(Hosts, PathBuf)> {
+    fn with_lost_version() -> (Hosts, PathBuf) {
         let group = "name=\"web\" nodes=\"iscsi1 iscsi2\"";
         let other = format!("name=\"other\"><include path=\"%root%/none\"/></group><group {group}");
-        let mut hosts = Hosts::start_with(|it| it.replace("name=\"web\"", &other))?;
-        let programs = programs()?;
+        let mut hosts = Hosts::start_with(|it| it.replace("name=\"web\"", &other));
+        let programs = programs();
         (1..=3).for_each(|version| hosts.change(0, &format!("echo {version} >a")));
         hosts.stop_all();
         (0..2).for_each(|host| hosts.wipe(host));
         hosts.start_alone(0, &programs);
         hosts.change(0, "echo 4 >b");
-        Some((hosts, programs))
+        (hosts, programs)
     }
 
     /// Begins a push that the first node prepares. Returns a command that prints its output so far.
@@ -333,8 +340,9 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn a_push_ends_when_a_joining_node_reports_a_version_that_no_node_has() {
-        let Some((mut hosts, programs)) = with_lost_version() else { return };
+        let (mut hosts, programs) = with_lost_version();
         // The second node is still catching up when the push begins, and when the third one joins.
         hosts.ok(
             1,
@@ -369,8 +377,9 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn a_push_begins_again_if_such_a_version_replaces_the_agreed_one() {
-        let Some((mut hosts, programs)) = with_lost_version() else { return };
+        let (mut hosts, programs) = with_lost_version();
         let output = replace_agreed_version(&mut hosts, &programs);
         hosts.launch(1, &programs);
         hosts.until(0, &output, |ran| ran.stdout.contains("status "));
@@ -379,8 +388,9 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn a_push_that_cannot_begin_again_does_not_claim_that_nothing_was_changed() {
-        let Some((mut hosts, programs)) = with_lost_version() else { return };
+        let (mut hosts, programs) = with_lost_version();
         let output = replace_agreed_version(&mut hosts, &programs);
         (1..3).for_each(|host| _ = hosts.lab.terminate(host));
         hosts.until(0, &output, |ran| ran.stdout.contains("status "));

@@ -65,8 +65,9 @@ fn busy(transfers: &str) -> Vec<&str> {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_large_transfer_gives_way_to_the_ring() {
-    let Some(hosts) = Hosts::start() else { return };
+    let hosts = Hosts::start();
     let join = |host| {
         let mut member = hosts.lab.connect(host).expect("the daemon runs");
         member.join_group(b"beside", 1, false).expect("the ring runs");
@@ -81,7 +82,7 @@ fn a_large_transfer_gives_way_to_the_ring() {
     let mut large = File::create(hosts.file(0, "large")).expect("the directory is ours");
     io::copy(&mut random, &mut large).expect("the disk has enough space");
     hosts.ok(0, &format!("{LINK}; {SLOW}"));
-    let mut push = Command::new(programs().expect("the programs are there").join("cluster-files"));
+    let mut push = Command::new(programs().join("cluster-files"));
     hosts.lab.home(0).settle(&mut push);
     let mut push = hosts.lab.spawn(0, push.arg("push").stdout(Stdio::null()));
     hosts.until(0, TRANSFERS, |ran| busy(&ran.stdout).len() == 2);

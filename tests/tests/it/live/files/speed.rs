@@ -66,13 +66,14 @@ impl Hosts {
 }
 
 #[test]
+#[ignore = "root"]
 fn pushes_beside_rsync() {
     let count: usize =
         std::env::var("FILES").map_or(20_000, |it| it.parse().expect("FILES is a number"));
     // With `host`, a daemon that starts lists all packages and units of the machine.
     let without_host =
         |conf: String| conf.lines().filter(|it| !it.starts_with("<host>")).collect::<String>();
-    let Some(mut hosts) = Hosts::start_with(without_host) else { return };
+    let mut hosts = Hosts::start_with(without_host);
     // The push has to read the files itself.
     drop(hosts.daemons[0].take());
     for number in 0..count {
@@ -81,8 +82,7 @@ fn pushes_beside_rsync() {
         let text = format!("line of file {number}\n").repeat(SIZE / 10);
         fs::write(directory.join(number.to_string()), &text[..SIZE]).expect("there is space");
     }
-    let (tree, programs) =
-        (hosts.file(0, "").display().to_string(), programs().expect("they exist"));
+    let (tree, programs) = (hosts.file(0, "").display().to_string(), programs());
     hosts.time("sync", &["-f", &tree]);
     print(
         "first copy, rsync",

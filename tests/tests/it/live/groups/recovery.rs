@@ -25,8 +25,9 @@ fn restart_majority(lab: &Lab, majority: [KvReplica; 2], third: &KvReplica) -> [
 }
 
 #[test]
+#[ignore = "root"]
 fn empty_replicas_never_erase_the_only_copy() {
-    let Some(mut lab) = Lab::new(&Setup::new(THREE, 3).token(1000)) else { return };
+    let mut lab = Lab::new(&Setup::new(THREE, 3).token(1000));
     lab.start_all();
     let [one, two, mut three] = started(&lab);
     let data = three.sum();
@@ -47,8 +48,9 @@ fn empty_replicas_never_erase_the_only_copy() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_stopped_replica_is_left_behind_and_catches_up() {
-    let Some(mut lab) = Lab::new(&Setup::new(THREE, 3)) else { return };
+    let mut lab = Lab::new(&Setup::new(THREE, 3));
     lab.start_all();
     let [mut one, two, mut three] = started(&lab);
     let stopped = Pid::from_raw(three.process.pid().cast_signed()).expect("it has an id");

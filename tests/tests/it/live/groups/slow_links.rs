@@ -15,8 +15,9 @@ const SLOW: &str = "tc qdisc add dev $(ip -o -4 address show scope global | cut 
 const SIZE: usize = 4_000_000;
 
 #[test]
+#[ignore = "root"]
 fn large_messages_pass_a_slow_link() {
-    let Some(mut lab) = Lab::new(&Setup::new(LISTING1, 2)) else { return };
+    let mut lab = Lab::new(&Setup::new(LISTING1, 2));
     let program = compiled(&lab, "callback");
     (0..2).for_each(|host| drop(output(&lab, host, SLOW)));
     lab.start_all();

@@ -82,12 +82,11 @@ impl Hosts {
 }
 
 #[test]
+#[ignore = "root"]
 fn services_and_fence_devices_are_managed_by_command() {
     let _alone = lab::alone();
-    if !kit::need(Path::new("/usr/sbin/fence_dummy").exists(), "apt install fence-agents") {
-        return;
-    }
-    let Some(mut hosts) = Hosts::new() else { return };
+    kit::need(Path::new("/usr/sbin/fence_dummy").exists(), "apt install fence-agents");
+    let mut hosts = Hosts::new();
     let output = hosts.fine(0, "cluster setup san node1 node2");
     (0..2).for_each(|host| drop(hosts.fine(host, PROGRAM)));
     let _ = hosts.fine(0, OWN);

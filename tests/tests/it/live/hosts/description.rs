@@ -5,9 +5,10 @@ use super::Hosts;
 const COLLECTION: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tools/ansible");
 
 #[test]
+#[ignore = "root"]
 fn ansible_creates_a_cluster_and_its_second_run_changes_nothing() {
     let _alone = lab::alone();
-    let Some(hosts) = Hosts::new() else { return };
+    let hosts = Hosts::new();
     let script = crate::live::script("hosts/description.sh");
     let (functions, parts) = script.split_once("\n\n").expect("it has parts");
     for part in parts.split("\n\n") {

@@ -44,9 +44,10 @@ impl Hosts {
 }
 
 #[test]
+#[ignore = "root"]
 fn an_invited_host_joins_a_cluster_with_a_witness() {
     let _alone = lab::alone();
-    let Some(mut hosts) = Hosts::new() else { return };
+    let mut hosts = Hosts::new();
     let _ = hosts.fine(0, "cluster setup san node1 node2 --witness witness");
     let join = hosts.invite("node3");
 
@@ -87,9 +88,10 @@ fn an_invited_host_joins_a_cluster_with_a_witness() {
 }
 
 #[test]
+#[ignore = "root"]
 fn invitations_expire_and_half_finished_joins_are_completed_or_undone() {
     let _alone = lab::alone();
-    let Some(mut hosts) = Hosts::new() else { return };
+    let mut hosts = Hosts::new();
     let _ = hosts.fine(0, "cluster setup san node1 node2");
     let expired = hosts.run(0, "cluster invite node3 -t 1");
     let is_clear = expired.contains("the invitation has expired, and nothing was changed");

@@ -29,8 +29,8 @@ struct Site {
 }
 
 impl Site {
-    fn new(nodes: usize) -> Option<Self> {
-        let mut site = Self { hosts: Hosts::blank(nodes)?, witness: nodes + 1 };
+    fn new(nodes: usize) -> Self {
+        let mut site = Self { hosts: Hosts::blank(nodes), witness: nodes + 1 };
         for host in 1..=site.witness {
             site.ok(host, INSTALL);
             site.start(host, "sshd", "mkdir -p /run/sshd; exec /usr/sbin/sshd -D -e");
@@ -38,7 +38,7 @@ impl Site {
         let qnetd = "corosync-qnetd-certutil -i && exec corosync-qnetd -f -s req";
         site.start(site.witness, "qnetd", qnetd);
         site.until(site.witness, "corosync-qnetd-tool -s");
-        Some(site)
+        site
     }
 
     fn shell(line: &str) -> String {
@@ -125,9 +125,10 @@ impl Site {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_replaced_host_gets_no_vote_when_all_members_are_stopped() {
     let _alone = lab::alone();
-    let Some(mut site) = Site::new(3) else { return };
+    let mut site = Site::new(3);
     site.authorize(1, &[2, 4]);
     let output = site.ok(1, "cluster setup web node1 node2 --witness witness");
     site.switch_off(1);
@@ -166,9 +167,10 @@ fn a_replaced_host_gets_no_vote_when_all_members_are_stopped() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_removed_host_that_runs_loses_the_witness_and_the_last_node_keeps_its_quorum() {
     let _alone = lab::alone();
-    let Some(mut site) = Site::new(2) else { return };
+    let mut site = Site::new(2);
     site.authorize(1, &[2, 3]);
     site.ok(1, "cluster setup web node1 node2 --witness witness");
     site.unauthorize(&[2, 3]);
@@ -198,9 +200,10 @@ fn a_removed_host_that_runs_loses_the_witness_and_the_last_node_keeps_its_quorum
 }
 
 #[test]
+#[ignore = "root"]
 fn an_incomplete_lock_out_is_reported_and_completed() {
     let _alone = lab::alone();
-    let Some(mut site) = Site::new(3) else { return };
+    let mut site = Site::new(3);
     site.authorize(1, &[2, 3, 4]);
     site.ok(1, "cluster setup web node1 node2 node3 --witness witness");
     site.unauthorize(&[2, 3, 4]);
@@ -230,9 +233,10 @@ fn an_incomplete_lock_out_is_reported_and_completed() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_node_that_was_off_locks_the_removed_host_out_by_itself() {
     let _alone = lab::alone();
-    let Some(mut site) = Site::new(4) else { return };
+    let mut site = Site::new(4);
     site.authorize(1, &[2, 3, 4, 5]);
     site.ok(1, "cluster setup web node1 node2 node3 node4 --witness witness");
     site.unauthorize(&[2, 3, 4, 5]);
@@ -264,9 +268,10 @@ fn a_node_that_was_off_locks_the_removed_host_out_by_itself() {
 
 /// Lines as release 0.4 wrote them: root's personal key, without options.
 #[test]
+#[ignore = "root"]
 fn lines_of_release_0_4_are_revoked_and_replaced() {
     let _alone = lab::alone();
-    let Some(mut site) = Site::new(5) else { return };
+    let mut site = Site::new(5);
     for node in 1..=5 {
         site.authorize(node, &Vec::from_iter((1..=5).filter(|it| *it != node)));
     }
@@ -293,9 +298,10 @@ fn lines_of_release_0_4_are_revoked_and_replaced() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_machine_from_another_cluster_counts_as_a_new_host() {
     let _alone = lab::alone();
-    let Some(site) = Site::new(3) else { return };
+    let site = Site::new(3);
     site.authorize(1, &[2, 3]);
     site.ok(1, "cluster setup web node1 node2 node3");
     let reuse = "cman_tool -w leave && cd /etc/cluster && cp key ssh_key /run && rm ssh_key* && \
@@ -308,9 +314,10 @@ fn a_machine_from_another_cluster_counts_as_a_new_host() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_host_without_a_known_key_counts_as_the_old_one_with_a_warning() {
     let _alone = lab::alone();
-    let Some(site) = Site::new(3) else { return };
+    let site = Site::new(3);
     site.authorize(1, &[2, 3]);
     site.ok(1, "cluster setup web node1 node2 node3 --ssh 'ssh -q'");
     site.ok(3, "cman_tool -w leave && cp /etc/cluster/key /run");
@@ -327,9 +334,10 @@ fn a_host_without_a_known_key_counts_as_the_old_one_with_a_warning() {
 }
 
 #[test]
+#[ignore = "root"]
 fn remove_locks_the_old_host_out_if_it_has_erased_another_machine() {
     let _alone = lab::alone();
-    let Some(site) = Site::new(3) else { return };
+    let site = Site::new(3);
     site.authorize(1, &[2, 3]);
     site.ok(1, "cluster setup web node1 node2 node3");
     site.ok(3, "cman_tool -w leave && rm /etc/cluster/ssh_key*");
@@ -345,7 +353,7 @@ const WITHOUT_NODE: &str = "sed -i /<clusternode.name=.node3/d";
 /// Runs a command on `node1` that must drop `node3`, which is off. `/run/two` is a text without it.
 fn locks_out(line: &str) {
     let _alone = lab::alone();
-    let Some(mut site) = Site::new(3) else { return };
+    let mut site = Site::new(3);
     site.authorize(1, &[2, 3, 4]);
     site.ok(1, "cluster setup web node1 node2 node3 --witness witness");
     site.unauthorize(&[2, 3, 4]);
@@ -366,21 +374,25 @@ fn locks_out(line: &str) {
 }
 
 #[test]
+#[ignore = "root"]
 fn apply_locks_out_the_node_that_it_drops() {
     locks_out("cluster apply /run/two && cluster apply /run/two --json | grep 'changed.:false'");
 }
 
 #[test]
+#[ignore = "root"]
 fn config_edit_locks_out_the_node_that_it_drops() {
     locks_out("cluster config edit");
 }
 
 #[test]
+#[ignore = "root"]
 fn config_restore_locks_out_the_node_that_it_drops() {
     locks_out("cluster config restore /run/two");
 }
 
 #[test]
+#[ignore = "root"]
 fn a_node_that_another_tool_has_dropped_is_reported_and_locked_out() {
     let next = r#"sed -i 's/config_version="[0-9]*"/config_version="9"/' /run/two"#;
     locks_out(&format!(
@@ -395,6 +407,7 @@ const BY_HAND: &str = r#"sed -i -e /node3/d -e 's/config_version="[0-9]*"/config
     /etc/cluster/cluster.conf && cman_tool version -r"#;
 
 #[test]
+#[ignore = "root"]
 fn a_node_that_is_deleted_with_its_access_entry_is_reported_and_locked_out() {
     locks_out(&format!(
         "{BY_HAND} && cluster check | grep 'PROBLEM node3: its old host is not locked out' && \
@@ -403,6 +416,7 @@ fn a_node_that_is_deleted_with_its_access_entry_is_reported_and_locked_out() {
 }
 
 #[test]
+#[ignore = "root"]
 fn revoke_locks_out_a_host_of_which_no_record_is_left() {
     let forget = "rm /etc/cluster/ssh_list /etc/cluster/cluster.conf.[1-8]";
     locks_out(&format!(
@@ -412,9 +426,10 @@ fn revoke_locks_out_a_host_of_which_no_record_is_left() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_text_drops_a_node_without_ssh_and_a_later_apply_locks_it_out() {
     let _alone = lab::alone();
-    let Some(mut site) = Site::new(3) else { return };
+    let mut site = Site::new(3);
     site.authorize(1, &[2, 3]);
     site.ok(1, "cluster setup web node1 node2 node3 --ssh 'ssh -q'");
     site.switch_off(3);
@@ -426,9 +441,10 @@ fn a_text_drops_a_node_without_ssh_and_a_later_apply_locks_it_out() {
 }
 
 #[test]
+#[ignore = "root"]
 fn no_edit_drops_the_witness_and_a_stolen_node_loses_its_shell() {
     let _alone = lab::alone();
-    let Some(mut site) = Site::new(3) else { return };
+    let mut site = Site::new(3);
     site.authorize(1, &[2, 3, 4]);
     site.ok(1, "cluster setup web node1 node2 node3 --witness witness");
     let refused =
@@ -444,9 +460,10 @@ fn no_edit_drops_the_witness_and_a_stolen_node_loses_its_shell() {
 }
 
 #[test]
+#[ignore = "root"]
 fn the_lines_of_the_administrator_stay() {
     let _alone = lab::alone();
-    let Some(site) = Site::new(3) else { return };
+    let site = Site::new(3);
     site.authorize(1, &[2, 3, 4]);
     site.authorize(3, &[2]);
     let own = "cd ~/.ssh; sed -i '2s/^/from=\"10.9.9.9\",command=\"logger clusterd: x\" /' \
@@ -473,9 +490,10 @@ fn the_lines_of_the_administrator_stay() {
 }
 
 #[test]
+#[ignore = "root"]
 fn remove_and_destroy_leave_no_secret() {
     let _alone = lab::alone();
-    let Some(site) = Site::new(3) else { return };
+    let site = Site::new(3);
     site.authorize(1, &[2, 3, 4]);
     site.ok(1, "cluster setup web node1 node2 node3 --witness witness");
     let secrets = "cd /etc/cluster; d=/var/lib/cluster/files/hosts/node3; mkdir -p description $d

@@ -238,9 +238,10 @@ fn resolve(hosts: &Hosts, faults: &[Fault]) {
 }
 
 #[test]
+#[ignore = "root"]
 fn every_recommended_command_resolves_its_problem() {
     let _alone = lab::alone();
-    let Some(hosts) = Hosts::new() else { return };
+    let hosts = Hosts::new();
     let _ = hosts.fine(HERE, "cluster setup san node1 node2");
     resolve(&hosts, &FILES);
     CONFIGURATIONS.iter().for_each(|fault| resolve(&hosts, std::slice::from_ref(fault)));

@@ -3,9 +3,10 @@
 use super::Hosts;
 
 #[test]
+#[ignore = "root"]
 fn a_witness_is_added_and_removed() {
     let _alone = lab::alone();
-    let Some(hosts) = Hosts::new() else { return };
+    let hosts = Hosts::new();
     let _ = hosts.fine(0, "cluster setup san node1 node2");
     let votes = |host: usize| hosts.fine(host, "cman_tool status | grep -e votes: -e ^Flags");
     assert!(votes(0).contains("2node"), "{}", votes(0));

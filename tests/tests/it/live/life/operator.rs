@@ -5,8 +5,7 @@ mod waiting;
 
 use std::time::{Duration, Instant};
 
-use lab::Ran;
-use lab::internal::Hardware;
+use lab::{Hardware, Ran};
 
 use super::oracle::{self, KEY, Oracle, Property};
 use super::plan::{Host, Life, Model, Removal, Step, Stop, Witness};

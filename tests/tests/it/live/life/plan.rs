@@ -464,6 +464,7 @@ fn orders(hosts: &[Host]) -> Vec<Vec<Host>> {
 }
 
 #[test]
+#[ignore = "root"]
 fn thirty_lives_have_every_kind_of_step_and_end_with_all_nodes_on() {
     let mut all = String::new();
     for life in (0..30).map(Life::draw) {
@@ -485,6 +486,7 @@ fn thirty_lives_have_every_kind_of_step_and_end_with_all_nodes_on() {
 }
 
 #[test]
+#[ignore = "root"]
 fn no_life_starts_a_quorum_with_an_old_key() {
     for life in (0..2000).map(Life::draw) {
         let mut model = Model::new(life.nodes, life.witness);

@@ -4,9 +4,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use lab::internal::{Hardware, Template};
 use lab::systemd::{Image, Machines};
-use lab::{COMMAND_TIMEOUT, Ran, TIMEOUT, old_release};
+use lab::{COMMAND_TIMEOUT, Hardware, Ran, TIMEOUT, Template, old_release};
 use testbed::lan;
 use testbed::scratch::Scratch;
 
@@ -36,11 +35,11 @@ pub(super) fn names(hosts: &[Host]) -> String {
 }
 
 /// Installs the packages of the release under test on one machine, whose disk becomes the template
-/// of all others. Returns `None` if the test is skipped.
-pub(super) fn installation(release: Option<&str>) -> Option<(Machines, Template)> {
-    let (mut source, mut programs) = (PathBuf::from(SOURCE), lab::programs()?);
+/// of all others.
+pub(super) fn installation(release: Option<&str>) -> (Machines, Template) {
+    let (mut source, mut programs) = (PathBuf::from(SOURCE), lab::programs());
     if let Some(release) = release {
-        let former = old_release::built(release)?;
+        let former = old_release::built(release);
         (source, programs) = (former.source, former.programs);
     }
     let out = Scratch::new("cluster-life").expect("the temporary directory is writable");
@@ -53,13 +52,13 @@ pub(super) fn installation(release: Option<&str>) -> Option<(Machines, Template)
         image = image.with(&format!("/etc/systemd/system/{unit}"), "", 0o644);
     }
     image.tutorial = true;
-    let mut machines = Machines::new(&image, 1)?;
+    let mut machines = Machines::new(&image, 1);
     machines.boot(0, &[]);
     let installed = machines.run(0, "/usr/local/bin/install-host");
     assert_eq!(installed.code, Some(0), "{installed:?}");
     machines.power_off(0);
     let template = machines.template(0);
-    Some((machines, template))
+    (machines, template)
 }
 
 pub(super) struct Site {
@@ -140,7 +139,7 @@ impl Site {
 
     /// Waits until the service, the primary or the lock gets an owner, but at most half a second.
     pub(super) fn await_new_owner(&self) {
-        lab::internal::await_write(&self.shared("owners"));
+        lab::await_write(&self.shared("owners"));
     }
 
     /// The path of a file in `/shared` of the hosts.

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
 
-use lab::internal::Plug;
+use lab::Plug;
 use rustix::fs::{CWD, Mode, mkfifoat};
 
 use super::log::Log;

@@ -97,8 +97,9 @@ mod long {
     use super::*;
 
     #[test]
+    #[ignore = "root"]
     fn the_daemon_refuses_requests_just_above_a_limit() {
-        let Some(mut lab) = Lab::new(&Setup::new(THREE, 1)) else { return };
+        let mut lab = Lab::new(&Setup::new(THREE, 1));
         let maximum = getrlimit(Resource::Nofile).maximum;
         setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }).expect("it is allowed");
         let (stated, mut faults) = (limits::all(), Vec::new());

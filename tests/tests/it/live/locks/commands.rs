@@ -23,17 +23,17 @@ struct Host {
 }
 
 impl Host {
-    fn new() -> Option<Self> {
-        let mut lab = Lab::new(&Setup::new(CONF, 1))?;
+    fn new() -> Self {
+        let mut lab = Lab::new(&Setup::new(CONF, 1));
         // The hosts have a PID namespace and mounts of their own.
         assert_eq!(lab.run(0, "mount -t proc proc /proc").code, Some(0));
         lab.start_all();
-        let mut fenced = Command::new(programs()?.join("fenced"));
+        let mut fenced = Command::new(programs().join("fenced"));
         lab.home(0).settle(&mut fenced);
         let fenced = lab.spawn(0, fenced.stdin(Stdio::null()).stderr(Stdio::null()));
         let host = Self { _fenced: fenced, lab, _cgroups: Cgroups };
         host.run_ok("fence_tool join -t 30 -w 30");
-        Some(host)
+        host
     }
 
     /// Runs a shell command in the directory for temporary files.
@@ -75,8 +75,9 @@ const LINES: [&str; 10] = [
 ];
 
 #[test]
+#[ignore = "root"]
 fn commands_behave_as_under_flock() {
-    let Some(host) = Host::new() else { return };
+    let host = Host::new();
     // A job that runs nowhere must not look like one that runs elsewhere, unless `-E` says so.
     for (options, code) in [
         ("-n", 75),
@@ -101,7 +102,7 @@ fn commands_behave_as_under_flock() {
     }
 
     let program = host.lab.scratch().join("cluster-lock");
-    fs::copy(programs().expect("it runs").join("cluster-lock"), program).expect("it is built");
+    fs::copy(programs().join("cluster-lock"), program).expect("it is built");
     for dir in [host.lab.scratch(), host.lab.home(0).dir()] {
         fs::set_permissions(dir, Permissions::from_mode(0o755)).expect("it is ours");
     }
@@ -145,8 +146,9 @@ const LATE: &str = ". ./front; (while kill -0 $front 2>/dev/null; do sleep 0.05;
                     sh move setsid -f bash close sh job) &";
 
 #[test]
+#[ignore = "root"]
 fn all_processes_of_a_command_keep_its_lock_and_end_with_it() {
-    let Some(host) = Host::new() else { return };
+    let host = Host::new();
     host.confirm();
     fs::set_permissions(host.lab.scratch(), Permissions::from_mode(0o755)).expect("it is ours");
     for (name, text) in
@@ -176,8 +178,9 @@ fn all_processes_of_a_command_keep_its_lock_and_end_with_it() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_user_signal_reaches_the_command() {
-    let Some(host) = Host::new() else { return };
+    let host = Host::new();
     host.confirm();
     let job = "trap 'exit 7' USR1; touch ready; while sleep 0.05; do :; done";
     let send = "until test -e ready; do sleep 0.05; done; kill -USR1 $!; wait $!";
@@ -186,8 +189,9 @@ fn a_user_signal_reaches_the_command() {
 }
 
 #[test]
+#[ignore = "root"]
 fn the_number_is_not_older_than_the_proof_that_allowed_the_grant() {
-    let Some(host) = Host::new() else { return };
+    let host = Host::new();
     host.run_ok("setsid -f cluster-lock job -c 'echo $CLUSTER_LOCK_NUMBER' >number 2>&1");
     host.run_ok("until cluster-lock --list | grep -q '^job'; do sleep 0.05; done");
     // The absent node may grant locks until it is stopped.
@@ -198,8 +202,9 @@ fn the_number_is_not_older_than_the_proof_that_allowed_the_grant() {
 }
 
 #[test]
+#[ignore = "root"]
 fn holders_and_waiting_requests_survive_a_crash_of_the_cluster_daemon() {
-    let Some(mut host) = Host::new() else { return };
+    let mut host = Host::new();
     host.confirm();
     let holder = "touch held; until test -e end; do sleep 0.05; done; echo holder";
     host.run_ok(&format!("setsid -f cluster-lock job -c '{holder}' >>out 2>&1"));
@@ -222,8 +227,9 @@ mod long {
 
     /// Uses no option that release 0.4 lacks.
     #[test]
+    #[ignore = "root"]
     fn ctrl_c_ends_the_loop_of_a_shell() {
-        let Some(host) = Host::new() else { return };
+        let host = Host::new();
         host.confirm();
         assert_eq!(host.run(&CTRL_C.replace("LOCK", "cluster-lock job")).stdout, "1\n");
     }

@@ -10,8 +10,9 @@ use rustix::process::{Resource, Rlimit, prlimit};
 use super::{CONF, server};
 
 #[test]
+#[ignore = "root"]
 fn clients_cannot_use_up_the_descriptors_of_fenced() {
-    let Some(lab) = Lab::new(&Setup::new(CONF, 4)) else { return };
+    let lab = Lab::new(&Setup::new(CONF, 4));
     let rack = Rack::new(&lab);
     rack.on(&[0, 1, 2]);
     let run_ok = |host: usize, line: &str| {

@@ -16,9 +16,10 @@ const CONF: &str = "\
 </clusternodes></cluster>";
 
 #[test]
+#[ignore = "root"]
 fn requests_before_the_token_timeout_get_no_lock_without_a_proof() {
     let _cgroups = Cgroups;
-    let Some(lab) = Lab::new(&Setup::new(CONF, 3)) else { return };
+    let lab = Lab::new(&Setup::new(CONF, 3));
     let rack = Rack::new(&lab);
     rack.on(&[0, 1]);
     crate::live::fencing::all_in(&lab, 2);

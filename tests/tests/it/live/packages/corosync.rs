@@ -55,8 +55,8 @@ pub(in crate::live) const WORKS: &str =
 const DEVICE: &str = "[Service]\nType=simple\nExecStart=\nExecStart=/bin/sleep infinity\n";
 
 /// Adds Corosync and Pacemaker, and the packages in `/root/1`.
-pub(in crate::live) fn with_packages(image: Image, scratch: &Path) -> Option<Image> {
-    let programs = programs()?;
+pub(in crate::live) fn with_packages(image: Image, scratch: &Path) -> Image {
+    let programs = programs();
     let mut image = with_built(
         image,
         scratch,
@@ -64,27 +64,25 @@ pub(in crate::live) fn with_packages(image: Image, scratch: &Path) -> Option<Ima
         &NEEDED,
     );
     image.managers = true;
-    Some(image)
+    image
 }
 
 /// One host with Corosync and Pacemaker, and the packages in `/root/1`.
-pub(in crate::live) fn host(image: Image, scratch: &Path) -> Option<Machines> {
-    let image = with_packages(image, scratch)?;
-    let mut hosts = Machines::new(&image, 1)?;
+pub(in crate::live) fn host(image: Image, scratch: &Path) -> Machines {
+    let image = with_packages(image, scratch);
+    let mut hosts = Machines::new(&image, 1);
     hosts.boot(0, &[]);
-    Some(hosts)
+    hosts
 }
 
 #[test]
+#[ignore = "root"]
 fn packages_never_stop_corosync_or_pacemaker() {
-    if programs().is_none() {
-        return;
-    }
     let scratch = Scratch::new("cluster-beside").expect("the temporary directory is writable");
     let image = Image::default().with("/etc/corosync/corosync.conf", COROSYNC_CONF, 0o644);
     let image = image.with("/etc/systemd/system/corosync-qdevice.service.d/a.conf", DEVICE, 0o644);
-    let Some(image) = with_current(image, scratch.path(), &["cluster-witness"]) else { return };
-    let Some(hosts) = host(image, scratch.path()) else { return };
+    let image = with_current(image, scratch.path(), &["cluster-witness"]);
+    let hosts = host(image, scratch.path());
     let _ = hosts.run_ok(0, "systemctl enable --now corosync corosync-qdevice pacemaker");
     hosts.until(0, WORKS);
     let processes = format!("{PROCESSES}; systemctl show corosync-qdevice -P MainPID");
@@ -118,13 +116,14 @@ fn packages_never_stop_corosync_or_pacemaker() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_pacemaker_node_of_an_earlier_release_is_migrated_without_a_stop() {
-    let Some(programs) = programs() else { return };
-    let Some(former) = built(SECOND) else { return };
+    let programs = programs();
+    let former = built(SECOND);
     let scratch = Scratch::new("cluster-migrated").expect("the temporary directory is writable");
     let image = with_former(Image::default(), &former, &programs, scratch.path());
     let image = image.with("/etc/cluster/cluster.conf", LISTING1, 0o644);
-    let Some(mut hosts) = host(image, scratch.path()) else { return };
+    let mut hosts = host(image, scratch.path());
     let old = &former.release;
     // The earlier packages replace those of Corosync.
     let _ = hosts.run_ok(

@@ -82,17 +82,16 @@ fn remedy_for_an_old_manager(hosts: &Machines) -> String {
 }
 
 #[test]
+#[ignore = "root"]
 fn cluster_upgrade_installs_packages_on_one_node_after_the_other() {
-    let Some(programs) = programs() else { return };
+    let programs = programs();
     let scratch = Scratch::new("cluster-rolling").expect("the temporary directory is writable");
     let place = scratch.path();
     let unit = |name| format!("/etc/systemd/system/{name}.service");
     let mut image =
         Image::default().with(&unit("page"), PAGE, 0o644).with(&unit("other"), PAGE, 0o644);
     let former = built(SECOND);
-    if let Some(former) = &former {
-        image = image.copy(&former.programs.join("rgmanager"), "/usr/sbin/rgmanager.old");
-    }
+    image = image.copy(&former.programs.join("rgmanager"), "/usr/sbin/rgmanager.old");
     for version in ["1", "2", "3"] {
         image = with_built(
             image,
@@ -102,7 +101,7 @@ fn cluster_upgrade_installs_packages_on_one_node_after_the_other() {
         );
     }
     image.managers = true;
-    let Some(mut hosts) = Machines::new(&with_ssh(image, place), 2) else { return };
+    let mut hosts = Machines::new(&with_ssh(image, place), 2);
     for host in 0..2 {
         hosts.boot(host, &[]);
         let _ = hosts.run_ok(host, "systemctl start ssh && : >/etc/apt/sources.list");
@@ -115,7 +114,7 @@ fn cluster_upgrade_installs_packages_on_one_node_after_the_other() {
     let _ = hosts.run_ok(1, "rm -r /root/2");
     upgrade(&hosts, "cluster upgrade /root/2/*.deb", "2");
     (0..2).for_each(|host| drop(hosts.run_ok(host, REPOSITORY)));
-    let line = former.map_or("cluster upgrade".to_owned(), |_| remedy_for_an_old_manager(&hosts));
+    let line = remedy_for_an_old_manager(&hosts);
     upgrade(&hosts, &line, "3");
     for line in NEW_COMMANDS {
         let _ = run(&hosts, 0, &format!("{line} && cluster maintenance off"));

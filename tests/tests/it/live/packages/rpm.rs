@@ -51,8 +51,8 @@ fn build(programs: &Path, version: &str, out: &Path) {
     assert!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));
 }
 
-fn host(scratch: &Path) -> Option<Machines> {
-    let programs = programs()?;
+fn host(scratch: &Path) -> Machines {
+    let programs = programs();
     let mut image = Image::default()
         .with("/etc/corosync/corosync.conf", COROSYNC_CONF, 0o644)
         .with("/root/policy.cil", POLICY, 0o644);
@@ -61,18 +61,19 @@ fn host(scratch: &Path) -> Option<Machines> {
         image = image.copy(&scratch.join(version), &format!("/root/{version}"));
     }
     image.rpm = true;
-    let mut hosts = Machines::new(&image, 1)?;
+    let mut hosts = Machines::new(&image, 1);
     hosts.boot(0, &[]);
     let _ = hosts.run_ok(0, SYSTEM);
     // As on RHEL, no file names the directory of the system, so the linker searches it last.
     let _ = hosts.run_ok(0, "rm /etc/ld.so.conf.d/*.conf && ldconfig");
-    Some(hosts)
+    hosts
 }
 
 #[test]
+#[ignore = "root"]
 fn rpm_packages_are_installed_upgraded_and_removed() {
     let scratch = Scratch::new("cluster-rpm").expect("the temporary directory is writable");
-    let Some(hosts) = host(scratch.path()) else { return };
+    let hosts = host(scratch.path());
     let run = |line: &str| {
         let output = hosts.run_ok(0, &format!("exec 2>&1; {line}"));
         assert!(!output.contains("scriptlet fail"), "{line}: {output}");

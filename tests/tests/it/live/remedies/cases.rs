@@ -165,6 +165,7 @@ fn matches(output: &str, expected: &[&str]) -> bool {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_remedy_matches_only_below_its_problem_and_up_to_the_end_of_the_line() {
     let expected = ["is down", "run `start a`"];
     assert!(matches("a is down\n  run start a\n", &expected));
@@ -173,6 +174,7 @@ fn a_remedy_matches_only_below_its_problem_and_up_to_the_end_of_the_line() {
 }
 
 #[test]
+#[ignore = "root"]
 #[should_panic = "the case does not run {\"second\"}"]
 fn a_case_must_run_every_command_of_a_remedy() {
     let mut remedy = Remedy::default();

@@ -41,16 +41,17 @@ fn owner(hosts: &Machines) -> usize {
 }
 
 #[test]
+#[ignore = "root"]
 fn nodes_leave_and_return_after_their_services_have_moved() {
-    let Some(programs) = programs() else { return };
+    let programs = programs();
     let scratch = Scratch::new("cluster-absence").expect("the temporary directory is writable");
-    let Some(image) = managed(SERVICE) else { return };
+    let image = managed(SERVICE);
     let mut image = image
         .copy(&programs.join("cluster"), "/usr/sbin/cluster")
         .with("/usr/local/sbin/apt-get", APT, 0o755)
         .with("/etc/systemd/system/page.service", PAGE, 0o644);
     image.managers = true;
-    let Some(mut hosts) = Machines::new(&with_ssh(image, scratch.path()), 2) else { return };
+    let mut hosts = Machines::new(&with_ssh(image, scratch.path()), 2);
     for host in 0..2 {
         hosts.boot(host, &[]);
         let _ = hosts.run_ok(host, "systemctl start ssh");
@@ -110,15 +111,16 @@ version 7 's/ next_keyfile="[^"]*" keyfile="[^"]*"/ keyfile="\/etc\/cluster\/key
 cman_tool version -r"#;
 
 #[test]
+#[ignore = "root"]
 fn one_command_repairs_a_node_that_was_off_while_the_key_changed() {
-    let Some(programs) = programs() else { return };
+    let programs = programs();
     let scratch = Scratch::new("cluster-absence").expect("the temporary directory is writable");
     let conf = LISTING1.replace("<cman ", "<cman keyfile=\"/etc/cluster/key\" ");
-    let Some(image) = node(Some(&conf)) else { return };
+    let image = node(Some(&conf));
     let image = image.with("/etc/cluster/key", [7; 128], 0o400);
     let mut image = image.copy(&programs.join("cman_keygen"), "/usr/sbin/cman_keygen");
     image.managers = true;
-    let Some(mut hosts) = Machines::new(&with_ssh(image, scratch.path()), 2) else { return };
+    let mut hosts = Machines::new(&with_ssh(image, scratch.path()), 2);
     (0..2).for_each(|host| hosts.boot(host, &[]));
     hosts.until(0, "systemctl start ssh && cman_tool status | grep '^Nodes: 2'");
     hosts.power_off(1);

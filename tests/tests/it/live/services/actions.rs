@@ -8,7 +8,7 @@ use lab::systemd::Machines;
 
 use super::units::{PAGE, SERVICE, managed};
 
-const DIST: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../managers/monitor/dist");
+const DIST: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tools/monitor/dist");
 
 /// `browse METHOD PATH [FORM]` sends what a browser sends, and keeps its cookie.
 const BROWSE: &str = r#"#!/bin/bash
@@ -29,9 +29,10 @@ fn act(hosts: &Machines, form: &str, sentence: &str) {
 }
 
 #[test]
+#[ignore = "root"]
 fn an_operator_runs_all_actions_in_the_browser() {
-    let Some(image) = managed(SERVICE) else { return };
-    let programs = programs().expect("live tests are enabled");
+    let image = managed(SERVICE);
+    let programs = programs();
     let mut image = image
         .with("/etc/systemd/system/page.service", PAGE, 0o644)
         .with("/usr/bin/browse", BROWSE, 0o755)
@@ -42,7 +43,7 @@ fn an_operator_runs_all_actions_in_the_browser() {
     for unit in ["cluster-monitor.service", "cluster-actions.service"] {
         image = image.copy(&Path::new(DIST).join(unit), &format!("/etc/systemd/system/{unit}"));
     }
-    let Some(mut hosts) = Machines::new(&image, 2) else { return };
+    let mut hosts = Machines::new(&image, 2);
     (0..2).for_each(|host| hosts.boot(host, &[]));
     hosts.until(0, "clustat | grep started && test $(clustat | grep -c rgmanager) = 2");
 

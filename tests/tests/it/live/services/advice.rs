@@ -184,8 +184,8 @@ sed -i -e "s/config_version=\"[0-9]*\"/config_version=\"$next\"/" -e "$1" $f && 
 "#;
 
 /// Two nodes with a service and a fence device, which can log in to each other.
-fn image(scratch: &Scratch) -> Option<Image> {
-    let programs = programs()?;
+fn image(scratch: &Scratch) -> Image {
+    let programs = programs();
     let method = |node: &str| {
         format!(
             "<fence><method name=\"1\"><device name=\"switch\" port=\"{node}\"/></method></fence>"
@@ -195,7 +195,7 @@ fn image(scratch: &Scratch) -> Option<Image> {
     let conf = LISTING1.replacen("<fence/>", &method("iscsi1"), 1);
     let conf = conf.replacen("<fence/>", &method("iscsi2"), 1);
     let conf = conf.replace("<fencedevices/>", &format!("{device}</fencedevices>"));
-    let mut image = with_managers(node(Some(&conf.replace("<rm/>", SERVICE)))?)?;
+    let mut image = with_managers(node(Some(&conf.replace("<rm/>", SERVICE))));
     for program in ["cman_keygen", "corosync-objctl"] {
         image = image.copy(&programs.join(program), &format!("/usr/sbin/{program}"));
     }
@@ -207,7 +207,7 @@ fn image(scratch: &Scratch) -> Option<Image> {
         .with("/root/wrong-clock", WRONG_CLOCK, 0o755)
         .with("/usr/lib/systemd/ntp-units.d/10-clock.list", "clock.service\n", 0o644)
         .with("/etc/systemd/system/clock.service", CLOCK, 0o644);
-    Some(with_ssh(image, scratch.path()))
+    with_ssh(image, scratch.path())
 }
 
 /// Causes a problem, runs what its remedy recommends, and waits until it is gone.
@@ -240,10 +240,11 @@ fn follow(hosts: &Machines, shown_by: &str, text: &str) {
 }
 
 #[test]
+#[ignore = "root"]
 fn recommended_commands_of_the_managers_work() {
     let scratch = Scratch::new("cluster-advice").expect("the temporary directory is writable");
-    let Some(image) = image(&scratch) else { return };
-    let Some(mut hosts) = Machines::new(&image, 2) else { return };
+    let image = image(&scratch);
+    let mut hosts = Machines::new(&image, 2);
     (0..2).for_each(|host| hosts.boot(host, &[]));
     (0..2).for_each(|host| drop(hosts.run_ok(host, "systemctl start ssh")));
     hosts.until(0, "clustat | grep started");

@@ -10,7 +10,7 @@ use super::super::adopt::with_ssh;
 use super::units::{PAGE, SERVICE, managed};
 
 const UNIT: &str =
-    concat!(env!("CARGO_MANIFEST_DIR"), "/../managers/monitor/dist/cluster-alerts.service");
+    concat!(env!("CARGO_MANIFEST_DIR"), "/../tools/monitor/dist/cluster-alerts.service");
 
 /// Only root may write its file.
 const NOTIFY: &str = "#!/bin/sh\necho $CLUSTER_EVENT >>/root/events\n";
@@ -18,10 +18,11 @@ const NOTIFY: &str = "#!/bin/sh\necho $CLUSTER_EVENT >>/root/events\n";
 const ADD: &str = "cluster alert add /usr/local/bin/notify --user root";
 
 #[test]
+#[ignore = "root"]
 fn one_command_sends_the_events_of_all_nodes() {
-    let Some(programs) = programs() else { return };
+    let programs = programs();
     let scratch = Scratch::new("cluster-alerts").expect("the temporary directory is writable");
-    let Some(image) = managed(SERVICE) else { return };
+    let image = managed(SERVICE);
     let mut image = image.copy(Path::new(UNIT), "/etc/systemd/system/cluster-alerts.service").with(
         "/etc/systemd/system/page.service",
         PAGE,
@@ -31,7 +32,7 @@ fn one_command_sends_the_events_of_all_nodes() {
         image = image.copy(&programs.join(program), &format!("/usr/sbin/{program}"));
     }
     image.managers = true;
-    let Some(mut hosts) = Machines::new(&with_ssh(image, scratch.path()), 2) else { return };
+    let mut hosts = Machines::new(&with_ssh(image, scratch.path()), 2);
     for host in 0..2 {
         hosts.boot(host, &[]);
         let _ = hosts.run_ok(host, "systemctl start ssh");

@@ -17,7 +17,7 @@ case $1 in start) touch "$file" ;; stop) rm -f "$file" ;; status) test -e "$file
 "#;
 
 /// A cluster whose service has a non-critical part, and the path of its script.
-fn with_part(dir: &Scratch) -> Option<(Lab, String)> {
+fn with_part(dir: &Scratch) -> (Lab, String) {
     let path = dir.path().join("part").display().to_string();
     fs::write(&path, PART).expect("the directory is writable");
     fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).expect("the file is ours");
@@ -25,7 +25,7 @@ fn with_part(dir: &Scratch) -> Option<(Lab, String)> {
         "<script name=\"part\" file=\"{path}\" __independent_subtree=\"2\">\
          <action name=\"status\" depth=\"*\" interval=\"1\"/></script></service>"
     );
-    Some((Lab::new(&Setup::new(&conf(&httpd(dir)).replace("</service>", &part), 3))?, path))
+    (Lab::new(&Setup::new(&conf(&httpd(dir)).replace("</service>", &part), 3)), path)
 }
 
 #[track_caller]
@@ -35,9 +35,10 @@ fn expect(lab: &Lab, host: usize, line: &str, code: i32, text: &str) {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_missing_part_is_shown_until_it_is_repaired() {
     let dir = Scratch::new("missing-part").expect("the temporary directory is writable");
-    let Some((lab, part)) = with_part(&dir) else { return };
+    let (lab, part) = with_part(&dir);
     let (_rack, owner) = start_managers(&lab);
     let other = usize::from(owner == "iscsi1");
     let run = |line: &str, code, text| expect(&lab, other, line, code, text);
@@ -52,9 +53,10 @@ fn a_missing_part_is_shown_until_it_is_repaired() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_change_warns_if_a_new_child_stops_its_non_critical_parent() {
     let dir = Scratch::new("new-child").expect("the temporary directory is writable");
-    let Some((lab, part)) = with_part(&dir) else { return };
+    let (lab, part) = with_part(&dir);
     let (_rack, owner) = start_managers(&lab);
     // On the owner, the command would probe the web server from outside its namespace of processes.
     let host = usize::from(owner == "iscsi1");
@@ -73,9 +75,10 @@ fn a_change_warns_if_a_new_child_stops_its_non_critical_parent() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_second_copy_that_does_not_stop_is_a_problem() {
     let dir = Scratch::new("second-copy").expect("the temporary directory is writable");
-    let Some((lab, part)) = with_part(&dir) else { return };
+    let (lab, part) = with_part(&dir);
     let (_rack, owner) = start_managers(&lab);
     let host = usize::from(owner == "iscsi2");
     let other = ["iscsi2", "iscsi1"][host];
@@ -98,9 +101,10 @@ fn a_second_copy_that_does_not_stop_is_a_problem() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_disabled_service_that_was_started_by_hand_is_shown_and_left_alone() {
     let dir = Scratch::new("disabled-copy").expect("the temporary directory is writable");
-    let Some((lab, part)) = with_part(&dir) else { return };
+    let (lab, part) = with_part(&dir);
     let _rack = start_managers(&lab);
     let run = |line: &str, text| expect(&lab, 0, line, 0, text);
     run("cluster wait --services && cluster service disable www && cluster maintenance on", "");
@@ -112,9 +116,10 @@ fn a_disabled_service_that_was_started_by_hand_is_shown_and_left_alone() {
 }
 
 #[test]
+#[ignore = "root"]
 fn the_removal_of_a_disabled_service_fails_if_its_copy_does_not_stop() {
     let dir = Scratch::new("removed-copy").expect("the temporary directory is writable");
-    let Some((lab, part)) = with_part(&dir) else { return };
+    let (lab, part) = with_part(&dir);
     let _rack = start_managers(&lab);
     let run = |line: &str, code, text| expect(&lab, 0, line, code, text);
     run("cluster wait --services && cluster service disable www && cluster maintenance on", 0, "");
@@ -127,9 +132,10 @@ fn the_removal_of_a_disabled_service_fails_if_its_copy_does_not_stop() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_removal_waits_for_the_probes_and_stops_what_they_find() {
     let dir = Scratch::new("probed-copy").expect("the temporary directory is writable");
-    let Some((lab, part)) = with_part(&dir) else { return };
+    let (lab, part) = with_part(&dir);
     let _rack = start_managers(&lab);
     let run = |line: &str, code, text| expect(&lab, 0, line, code, text);
     run("cluster wait --services && cluster service disable www && cluster maintenance on", 0, "");
@@ -143,9 +149,10 @@ mod long {
     use super::{Scratch, expect, start_managers, with_part};
 
     #[test]
+    #[ignore = "root"]
     fn disable_fails_while_a_whole_copy_runs() {
         let dir = Scratch::new("whole-copy").expect("the temporary directory is writable");
-        let Some((lab, part)) = with_part(&dir) else { return };
+        let (lab, part) = with_part(&dir);
         let _rack = start_managers(&lab);
         let run = |line: &str, code, text| expect(&lab, 0, line, code, text);
         run("cluster wait --services && cluster service disable www", 0, "");
@@ -160,9 +167,10 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn disable_fails_until_a_copy_with_a_failed_stop_has_stopped() {
         let dir = Scratch::new("unstopped-copy").expect("the temporary directory is writable");
-        let Some((lab, part)) = with_part(&dir) else { return };
+        let (lab, part) = with_part(&dir);
         let (_rack, owner) = start_managers(&lab);
         let other = if owner == "iscsi1" { "iscsi2" } else { "iscsi1" };
         let run = |line: &str, code, text| expect(&lab, 0, line, code, text);
@@ -192,9 +200,10 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn disable_waits_for_the_probes_and_warns_of_a_copy() {
         let dir = Scratch::new("probed-stop").expect("the temporary directory is writable");
-        let Some((lab, part)) = with_part(&dir) else { return };
+        let (lab, part) = with_part(&dir);
         let _rack = start_managers(&lab);
         let run = |line: &str, code, text| expect(&lab, 0, line, code, text);
         run("cluster wait --services && cluster service disable www", 0, "");
@@ -209,9 +218,10 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn a_second_copy_that_is_stopped_by_hand_is_no_longer_a_problem() {
         let dir = Scratch::new("stopped-copy").expect("the temporary directory is writable");
-        let Some((lab, part)) = with_part(&dir) else { return };
+        let (lab, part) = with_part(&dir);
         let (_rack, owner) = start_managers(&lab);
         let other = if owner == "iscsi1" { "iscsi2" } else { "iscsi1" };
         let run = |line: &str, code, text| expect(&lab, 0, line, code, text);

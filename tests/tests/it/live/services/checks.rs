@@ -6,7 +6,7 @@ mod status;
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
-use lab::power::{Rack, has};
+use lab::power::{Rack, need};
 use lab::{Lab, Setup};
 
 const URL: &str = "http://192.168.10.101/";
@@ -23,9 +23,7 @@ struct Site<'l> {
 
 /// Runs a test on two nodes without a service.
 fn with_site(test: impl FnOnce(&Site<'_>)) {
-    if !has(&["haproxy", "curl", "ping", "nft"]) {
-        return;
-    }
+    need(&["haproxy", "curl", "ping", "nft"]);
     let scratch = tempfile::tempdir().expect("a directory");
     let script = scratch.path().join("haproxy");
     fs::write(&script, include_str!("checks/haproxy.sh")).expect("writable");
@@ -33,7 +31,7 @@ fn with_site(test: impl FnOnce(&Site<'_>)) {
     let script = script.display().to_string();
     let conf = super::conf("").replace("token=\"1000\"", "token=\"3000\"");
     let conf = format!("{}</cluster>", conf.split("<rm>").next().unwrap_or_default());
-    let Some(lab) = Lab::new(&Setup::new(&conf, 3)) else { return };
+    let lab = Lab::new(&Setup::new(&conf, 3));
     let site = Site { lab: &lab, rack: Rack::new(&lab), script: script.clone() };
     for host in 0..2 {
         // The process ids are only valid on their host.
@@ -85,6 +83,7 @@ impl Site<'_> {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_frozen_server_is_restarted() {
     with_site(|site| {
         let add = format!("cluster service add www --script {} --check-tcp 80", site.script);

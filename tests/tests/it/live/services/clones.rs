@@ -83,10 +83,11 @@ impl Site {
 }
 
 #[test]
+#[ignore = "root"]
 fn clones_run_on_all_nodes_and_one_instance_is_promoted() {
-    let Some(programs) = programs() else { return };
+    let programs = programs();
     let scratch = Scratch::new("clones").expect("the temporary directory is writable");
-    let Some(mut image) = node(None).and_then(with_managers) else { return };
+    let mut image = with_managers(node(None));
     for program in ["cman_keygen", "corosync-objctl", "rg_test"] {
         image = image.copy(&programs.join(program), &format!("/usr/sbin/{program}"));
     }
@@ -94,7 +95,7 @@ fn clones_run_on_all_nodes_and_one_instance_is_promoted() {
     image = image.with("/etc/systemd/system/slow.service", SLOW, 0o644);
     image = image.with("/etc/systemd/system/writer.service", PAGE, 0o644);
     image.managers = true;
-    let Some(hosts) = Machines::new(&with_ssh(image, scratch.path()), 3) else { return };
+    let hosts = Machines::new(&with_ssh(image, scratch.path()), 3);
     let mut site = Site { hosts };
     (0..3).for_each(|host| site.boot(host));
     site.ok("cluster setup san iscsi1 iscsi2");
@@ -246,17 +247,18 @@ fn removal(site: &Site) {
 }
 
 #[test]
+#[ignore = "root"]
 fn clones_wait_until_all_managers_support_them() {
-    let Some(programs) = programs() else { return };
-    let Some(former) = built(SECOND) else { return };
-    let Some(image) = managed(SERVICE) else { return };
+    let programs = programs();
+    let former = built(SECOND);
+    let image = managed(SERVICE);
     let image = image
         .copy(&programs.join("rg_test"), "/usr/sbin/rg_test")
         .copy(&former.programs.join("rgmanager"), "/usr/sbin/rgmanager.old")
         .copy(&programs.join("rgmanager"), "/usr/sbin/rgmanager.new")
         .with("/etc/systemd/system/page.service", PAGE, 0o644)
         .with("/etc/systemd/system/slow.service", SLOW, 0o644);
-    let Some(mut hosts) = Machines::new(&image, 2) else { return };
+    let mut hosts = Machines::new(&image, 2);
     (0..2).for_each(|host| hosts.boot(host, &[]));
     let site = Site { hosts };
     let install = |host, release: &str| {

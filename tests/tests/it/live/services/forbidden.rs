@@ -8,10 +8,11 @@ use testbed::scratch::Scratch;
 use super::{answers, conf, httpd, start_managers};
 
 #[test]
+#[ignore = "root"]
 fn a_service_leaves_a_node_that_a_new_configuration_forbids() {
     let script = Scratch::new("forbidden").expect("the temporary directory is writable");
     let text = conf(&httpd(&script));
-    let Some(lab) = Lab::new(&Setup::new(&text, 3)) else { return };
+    let lab = Lab::new(&Setup::new(&text, 3));
     let (_rack, name) = start_managers(&lab);
     let owner = usize::from(name == "iscsi2");
 

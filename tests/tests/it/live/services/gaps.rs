@@ -47,10 +47,10 @@ struct Hosts {
 
 impl Hosts {
     /// `rgmanager` runs on all hosts from `first` on.
-    fn new(hosts: usize, first: usize) -> Option<Self> {
+    fn new(hosts: usize, first: usize) -> Self {
         let dir = Scratch::new("gaps").expect("the temporary directory is writable");
         let script = dir.path().join("www");
-        let lab = Lab::new(&Setup::new(&conf(hosts, &script.display().to_string()), hosts + 1))?;
+        let lab = Lab::new(&Setup::new(&conf(hosts, &script.display().to_string()), hosts + 1));
         fs::write(&script, WRITER).expect("the directory is writable");
         fs::set_permissions(&script, fs::Permissions::from_mode(0o755)).expect("it is writable");
         for host in first..hosts {
@@ -60,7 +60,7 @@ impl Hosts {
             let made = Command::new("mkfifo").arg(home.join("do")).status();
             assert!(made.is_ok_and(|status| status.success()), "{}", home.display());
         }
-        Some(Self { lab, dir })
+        Self { lab, dir }
     }
 
     /// Runs a command among the processes of a host, and waits for its end.
@@ -84,9 +84,10 @@ impl Hosts {
 }
 
 #[test]
+#[ignore = "root"]
 fn restarted_daemons_prove_nothing_about_a_service_that_still_runs() {
     // The first host has no resource manager, but counts as idle after a while.
-    let Some(hosts) = Hosts::new(3, 1) else { return };
+    let hosts = Hosts::new(3, 1);
     let rack = Rack::new(&hosts.lab);
     rack.on(&[0, 1, 2]);
     hosts.until_owned(1, 1);
@@ -110,8 +111,9 @@ fn restarted_daemons_prove_nothing_about_a_service_that_still_runs() {
 }
 
 #[test]
+#[ignore = "root"]
 fn services_move_after_the_fence_device_was_repaired() {
-    let Some(hosts) = Hosts::new(2, 0) else { return };
+    let hosts = Hosts::new(2, 0);
     let rack = Rack::new(&hosts.lab);
     rack.on(&[0, 1]);
     hosts.until_owned(1, 1);
@@ -128,8 +130,9 @@ fn services_move_after_the_fence_device_was_repaired() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_node_outside_of_the_fence_domain_is_fenced_and_its_services_move() {
-    let Some(hosts) = Hosts::new(2, 0) else { return };
+    let hosts = Hosts::new(2, 0);
     let rack = Rack::new(&hosts.lab);
     rack.on(&[0, 1]);
     hosts.until_owned(1, 1);
@@ -148,8 +151,9 @@ fn a_node_outside_of_the_fence_domain_is_fenced_and_its_services_move() {
 /// Both hosts of a cluster of two are quorate while they cannot hear each other, and without
 /// `fenced` none is stopped.
 #[test]
+#[ignore = "root"]
 fn managers_agree_again_after_two_quorate_partitions() {
-    let Some(hosts) = Hosts::new(2, 0) else { return };
+    let hosts = Hosts::new(2, 0);
     let rack = Rack::new(&hosts.lab);
     rack.on(&[0, 1]);
     hosts.until_owned(1, 1);

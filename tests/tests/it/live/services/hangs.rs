@@ -53,10 +53,11 @@ pub(super) fn until(lab: &Lab, line: &str) {
 }
 
 #[test]
+#[ignore = "root"]
 fn managers_that_hang_are_left_behind_and_keep_their_services() {
     let scratch = tempfile::tempdir().unwrap();
     let dir = scratch.path().display().to_string();
-    let Some(lab) = Lab::new(&Setup::new(&conf(&dir), 4)) else { return };
+    let lab = Lab::new(&Setup::new(&conf(&dir), 4));
     for name in ["on1", "on3"] {
         fs::write(scratch.path().join(name), SCRIPT).unwrap();
         fs::set_permissions(scratch.path().join(name), fs::Permissions::from_mode(0o755)).unwrap();

@@ -51,10 +51,11 @@ pub(super) fn until(lab: &Lab, line: &str) {
 }
 
 #[test]
+#[ignore = "root"]
 fn all_tools_show_the_same_state_of_a_service_on_a_lost_node() {
     let dir = std::env::temp_dir().join(format!("lost-{}", std::process::id()));
     let script = dir.join("init").display().to_string();
-    let Some(lab) = Lab::new(&Setup::new(&conf(&script), 3)) else { return };
+    let lab = Lab::new(&Setup::new(&conf(&script), 3));
     fs::create_dir_all(&dir).expect("the temporary directory is writable");
     let text = SCRIPT.replace("DIR", &dir.display().to_string());
     fs::write(&script, text).expect("the directory is writable");
@@ -64,7 +65,7 @@ fn all_tools_show_the_same_state_of_a_service_on_a_lost_node() {
         fs::write(lab.home(host).dir().join("also"), ALSO).expect("the directory is writable");
     }
     rack.on(&[0, 1]);
-    let programs = programs().expect("live tests are enabled");
+    let programs = programs();
     let mut monitor = Command::new(programs.join("cluster-monitor"));
     lab.home(0).settle(&mut monitor);
     let _monitor = lab.spawn(0, monitor.stdin(Stdio::null()).stderr(Stdio::null()));

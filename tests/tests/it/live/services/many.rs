@@ -12,14 +12,15 @@ const COUNT: usize = 500;
 
 /// Systemd reads all of its units in each reload, so one reload for each service is quadratic.
 #[test]
+#[ignore = "root"]
 fn five_hundred_units_start_with_few_reloads_of_systemd() {
     let service = |n| format!(r#"<service name="s{n}"><systemd unit="job{n}.service"/></service>"#);
     let services: String = (0..COUNT).map(service).collect();
     let conf = THREE.replace("<rm/>", &format!("<rm>{services}</rm>"));
-    let Some(image) = node(Some(&conf)).and_then(with_managers) else { return };
+    let image = with_managers(node(Some(&conf)));
     let unit = |n| format!("/etc/systemd/system/job{n}.service");
     let image = (0..COUNT).fold(image, |image, n| image.with(&unit(n), PAGE, 0o644));
-    let Some(mut hosts) = Machines::new(&image, 3) else { return };
+    let mut hosts = Machines::new(&image, 3);
     (0..3).for_each(|host| hosts.boot(host, &[]));
     let began = Instant::now();
     let all = format!("until [ $(clustat | grep -c ' started') = {COUNT} ]; do sleep 1; done");

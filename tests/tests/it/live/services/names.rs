@@ -52,6 +52,7 @@ fn paste(lab: &Lab, dir: &str, view: &str, intro: &str) {
 }
 
 #[test]
+#[ignore = "root"]
 fn names_and_the_output_of_agents_stay_text() {
     let scratch = Scratch::new("names").expect("the temporary directory is writable");
     let (script, broken) = (scratch.path().join("script"), scratch.path().join("broken"));
@@ -59,7 +60,7 @@ fn names_and_the_output_of_agents_stay_text() {
     fs::set_permissions(&script, fs::Permissions::from_mode(0o755)).expect("the test owns it");
     let name = format!("name=\"{}\"", NAME.replace('>', "&gt;"));
     let conf = conf(&script.display().to_string()).replace("name=\"www\"", &name);
-    let Some(lab) = Lab::new(&Setup::new(&conf, 3)) else { return };
+    let lab = Lab::new(&Setup::new(&conf, 3));
     let rack = Rack::new(&lab);
     for host in 0..2 {
         fs::write(lab.home(host).dir().join("also"), "rgmanager &\n").expect("the test owns it");
@@ -97,8 +98,9 @@ fn names_and_the_output_of_agents_stay_text() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_password_with_a_line_break_is_refused() {
-    let Some(mut lab) = Lab::new(&Setup::new(&conf("/bin/true"), 2)) else { return };
+    let mut lab = Lab::new(&Setup::new(&conf("/bin/true"), 2));
     lab.start_all();
     let add = "cluster fence add apc --agent fence_apc --node iscsi1:1 ip=a username=u";
     let ran = lab.run(0, &format!("{add} --force 'password=one\ntwo' 2>&1"));

@@ -42,10 +42,10 @@ fn conf(service: &str) -> String {
 }
 
 /// Two hosts whose agents find a fake `virsh`, and a directory that both share.
-fn hosts(service: &str) -> Option<(Scratch, Lab)> {
+fn hosts(service: &str) -> (Scratch, Lab) {
     let scratch = Scratch::new("faults").expect("the temporary directory is writable");
     let dir = scratch.path().display().to_string();
-    let lab = Lab::new(&Setup::new(&conf(&service.replace("DIR", &dir)), 3))?;
+    let lab = Lab::new(&Setup::new(&conf(&service.replace("DIR", &dir)), 3));
     let virsh = scratch.path().join("virsh");
     fs::write(&virsh, VIRSH.replace("DIR", &dir)).expect("the directory is writable");
     fs::set_permissions(virsh, fs::Permissions::from_mode(0o755)).expect("the file is ours");
@@ -54,15 +54,16 @@ fn hosts(service: &str) -> Option<(Scratch, Lab)> {
         let also = format!("mount --bind {dir} /usr/local/bin\n{ALSO}");
         fs::write(lab.home(host).dir().join("also"), also).expect("the directory is writable");
     }
-    Some((scratch, lab))
+    (scratch, lab)
 }
 
 #[test]
+#[ignore = "root"]
 fn a_file_system_in_use_fails_its_service_if_self_fence_is_off() {
     let service = "<service name=\"docs\" domain=\"first\"><fs name=\"docs\" device=\"tmpfs\" \
                    mountpoint=\"DIR/docs\" fstype=\"tmpfs\" self_fence=\"0\"><action name=\"stop\" \
                    timeout=\"2\"/></fs></service>";
-    let Some((dir, lab)) = hosts(service) else { return };
+    let (dir, lab) = hosts(service);
     let rack = Rack::new(&lab);
     rack.on(&[0, 1]);
     until(&lab, "clustat | grep -q \"docs  *iscsi1  *started\"");
@@ -95,11 +96,12 @@ fn a_file_system_in_use_fails_its_service_if_self_fence_is_off() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_virtual_machine_keeps_running_while_libvirt_hangs() {
     let service = "<vm name=\"guest\" domain=\"first\" path=\"DIR\"><action name=\"status\" \
                    depth=\"*\" interval=\"1\" timeout=\"2\"/><action name=\"stop\" timeout=\"2\"/>\
                    </vm>";
-    let Some((dir, lab)) = hosts(service) else { return };
+    let (dir, lab) = hosts(service);
     let write = |name: &str, text: &str| {
         fs::write(dir.path().join(name), text).expect("the directory is writable");
     };

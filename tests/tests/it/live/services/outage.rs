@@ -27,8 +27,9 @@ fn crash(lab: &Lab, host: usize, then: &str) {
 }
 
 #[test]
+#[ignore = "root"]
 fn services_keep_running_while_the_cluster_daemon_restarts() {
-    let Some((services, lab)) = Services::new(HOSTS) else { return };
+    let (services, lab) = Services::new(HOSTS);
     for host in 0..HOSTS {
         // By default, the kernel refuses only one packet per second after a few of them, and the
         // others would count the third crash of a host as the loss of the host.

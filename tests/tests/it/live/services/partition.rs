@@ -13,11 +13,12 @@ use super::hangs::until;
 use super::{answers, conf, httpd, start_managers};
 
 #[test]
+#[ignore = "root"]
 fn a_service_that_both_nodes_enable_before_the_token_timeout_waits_for_a_proof() {
     let script = Scratch::new("services").expect("the temporary directory is writable");
     let slow = "<totem token=\"3000\"/><fence_daemon post_fail_delay=\"600\"/>";
     let conf = conf(&httpd(&script)).replace("<totem token=\"1000\"/>", slow);
-    let Some(lab) = Lab::new(&Setup::new(&conf, 3)) else { return };
+    let lab = Lab::new(&Setup::new(&conf, 3));
     let (rack, _) = start_managers(&lab);
     assert_eq!(lab.run(0, "clusvcadm -d www").code, Some(0));
     let enable = |host: usize| lab.run(host, "timeout 30 clusvcadm -e www");
@@ -37,11 +38,12 @@ fn a_service_that_both_nodes_enable_before_the_token_timeout_waits_for_a_proof()
 }
 
 #[test]
+#[ignore = "root"]
 fn a_request_tells_what_a_peer_that_is_not_fenced_leaves_open() {
     let script = Scratch::new("services").expect("the temporary directory is writable");
     let slow = "<fence_daemon post_fail_delay=\"600\"/><clusternodes>";
     let conf = conf(&httpd(&script)).replace("<clusternodes>", slow);
-    let Some(lab) = Lab::new(&Setup::new(&conf, 3)) else { return };
+    let lab = Lab::new(&Setup::new(&conf, 3));
     let rack = Rack::new(&lab);
     for host in 0..2 {
         fs::write(lab.home(host).dir().join("also"), "(rgmanager; rgmanager) &\n").unwrap();

@@ -48,15 +48,16 @@ const SERVICES: &str = r#"<rm><failoverdomains><failoverdomain name="first" orde
 const CLIENT: &str = "bash -c 'exec 3<>/dev/tcp/127.0.0.1/7777'";
 
 #[test]
+#[ignore = "root"]
 fn services_outlive_their_manager_and_run_on_one_host() {
-    let Some(image) = managed(SERVICES) else { return };
+    let image = managed(SERVICES);
     let image = image
         .with("/usr/local/bin/worker", WORKER, 0o755)
         .with("/etc/init.d/legacy", LEGACY, 0o755)
         .with("/etc/systemd/system/dk.socket", SOCKET, 0o644)
         .with("/etc/systemd/system/dk.service", UNIT, 0o644)
         .enable(&["dk.socket", "dk"]);
-    let Some(mut hosts) = Machines::new(&image, 2) else { return };
+    let mut hosts = Machines::new(&image, 2);
     (0..2).for_each(|host| hosts.boot(host, &[]));
     hosts.until(0, "test $(clustat | grep -c 'iscsi[12] .* started') = 3");
     let all = "test $(clustat | grep -c 'iscsi1 .* started') = 3";

@@ -42,7 +42,7 @@ struct Site<'l> {
 fn with_site(is_managed: bool, test: impl FnOnce(&Site<'_>)) {
     let scratch = tempfile::tempdir().expect("a directory");
     let dir = scratch.path().display().to_string();
-    let Some(lab) = Lab::new(&Setup::new(&conf(&dir), 4)) else { return };
+    let lab = Lab::new(&Setup::new(&conf(&dir), 4));
     let site = Site { lab: &lab, rack: Rack::new(&lab), dir: dir.clone() };
     site.ok(0, &format!("cp -a {AGENTS} {dir}/agents && mkdir {dir}/agents/test && : >{dir}/log"));
     let agent = scratch.path().join("agents/test/db");
@@ -92,6 +92,7 @@ impl Site<'_> {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_move_demotes_first_and_respects_the_veto_of_an_agent() {
     with_site(true, |site| {
         site.rack.on(&[0, 1, 2]);
@@ -113,6 +114,7 @@ fn a_move_demotes_first_and_respects_the_veto_of_an_agent() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_secondary_that_something_else_has_promoted_is_restarted() {
     with_site(true, |site| {
         site.rack.on(&[0, 1, 2]);

@@ -11,10 +11,11 @@ use super::super::locks::server;
 use super::{conf, httpd, start_managers};
 
 #[test]
+#[ignore = "root"]
 fn a_service_that_was_removed_while_its_manager_was_down_stops() {
     let script = Scratch::new("removed").expect("the temporary directory is writable");
     let text = conf(&httpd(&script));
-    let Some(lab) = Lab::new(&Setup::new(&text, 3)) else { return };
+    let lab = Lab::new(&Setup::new(&text, 3));
     let (_rack, name) = start_managers(&lab);
     let owner = usize::from(name == "iscsi2");
 

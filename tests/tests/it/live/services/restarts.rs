@@ -29,10 +29,11 @@ const UNITS: [&str; 8] = [
 ];
 
 #[test]
+#[ignore = "root"]
 fn restarts_of_units_keep_services_and_locks() {
-    let Some(image) = node(Some(&THREE.replace("<rm/>", SERVICE))) else { return };
-    let Some(mut image) = with_managers(image) else { return };
-    let programs = programs().expect("live tests are enabled");
+    let image = node(Some(&THREE.replace("<rm/>", SERVICE)));
+    let mut image = with_managers(image);
+    let programs = programs();
     for (part, name) in MANAGERS {
         let unit = format!("{}/../managers/{part}/dist/{name}.service", env!("CARGO_MANIFEST_DIR"));
         image = image
@@ -44,7 +45,7 @@ fn restarts_of_units_keep_services_and_locks() {
         .copy(&programs.join("cluster-lock"), "/usr/sbin/cluster-lock")
         .with("/etc/systemd/system/page.service", PAGE, 0o644)
         .with("/etc/systemd/system/job.service", JOB, 0o644);
-    let Some(mut hosts) = Machines::new(&image, 3) else { return };
+    let mut hosts = Machines::new(&image, 3);
     (0..3).for_each(|host| hosts.boot(host, &[]));
     let is_complete = "test $(clustat | grep -c ', rgmanager') = 3 && clustat | grep started";
     hosts.until(0, is_complete);

@@ -42,13 +42,13 @@ fn page(hosts: &Machines) -> (usize, String) {
 }
 
 /// An image for nodes with these services, and with `fenced` and `rgmanager` enabled.
-pub(super) fn managed(rm: &str) -> Option<Image> {
-    with_managers(node(Some(&LISTING1.replace("<rm/>", rm)))?)
+pub(super) fn managed(rm: &str) -> Image {
+    with_managers(node(Some(&LISTING1.replace("<rm/>", rm))))
 }
 
 /// Adds `fenced` and `rgmanager` to an image, and enables them.
-pub(in crate::live) fn with_managers(mut image: Image) -> Option<Image> {
-    let programs = programs().expect("live tests are enabled");
+pub(in crate::live) fn with_managers(mut image: Image) -> Image {
+    let programs = programs();
     for program in ["fenced", "fence_tool", "rgmanager", "clustat", "clusvcadm"] {
         image = image.copy(&programs.join(program), &format!("/usr/sbin/{program}"));
     }
@@ -56,14 +56,15 @@ pub(in crate::live) fn with_managers(mut image: Image) -> Option<Image> {
         let file = Path::new(MANAGERS).join(part).join(format!("dist/{unit}.service"));
         image = image.copy(&file, &format!("/etc/systemd/system/{unit}.service"));
     }
-    Some(image.enable(&["fenced", "rgmanager"]))
+    image.enable(&["fenced", "rgmanager"])
 }
 
 #[test]
+#[ignore = "root"]
 fn a_systemd_unit_survives_manager_crashes_and_fails_over() {
-    let Some(image) = managed(SERVICE) else { return };
+    let image = managed(SERVICE);
     let image = image.with("/etc/systemd/system/page.service", PAGE, 0o644);
-    let Some(mut hosts) = Machines::new(&image, 2) else { return };
+    let mut hosts = Machines::new(&image, 2);
     (0..2).for_each(|host| hosts.boot(host, &[]));
     for host in 0..2 {
         hosts.until(host, "clustat | grep started && test $(clustat | grep -c rgmanager) = 2");

@@ -11,7 +11,7 @@ use client::Status;
 use fence::shell::control as fences;
 use lab::id;
 use services::machine::{Goal, Phase, Services};
-use services::shell::control::{Answer, Asker, ControlRequest, View};
+use services::shell::control::{Answer, Asker, ControlRequest, ServiceView};
 
 use super::SERVICES;
 use super::story::{Story, is_past};
@@ -110,7 +110,7 @@ impl Story<'_> {
         (view.joined && view.acting).then_some(*view)
     }
 
-    fn view(&self, host: usize) -> Option<View> {
+    fn view(&self, host: usize) -> Option<ServiceView> {
         let nodes = self.lab.connect(host).ok()?.nodes().ok()?;
         let mut manager = Asker::open(self.lab.home(host).dir()).ok()?;
         let Answer::Services(mut view) = manager.look(&ControlRequest::Services).ok()? else {

@@ -35,6 +35,7 @@ fn expect_primary(hosts: &Machines, host: usize, standbys: usize) {
 }
 
 #[test]
+#[ignore = "root"]
 fn postgresql_with_paf_loses_no_acknowledged_write() {
     let read = |name| fs::read_to_string(Path::new(SOURCE).join(name)).expect("it is checked in");
     let (tutorial, page) = (read("docs/first-cluster.md"), read("docs/pacemaker.md"));
@@ -45,7 +46,7 @@ fn postgresql_with_paf_loses_no_acknowledged_write() {
     let scratch = Scratch::new("cluster-postgresql").expect("the temporary directory is writable");
     let mut image = Image::default();
     image.postgresql = true;
-    let Some(mut hosts) = prepared(image, &tutorial, scratch.path()) else { return };
+    let mut hosts = prepared(image, &tutorial, scratch.path());
     let _ = hosts.run_ok(3, "install -D -m 600 /shared/key /root/.ssh/authorized_keys");
     let _ = hosts.run_ok(0, "answer-yes ssh node3 true");
     play(&mut hosts, setup);

@@ -84,7 +84,7 @@ fn run(kind: Kind) {
     let (page, mut image) = (tutorial(kind), Image::default());
     image.provisioning = kind == Kind::Ldap;
     let scratch = Scratch::new("cluster-tutorial").expect("the temporary directory is writable");
-    let Some(mut hosts) = prepared(image, &page, scratch.path()) else { return };
+    let mut hosts = prepared(image, &page, scratch.path());
     let (two_nodes, invitation) = page.split_once("\n## Add, remove").expect("it has the section");
     let [_, every_day, third_node, end] =
         script("tutorial/week.txt").split("\n## ").collect::<Vec<_>>()[..]
@@ -108,16 +108,18 @@ fn run(kind: Kind) {
 }
 
 #[test]
+#[ignore = "root"]
 fn the_tutorial_alone_works_as_written() {
     let page = tutorial(Kind::Witness);
     let scratch = Scratch::new("cluster-tutorial").expect("the temporary directory is writable");
-    let Some(mut hosts) = prepared(Image::default(), &page, scratch.path()) else { return };
+    let mut hosts = prepared(Image::default(), &page, scratch.path());
     let (two_nodes, invitation) = page.split_once("\n## Add, remove").expect("it has the section");
     play_with(&mut hosts, two_nodes, Expect::Output);
     play_with(&mut hosts, invitation, Expect::Output);
 }
 
 #[test]
+#[ignore = "root"]
 fn the_tutorial_and_a_week_of_operation_work_as_written() {
     for Command { line, .. } in commands(&tutorial(Kind::Witness)) {
         let programs = ["cluster ", "apt install ", "curl ", "systemctl ", "sed "];
@@ -127,21 +129,25 @@ fn the_tutorial_and_a_week_of_operation_work_as_written() {
 }
 
 #[test]
+#[ignore = "root"]
 fn the_week_works_with_qnetd() {
     run(Kind::Qnetd);
 }
 
 #[test]
+#[ignore = "root"]
 fn the_week_works_without_a_witness() {
     run(Kind::TwoNode);
 }
 
 #[test]
+#[ignore = "root"]
 fn the_week_works_with_another_path() {
     run(Kind::OtherPath);
 }
 
 #[test]
+#[ignore = "root"]
 fn each_command_of_the_week_works_with_ldap_or_names_it() {
     run(Kind::Ldap);
 }

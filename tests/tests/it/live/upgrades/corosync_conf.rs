@@ -25,11 +25,11 @@ fn file(totem: &str, quorum: &str, nodes: usize, lines: &str) -> String {
 }
 
 /// Starts a cluster of release 0.3.0. The names `both1` and so on have both address families.
-fn start(text: &str) -> Option<Lab> {
-    programs()?;
-    let old = built(THIRD)?;
+fn start(text: &str) -> Lab {
+    programs();
+    let old = built(THIRD);
     let mut lab =
-        Lab::new(&Setup { networks: 2, ..Setup::new(text, text.matches("name: i").count()) })?;
+        Lab::new(&Setup { networks: 2, ..Setup::new(text, text.matches("name: i").count()) });
     let mut hosts =
         OpenOptions::new().append(true).open(lab.scratch().join("hosts")).expect("ours");
     for (host, n) in (0..lab.len()).zip(1..) {
@@ -40,7 +40,7 @@ fn start(text: &str) -> Option<Lab> {
     }
     (0..lab.len()).for_each(|host| lab.start(host, &[]));
     await_all(&lab);
-    Some(lab)
+    lab
 }
 
 /// Waits until all nodes are members, and returns the votes that all of them count.
@@ -67,7 +67,7 @@ fn restart(lab: &mut Lab, host: usize, programs: &std::path::Path) -> String {
 
 /// Upgrades one node after the other. Ids and votes stay while a node runs the old release.
 fn upgrade(lab: &mut Lab) {
-    let (before, new) = (await_all(lab), programs().expect("live tests are on"));
+    let (before, new) = (await_all(lab), programs());
     for host in 0..lab.len() {
         let votes = restart(lab, host, &new);
         let is_last = host + 1 == lab.len();
@@ -81,8 +81,8 @@ fn sockets(lab: &Lab) -> String {
 }
 
 /// Upgrades a cluster that has the sockets `old` before, and `new` in the end.
-fn assert_moves(text: &str, old: &str, new: &str) -> Option<Lab> {
-    let mut lab = start(text)?;
+fn assert_moves(text: &str, old: &str, new: &str) -> Lab {
+    let mut lab = start(text);
     assert_eq!(sockets(&lab), old);
     upgrade(&mut lab);
     let wait = format!(
@@ -90,15 +90,16 @@ fn assert_moves(text: &str, old: &str, new: &str) -> Option<Lab> {
          sleep 0.1; done"
     );
     assert_eq!(lab.run(0, &wait).code, Some(0), "{}\n{}", sockets(&lab), lab.log(0));
-    Some(lab)
+    lab
 }
 
 #[test]
+#[ignore = "root"]
 fn a_cluster_without_link_0_moves_to_the_ports_of_corosync_and_admits_a_downgraded_node() {
     let text = file("", "", 3, "ring2_addr: 192.168.10.1@");
     let [old, new] = [5404, 5406].map(|it| format!("192.168.10.11:{it} 192.168.10.11:{}", it + 1));
-    let Some(mut lab) = assert_moves(&text, &old, &new) else { return };
-    restart(&mut lab, 2, &built(THIRD).expect("it was built").programs);
+    let mut lab = assert_moves(&text, &old, &new);
+    restart(&mut lab, 2, &built(THIRD).programs);
     // The daemon sends no notice when a link begins to work.
     let (mut watch, deadline) = (lab.watch(0), Instant::now() + TIMEOUT);
     loop {
@@ -112,6 +113,7 @@ fn a_cluster_without_link_0_moves_to_the_ports_of_corosync_and_admits_a_downgrad
 }
 
 #[test]
+#[ignore = "root"]
 fn names_with_both_families_move_to_the_family_of_ip_version() {
     let text = file("ip_version: ipv4", "", 2, "ring0_addr: both@");
     assert_moves(&text, "[fd00::1]:5404 [fd00::1]:5405", "192.168.10.11:5404 192.168.10.11:5405");
@@ -137,8 +139,9 @@ fn reload(lab: &Lab, hosts: &[usize], token: u32) -> String {
 
 /// Release 0.3.0 leaves its revision in `/var/lib/cluster`, and earlier texts beside the file.
 #[test]
+#[ignore = "root"]
 fn each_node_of_an_adopted_cluster_misses_a_reload_during_its_upgrade() {
-    let Some(mut lab) = start(&file("token: 1000", "", 3, LINK0)) else { return };
+    let mut lab = start(&file("token: 1000", "", 3, LINK0));
     reload(&lab, &[0, 1, 2], 1100);
     for (host, token) in [(0, 1200), (1, 1400), (2, 1600)] {
         let others = [(host + 1) % 3, (host + 2) % 3];
@@ -146,7 +149,7 @@ fn each_node_of_an_adopted_cluster_misses_a_reload_during_its_upgrade() {
         assert!(lab.ended(host).success(), "{}", lab.log(host));
         lab.shows(&others, "two nodes", |it| it.synchronized && it.ring_members.len() == 2);
         let missed = reload(&lab, &others, token);
-        lab.install(host, &programs().expect("live tests are on"));
+        lab.install(host, &programs());
         lab.start(host, &[]);
         await_file(&lab, host, &missed);
         lab.shows(&[0, 1, 2], "all votes", |it| it.synchronized && it.quorum.present == 3);
@@ -168,6 +171,7 @@ mod variants {
     }
 
     #[test]
+    #[ignore = "root"]
     fn ringnumber_selects_no_link_any_more() {
         let totem = interface("ringnumber: 0\nmcastport: 6001")
             + &interface("ringnumber: 1\nmcastport: 7001");
@@ -178,9 +182,10 @@ mod variants {
     }
 
     #[test]
+    #[ignore = "root"]
     fn a_firewall_that_admits_only_the_old_ports_does_not_split_the_cluster() {
         for lines in ["ring1_addr: 192.168.10.1@", "ring3_addr: 192.168.10.1@"] {
-            let Some(mut lab) = start(&file("", "", 3, lines)) else { return };
+            let mut lab = start(&file("", "", 3, lines));
             let rules = "nft 'add table ip t; add chain ip t in { type filter hook input priority \
                          0; }; add rule ip t in udp dport != 5404-5405 drop'";
             (0..3).for_each(|host| assert_eq!(lab.run(host, rules).code, Some(0)));
@@ -190,6 +195,7 @@ mod variants {
     }
 
     #[test]
+    #[ignore = "root"]
     fn other_ports_groups_and_ids_do_not_split_the_cluster() {
         let udp = |lines: &str| format!("transport: udp\n{lines}");
         let rings = interface("ringnumber: 0\nmcastaddr: 239.255.1.1\nmcastport: 5405")
@@ -207,11 +213,12 @@ mod variants {
             file("", "", 3, LINK0) + "totem.interface {\nmcastport: 6001\n}\n",
         ] {
             eprintln!("{text}");
-            start(&text).iter_mut().for_each(upgrade);
+            upgrade(&mut start(&text));
         }
     }
 
     #[test]
+    #[ignore = "root"]
     fn members_of_both_releases_count_the_same_votes() {
         let device = "device {\nmodel: net\nnet {\nhost: 192.168.10.19\nalgorithm: lms\n}\n}";
         for text in [
@@ -229,7 +236,7 @@ mod variants {
             file("", device, 3, LINK0).replace("provider: corosync_votequorum", ""),
         ] {
             eprintln!("{text}");
-            start(&text).iter_mut().for_each(upgrade);
+            upgrade(&mut start(&text));
         }
     }
 }

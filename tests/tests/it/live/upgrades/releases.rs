@@ -18,15 +18,16 @@ fn messages(lab: &Lab, releases: &[&Path; 3], round: &str) {
 }
 
 #[test]
+#[ignore = "root"]
 fn nodes_of_all_releases_form_one_cluster() {
     [SECOND, THIRD, LAST].into_iter().for_each(between_first_and_current);
 }
 
 fn between_first_and_current(release: &str) {
-    let Some(now) = programs() else { return };
-    let Some(first) = first_release() else { return };
-    let Some(middle) = built(release) else { return };
-    let Some(mut lab) = Lab::new(&Setup::new(THREE, 3).token(1000)) else { return };
+    let now = programs();
+    let first = first_release();
+    let middle = built(release);
+    let mut lab = Lab::new(&Setup::new(THREE, 3).token(1000));
     let releases = [&*first.programs, &*middle.programs, &*now];
     ALL.into_iter().for_each(|host| lab.install(host, releases[host]));
     lab.start_all();

@@ -3,18 +3,14 @@
 
 use lab::old_release::former;
 use lab::power::Rack;
-use lab::programs;
 
 use crate::live::takeovers::{HOSTS, SERVICES, Services, all_run};
 
 #[test]
+#[ignore = "root"]
 fn services_fail_over_between_hosts_of_two_releases() {
-    if programs().is_none() {
-        return;
-    }
-    // The first release had neither `fenced` nor `rgmanager`.
-    let Some(former) = former().filter(|former| !former.is_first()) else { return };
-    let Some((services, mut lab)) = Services::new(HOSTS) else { return };
+    let former = former();
+    let (services, mut lab) = Services::new(HOSTS);
     lab.install(0, &former.programs);
     let rack = Rack::new(&lab);
     rack.on(&[0, 1, 2]);

@@ -4,7 +4,7 @@
 use std::fs;
 
 use lab::old_release::{FIRST, SECOND, former};
-use lab::{Lab, Setup, programs};
+use lab::{Lab, Setup};
 
 /// Returns a configuration with `first` votes for the first node, and one for each other node.
 fn text(version: u32, nodes: usize, first: u32) -> String {
@@ -28,12 +28,10 @@ fn votes(lab: &Lab) -> String {
 }
 
 #[test]
+#[ignore = "root"]
 fn members_of_two_releases_agree_on_a_change_of_votes() {
-    if programs().is_none() {
-        return;
-    }
-    let Some(former) = former() else { return };
-    let Some(mut lab) = Lab::new(&Setup::new(&text(1, 3, 1), 3)) else { return };
+    let former = former();
+    let mut lab = Lab::new(&Setup::new(&text(1, 3, 1), 3));
     lab.install(0, &former.programs);
     lab.install(1, &former.programs);
     lab.start_all();

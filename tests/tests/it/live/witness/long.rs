@@ -8,16 +8,16 @@ mod services;
 use std::fs;
 use std::time::{Duration, Instant};
 
-use common::control::Asker;
-use common::internal::witness::{Claim, Health, Reply, Request, VOTE, View};
-use lab::internal::Witnessed;
+use lab::Witnessed;
+use runtime::control::Asker;
+use runtime::witness::{Claim, Health, Reply, Request, VOTE, WitnessView};
 
 use super::{REFUSED, is_quorate, losses, running, start_refused};
 use crate::live::figure_of;
 
 type Step<'a> = &'a dyn Fn(&mut Witnessed);
 
-fn ask(site: &Witnessed, host: usize, request: &Request) -> Result<View, String> {
+fn ask(site: &Witnessed, host: usize, request: &Request) -> Result<WitnessView, String> {
     let vote = Asker::open_until(site.lab.home(host).dir(), Some(Instant::now() + lab::TIMEOUT));
     match vote.and_then(|mut it| it.ask(request)).expect("the vote runs") {
         Reply::View(view) => Ok(view),
@@ -26,11 +26,11 @@ fn ask(site: &Witnessed, host: usize, request: &Request) -> Result<View, String>
     }
 }
 
-fn probe(site: &Witnessed, host: usize) -> View {
+fn probe(site: &Witnessed, host: usize) -> WitnessView {
     ask(site, host, &Request::Probe).expect("root may probe")
 }
 
-fn accept_loss(site: &Witnessed, host: usize) -> Result<View, String> {
+fn accept_loss(site: &Witnessed, host: usize) -> Result<WitnessView, String> {
     ask(site, host, &Request::AcceptLoss { topic: VOTE.to_owned() })
 }
 
@@ -47,8 +47,9 @@ fn stays(site: &Witnessed, host: usize, seconds: u64) {
 }
 
 #[test]
+#[ignore = "root"]
 fn after_all_were_off_only_a_current_host_starts_alone() {
-    let Some(mut site) = running(2) else { return };
+    let mut site = running(2);
     for (first, other, name) in [(0, 1, "iscsi1"), (1, 0, "iscsi2")] {
         stop_all(&mut site, 2);
         site.start(first);
@@ -61,8 +62,9 @@ fn after_all_were_off_only_a_current_host_starts_alone() {
 }
 
 #[test]
+#[ignore = "root"]
 fn wiped_and_restored_hosts_are_refused_until_the_loss_is_accepted() {
-    let Some(mut site) = running(2) else { return };
+    let mut site = running(2);
     let state = site.lab.home(0).dir().join("lib/witness.json");
     for is_wiped in [true, false] {
         let backup = site.lab.written(0, &state, |it| !it.is_empty());
@@ -81,8 +83,9 @@ fn wiped_and_restored_hosts_are_refused_until_the_loss_is_accepted() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_consent_ends_if_the_witness_does_not_reply() {
-    let Some(mut site) = running(2) else { return };
+    let mut site = running(2);
     site.kill(0);
     site.until_current(&[1]);
     site.kill(1);
@@ -95,8 +98,9 @@ fn a_consent_ends_if_the_witness_does_not_reply() {
 }
 
 #[test]
+#[ignore = "root"]
 fn no_fault_of_the_witness_stops_two_hosts() {
-    let Some(mut site) = Witnessed::new(&Witnessed::conf(2, "", ""), 2) else { return };
+    let mut site = Witnessed::new(&Witnessed::conf(2, "", ""), 2);
     let survives_a_failure = |site: &Witnessed| {
         site.lab.connect(0).and_then(|mut it| it.what_if(&[])).expect("the daemon runs").any > 0
     };
@@ -131,8 +135,9 @@ fn no_fault_of_the_witness_stops_two_hosts() {
 }
 
 #[test]
+#[ignore = "root"]
 fn only_both_hosts_create_a_lost_record() {
-    let Some(mut site) = running(2) else { return };
+    let mut site = running(2);
     site.empty_server();
     probe(&site, 0);
     site.until_current(&[0, 1]);
@@ -168,8 +173,9 @@ fn continue_first_host(site: &mut Witnessed) {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_lone_host_creates_a_lost_record_with_consent() {
-    let Some(mut site) = running(2) else { return };
+    let mut site = running(2);
     site.kill(1);
     site.until_current(&[0]);
     fs::remove_file(site.file("records/pair.record")).expect("the test owns it");
@@ -177,8 +183,9 @@ fn a_lone_host_creates_a_lost_record_with_consent() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_returning_host_causes_no_gap_while_the_witness_is_gone_or_empty() {
-    let Some(mut site) = running(2) else { return };
+    let mut site = running(2);
     let faults: [[Step<'_>; 2]; 2] =
         [[&Witnessed::stop_server, &Witnessed::start_server], [&Witnessed::empty_server, &|_| {}]];
     for [begin, end] in faults {
@@ -203,8 +210,9 @@ fn second_host_wins(site: &Witnessed) {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_host_that_reaches_an_empty_store_creates_no_second_record() {
-    let Some(mut site) = running(2) else { return };
+    let mut site = running(2);
     site.divert(0);
     site.start_vote(0);
     site.until_logged(0, "reach the same store");
@@ -224,8 +232,9 @@ fn divert_to_copy(site: &mut Witnessed) {
 }
 
 #[test]
+#[ignore = "root"]
 fn hosts_that_start_together_notice_a_copy_and_recover_in_one_store() {
-    let Some(mut site) = running(2) else { return };
+    let mut site = running(2);
     (0..2).for_each(|host| site.kill_vote(host));
     divert_to_copy(&mut site);
     // Both hosts write the same generation before either announces it.
@@ -248,8 +257,9 @@ fn hosts_that_start_together_notice_a_copy_and_recover_in_one_store() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_host_that_reaches_a_copy_of_the_store_withdraws_its_vote() {
-    let Some(mut site) = running(2) else { return };
+    let mut site = running(2);
     site.kill_vote(0);
     divert_to_copy(&mut site);
     // The first store stays ahead, so only the first host finds an older record.
@@ -282,9 +292,10 @@ fn a_host_that_reaches_a_copy_of_the_store_withdraws_its_vote() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_restart_of_the_vote_does_not_cost_the_last_host_its_quorum() {
     let conf = Witnessed::conf(2, "", "<totem token=\"4000\"/>");
-    let Some(mut site) = Witnessed::running(&conf, 2) else { return };
+    let mut site = Witnessed::running(&conf, 2);
     site.kill(0);
     site.until_current(&[1]);
     site.stop_server();
@@ -306,8 +317,9 @@ fn a_restart_of_the_vote_does_not_cost_the_last_host_its_quorum() {
 }
 
 #[test]
+#[ignore = "root"]
 fn the_record_follows_a_rotation_of_the_key_while_a_host_is_away() {
-    let Some(mut site) = running(2) else { return };
+    let mut site = running(2);
     site.kill(1);
     site.until_current(&[0]);
     let [old, new] = ["key", "next"].map(|it| site.file(it).display().to_string());
@@ -337,8 +349,9 @@ fn the_record_follows_a_rotation_of_the_key_while_a_host_is_away() {
 }
 
 #[test]
+#[ignore = "root"]
 fn one_half_of_four_nodes_wins() {
-    let Some(mut site) = running(4) else { return };
+    let mut site = running(4);
     let before = [0, 1, 2, 3].map(|host| losses(&site, host));
     site.partition([&[0, 1], &[2, 3]]);
     site.lab.agree(&[0, 1]);
@@ -360,8 +373,9 @@ fn one_half_of_four_nodes_wins() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_healthy_node_sends_two_requests_a_minute() {
-    let Some(site) = running(2) else { return };
+    let site = running(2);
     // A probe restarts the timer of its node. If both wrote at once, one would have to repeat it.
     for host in 0..2 {
         stays(&site, 0, 10);

@@ -24,7 +24,7 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
     ),
     (
         "a_manager_that_hangs_is_reported_and_replaced_by_the_remedy",
-        &[("health/src/internal.rs", "systemctl kill")],
+        &[("health/src/lib.rs", "systemctl kill")],
     ),
     ("a_removed_node_is_erased_or_locked_out", &[("cluster/key.rs", "cluster replace {}")]),
     (

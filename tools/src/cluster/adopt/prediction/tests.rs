@@ -13,10 +13,10 @@ const CIB: &str = include_str!("cib.xml");
 
 const FAILED: &str = r#"name="fail-count-web#start_0" value="INFINITY""#;
 
-/// The findings for a CIB and the node ids in `corosync.conf`. `None` without Pacemaker.
-fn findings(cib: &str, ids: &[&str]) -> Option<Vec<Finding>> {
+/// The findings for a CIB and the node ids in `corosync.conf`.
+fn findings(cib: &str, ids: &[&str]) -> Vec<Finding> {
     let is_installed = Path::new("/usr/sbin/crm_simulate").exists();
-    kit::need(is_installed, "apt install pacemaker-cli-utils").then_some(())?;
+    kit::need(is_installed, "apt install pacemaker-cli-utils");
     let scratch = Scratch::new();
     let [file, stdin] = ["cib.xml", "stdin"].map(|name| scratch.path().join(name));
     fs::write(&file, cib).unwrap();
@@ -29,14 +29,15 @@ fn findings(cib: &str, ids: &[&str]) -> Option<Vec<Finding>> {
         Ok(String::from_utf8(output.stdout).unwrap())
     };
     let ids: Vec<String> = ids.iter().map(|id| (*id).to_owned()).collect();
-    Some(predict(&run, &ids).unwrap())
+    predict(&run, &ids).unwrap()
 }
 
 #[test]
+#[ignore = "package pacemaker-cli-utils"]
 fn a_node_that_only_pacemaker_lists_would_be_fenced() {
     for mode in ["false", "true"] {
         let cib = CIB.replace(r#"mode" value="false""#, &format!(r#"mode" value="{mode}""#));
-        let Some(found) = findings(&cib, &["1", "2"]) else { return };
+        let found = findings(&cib, &["1", "2"]);
         let [Finding { level: Level::Problem, what, remedy, .. }] = &found[..] else {
             panic!("{found:?}")
         };
@@ -45,16 +46,18 @@ fn a_node_that_only_pacemaker_lists_would_be_fenced() {
 }
 
 #[test]
+#[ignore = "package pacemaker-cli-utils"]
 fn actions_that_the_switch_does_not_cause_are_not_reported() {
-    let Some(found) = findings(CIB, &["1", "2", "3"]) else { return };
+    let found = findings(CIB, &["1", "2", "3"]);
     assert_eq!(found, []);
 }
 
 #[test]
+#[ignore = "package pacemaker-cli-utils"]
 fn a_resource_would_move_to_a_node_that_loses_its_fail_count_or_standby() {
     for held_off in [FAILED, r#"name="standby" value="on""#] {
         let cib = CIB.replace(r#"name="site" value="x""#, held_off);
-        let Some(found) = findings(&cib, &["1", "2", "3"]) else { return };
+        let found = findings(&cib, &["1", "2", "3"]);
         let moves = |it: &Finding| it.what.ends_with("Move web ( a -> b )");
         assert!(found.iter().any(|it| moves(it) && it.level == Level::Problem), "{found:?}");
     }

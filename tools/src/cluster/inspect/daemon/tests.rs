@@ -1,11 +1,11 @@
-use client::{Link, Node, NodeState, Way};
+use client::{Link, Node, NodeState};
 
 use super::{PATH_TEST, now, tested};
 
 /// Whether the path to a node that does not answer is reported.
 fn is_reported(age: i64, outages: u32, member_for: i64) -> bool {
     let (answers, hears, copies, unheard) = (false, false, false, false);
-    let path = Way { node: 2, answers, copies, unheard, fits: 0, hears };
+    let path = client::PeerPath { node: 2, answers, copies, unheard, fits: 0, hears };
     let link = Link {
         number: 0,
         way: path,

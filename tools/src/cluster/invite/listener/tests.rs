@@ -31,18 +31,18 @@ fn one_host_with_the_token_is_let_in_at_a_time() {
     let token = Token::random().expect("random numbers");
     let (invitation, address) = open(&token);
     let (_, _, verdict) = knock(address, &Token::random().expect("random numbers"));
-    assert_eq!(verdict, Verdict::WrongToken.code());
+    assert_eq!(verdict, Admission::WrongToken.code());
     assert!(
         matches!(invitation.next(soon()), Some(Event::WrongToken(from)) if from == address.ip())
     );
 
     let (_first, _, verdict) = knock(address, &token);
-    assert_eq!(verdict, Verdict::Welcome.code());
+    assert_eq!(verdict, Admission::Welcome.code());
     let Some(Event::Visitor(visitor)) = invitation.next(soon()) else { panic!("it has the token") };
     assert_eq!(visitor.hello.name, "node3");
-    assert_eq!(knock(address, &token).2, Verdict::Busy.code());
+    assert_eq!(knock(address, &token).2, Admission::Busy.code());
     invitation.reopen();
-    assert_eq!(knock(address, &token).2, Verdict::Welcome.code());
+    assert_eq!(knock(address, &token).2, Admission::Welcome.code());
     assert!(matches!(invitation.next(soon()), Some(Event::Visitor(_))));
     assert!(invitation.next(Instant::now()).is_none(), "the time is over");
 }

@@ -1,10 +1,11 @@
-use client::Way;
+use client::PeerPath;
 
 use super::*;
 
 /// A link that works in both directions.
 fn link(number: u32, node: u32) -> Link {
-    let path = Way { node, answers: true, copies: false, unheard: false, fits: 1500, hears: true };
+    let path =
+        PeerPath { node, answers: true, copies: false, unheard: false, fits: 1500, hears: true };
     let trip = Some(Duration::from_micros(u64::from(100 * node)));
     let (here, there) = (None, None);
     Link {

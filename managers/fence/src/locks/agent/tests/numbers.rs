@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use common::planted::plant;
-use common::replica::Shared;
+use runtime::planted::plant;
+use runtime::replica::Shared;
 
 use crate::locks::agent::{Agent, Cluster, Status};
 use crate::locks::table::{Request, Table};

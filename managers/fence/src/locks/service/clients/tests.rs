@@ -1,6 +1,6 @@
 use std::process::Command as Shell;
 
-use common::replica::Shared;
+use runtime::replica::Shared;
 
 use super::obstacles;
 use crate::domain::{self, Domain, Host, Proof, Report, Seen};

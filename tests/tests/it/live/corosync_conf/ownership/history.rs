@@ -26,8 +26,9 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn a_reload_follows_a_symbolic_link_that_has_changed() {
-        let Some(mut cluster) = three(0) else { return };
+        let mut cluster = three(0);
         let old = cluster.text(0);
         let [new, last] = [900, 800].map(|token| changed(&old, token));
         let links = [0, 1, 2].map(|host| cluster.file(host).to_owned());
@@ -54,8 +55,9 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn an_edit_does_not_apply_if_the_cluster_has_changed_and_gone_back() {
-        let Some(mut cluster) = three(0) else { return };
+        let mut cluster = three(0);
         cluster.start_all();
         let (old, new) = (cluster.text(0), changed(&cluster.text(0), 900));
         reload(&cluster, &[2, 0, 1], &new);
@@ -67,8 +69,9 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn more_reloads_in_the_past_do_not_replace_the_text_of_the_members() {
-        let Some(mut cluster) = listing(&[1, 2, 3], 3) else { return };
+        let mut cluster = listing(&[1, 2, 3], 3);
         cluster.start_all();
         let old = cluster.text(0);
         (0..2).for_each(|host| cluster.stop(host));
@@ -84,9 +87,10 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn a_reload_after_a_restore_outranks_the_versions_before() {
         for is_cold_start in [false, true] {
-            let Some(mut cluster) = three(5) else { return };
+            let mut cluster = three(5);
             cluster.start_all();
             let old = cluster.text(0);
             reload(&cluster, &[0, 1, 2], &changed(&old, 900));
@@ -115,9 +119,10 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn a_waiting_removal_does_not_replace_a_restored_file() {
         for restarts in [true, false] {
-            let Some(mut cluster) = three(5) else { return };
+            let mut cluster = three(5);
             cluster.start_all();
             cluster.lab.shows(&[0, 1, 2], "all", |it| it.quorum.quorate && it.releases.len() == 3);
             let old = cluster.text(0);
@@ -145,8 +150,9 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn a_removal_fails_if_only_the_removed_node_has_the_file() {
-        let Some(mut cluster) = three(5) else { return };
+        let mut cluster = three(5);
         cluster.start_all();
         cluster.lab.shows(&[0, 1, 2], "all", |it| it.quorum.quorate && it.releases.len() == 3);
         cluster.edit(2, &with_nodes(&changed(&cluster.text(2), 900), &[1, 2]));
@@ -164,8 +170,9 @@ mod long {
     }
 
     #[test]
+    #[ignore = "root"]
     fn the_tools_report_votes_that_were_set_at_run_time() {
-        let Some(mut cluster) = three(0) else { return };
+        let mut cluster = three(0);
         cluster.start_all();
         cluster.lab.shows(&[0, 1, 2], "all", |it| it.quorum.quorate && it.releases.len() == 3);
         let is_clean = || cluster.reports(0, "the votes differ") == [false; 2];

@@ -30,17 +30,19 @@ fn restart_and_stop(cluster: &mut Cluster) -> BTreeSet<u32> {
 }
 
 #[test]
+#[ignore = "root"]
 fn the_next_node_can_stop_at_once() {
-    let Some(mut cluster) = three(0) else { return };
+    let mut cluster = three(0);
     cluster.start_all();
     assert_eq!(restart_and_stop(&mut cluster), [3].into());
     cluster.lab.shows(&[0, 2], "quorum", |it| it.quorum.quorate && it.quorum.present == 2);
 }
 
 #[test]
+#[ignore = "root"]
 fn the_votes_of_a_device_do_not_raise_the_number() {
     // The device does not vote, so fewer nodes would have no quorum during the restart.
-    let Some(mut cluster) = listing(&[1, 2, 3, 4, 5], 5) else { return };
+    let mut cluster = listing(&[1, 2, 3, 4, 5], 5);
     let device = "quorum {\ndevice {\nvotes: 1\nmodel: net\nnet {\nhost: 192.168.10.13\n}\n}";
     (0..5).for_each(|host| cluster.edit(host, &cluster.text(host).replace("quorum {", device)));
     cluster.start_all();
@@ -49,8 +51,9 @@ fn the_votes_of_a_device_do_not_raise_the_number() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_later_reload_expects_all_votes() {
-    let Some(mut cluster) = listing(&[1, 2, 3], 3) else { return };
+    let mut cluster = listing(&[1, 2, 3], 3);
     cluster.start_all();
     restart_and_stop(&mut cluster);
     cluster.lab.start(1, &[]);
@@ -62,8 +65,9 @@ fn a_later_reload_expects_all_votes() {
 
 /// Node 1 restarts while node 2 is down. Node 1 has no vote, so the file has to wait for node 2.
 #[test]
+#[ignore = "root"]
 fn a_file_that_has_waited_for_a_stopped_node_keeps_the_number() {
-    let Some(mut cluster) = listing(&[1, 2, 3, 4], 4) else { return };
+    let mut cluster = listing(&[1, 2, 3, 4], 4);
     let edit_all = |cluster: &Cluster, ids: &[u32]| {
         let text = with_nodes(&cluster.text(0), ids);
         let text = text.replace("nodeid: 1\n", "nodeid: 1\nquorum_votes: 0\n");
@@ -86,8 +90,9 @@ fn a_file_that_has_waited_for_a_stopped_node_keeps_the_number() {
 
 /// With four expected votes, nodes 1 to 3 and nodes 4 to 7 could both be quorate.
 #[test]
+#[ignore = "root"]
 fn a_file_that_has_waited_for_a_new_node_expects_all_votes() {
-    let Some(mut cluster) = listing(&[1, 2, 3], 4) else { return };
+    let mut cluster = listing(&[1, 2, 3], 4);
     (0..3).for_each(|host| cluster.lab.start(host, &[]));
     cluster.lab.agree(&[0, 1, 2]);
     cluster.stop(0);

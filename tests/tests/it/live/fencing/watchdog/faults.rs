@@ -10,6 +10,7 @@ const REMOVE: &str = "sed -i 's,<fence><method[^>]*><device[^>]*></method></fenc
                       s/_version=.1./_version=\"2\"/' $CLUSTER_CONF && cman_tool version -r";
 
 #[test]
+#[ignore = "root"]
 fn another_program_cannot_stop_the_watchdog_after_fenced_was_killed() {
     with_cluster(USUAL, |cluster| {
         cluster.armed();
@@ -21,6 +22,7 @@ fn another_program_cannot_stop_the_watchdog_after_fenced_was_killed() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_host_whose_cluster_daemon_has_crashed_is_reset_even_without_services() {
     // `fenced` gives up before the watchdog expires.
     with_cluster(Variant { device: "timeout=\"23\"", ..USUAL }, |cluster| {
@@ -33,6 +35,7 @@ fn a_host_whose_cluster_daemon_has_crashed_is_reset_even_without_services() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_host_whose_restart_fails_is_reset() {
     with_cluster(USUAL, |cluster| {
         cluster.armed();
@@ -67,6 +70,7 @@ fn start_managers(cluster: &Cluster<'_>) {
 }
 
 #[test]
+#[ignore = "root"]
 fn no_service_starts_while_the_others_rely_on_a_watchdog_that_has_stopped() {
     with_cluster(USUAL, |cluster| {
         let (lab, log) = (cluster.lab, cluster.lab.home(2).dir().join("console"));
@@ -86,6 +90,7 @@ fn no_service_starts_while_the_others_rely_on_a_watchdog_that_has_stopped() {
 }
 
 #[test]
+#[ignore = "root"]
 fn services_start_again_if_the_stopped_watchdog_has_left_the_configuration() {
     with_cluster(USUAL, |cluster| {
         stop_unannounced(cluster);
@@ -96,6 +101,7 @@ fn services_start_again_if_the_stopped_watchdog_has_left_the_configuration() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_long_pause_grace_does_not_reset_the_healthy_hosts() {
     with_cluster(Variant { more: "<cman pause_grace=\"11\"/>", ..USUAL }, |cluster| {
         cluster.armed();
@@ -107,6 +113,7 @@ fn a_long_pause_grace_does_not_reset_the_healthy_hosts() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_watchdog_without_a_way_out_is_fed_after_it_has_left_the_configuration() {
     with_cluster(Variant { driver: Driver::Nowayout, ..USUAL }, |cluster| {
         cluster.armed();
@@ -120,8 +127,9 @@ fn a_watchdog_without_a_way_out_is_fed_after_it_has_left_the_configuration() {
 }
 
 #[test]
+#[ignore = "root"]
 fn proofs_between_this_release_and_0_3_are_true() {
-    let Some(old) = lab::programs().and_then(|_| old_release::built("0.3.0")) else { return };
+    let old = old_release::built("0.3.0");
     for hosts in [&[0, 1][..], &[2]] {
         with_cluster(Variant { old: Some((hosts, &old.programs)), ..USUAL }, |cluster| {
             cluster.close_late();

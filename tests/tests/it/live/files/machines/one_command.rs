@@ -59,13 +59,13 @@ const IDENTITY: &str = "cat /etc/machine-id /etc/ssh/ssh_host_ed25519_key.pub";
 const STANDBY: &str = "grep 'iscsi3.*standby=.1' /etc/cluster/cluster.conf";
 
 /// Three nodes. The third one runs the service, and the others have copies of its files.
-fn cluster(scratch: &Path) -> Option<Machines> {
-    let mut image = with_current(Image::default(), scratch, &PACKAGES)?
+fn cluster(scratch: &Path) -> Machines {
+    let mut image = with_current(Image::default(), scratch, &PACKAGES)
         .with("/root/conf/cluster.conf", THREE.replace("<rm/>", SERVICE), 0o640)
         .copy(&Path::new(SOURCE).join("managers/files/dist/files.conf"), "/root/conf/files.conf")
         .with("/etc/apt/sources.list", "deb [trusted=yes] file:/srv/repository ./\n", 0o644);
     image.repository = true;
-    let mut hosts = Machines::new(&with_ssh(image, scratch), 3)?;
+    let mut hosts = Machines::new(&with_ssh(image, scratch), 3);
     for host in 0..3 {
         hosts.boot(host, &[]);
         let _ = run(&hosts, host, &format!("{SSH} && {NODE}"));
@@ -78,7 +78,7 @@ fn cluster(scratch: &Path) -> Option<Machines> {
     hosts.until(2, "clustat | grep 'iscsi3 .* started' && systemctl is-active nginx");
     let _ = run(&hosts, 2, "cluster-files push --force");
     hosts.until(0, &format!("grep site-tool {KEPT} && grep -r eno7 {COPIES}/etc/network"));
-    Some(hosts)
+    hosts
 }
 
 /// Replaces the third host by a blank machine, whose repository has these package files.
@@ -148,9 +148,10 @@ fn failed_attempts(hosts: &Machines) -> String {
 }
 
 #[test]
+#[ignore = "root"]
 fn one_command_turns_a_blank_machine_into_a_replacement() {
     let scratch = Scratch::new("cluster-files").expect("the temporary directory is writable");
-    let Some(mut hosts) = cluster(scratch.path()) else { return };
+    let mut hosts = cluster(scratch.path());
     let identity = hosts.run_ok(2, IDENTITY);
     for (nodes, why) in [
         ("iscsi3", "nothing shows that it is a new machine"),

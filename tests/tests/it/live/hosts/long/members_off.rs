@@ -6,7 +6,7 @@ use super::Site;
 /// is a spare one.
 fn locks_out_later(line: &str) {
     let _alone = lab::alone();
-    let Some(mut site) = Site::new(5) else { return };
+    let mut site = Site::new(5);
     site.authorize(1, &[2, 3, 4, 5, 6]);
     site.ok(1, "cluster setup web node1 node2 node3 node4 --witness witness");
     site.unauthorize(&[2, 3, 4, 6]);
@@ -25,12 +25,14 @@ fn locks_out_later(line: &str) {
 }
 
 #[test]
+#[ignore = "root"]
 fn apply_locks_a_host_out_of_a_member_that_was_off() {
     let text = "cluster config show | grep -v 'clusternode name=.node4' >/run/three";
     locks_out_later(&format!("{text} && cluster apply /run/three"));
 }
 
 #[test]
+#[ignore = "root"]
 fn replace_locks_a_host_out_of_a_member_that_was_off() {
     locks_out_later("cluster replace node4 node5");
 }

@@ -4,9 +4,10 @@ use super::Site;
 
 /// The manual's way to change the key of a member.
 #[test]
+#[ignore = "root"]
 fn an_old_text_and_a_damaged_list_bring_no_revoked_key_back() {
     let _alone = lab::alone();
-    let Some(mut site) = Site::new(3) else { return };
+    let mut site = Site::new(3);
     site.authorize(1, &[2, 3]);
     site.ok(1, "cluster setup web node1 node2 node3");
     site.ok(1, "cp /etc/cluster/cluster.conf /run/old");
@@ -32,9 +33,10 @@ fn an_old_text_and_a_damaged_list_bring_no_revoked_key_back() {
 
 /// The manual's change of the key by hand, on hosts that have kept the first file.
 #[test]
+#[ignore = "root"]
 fn an_old_text_that_names_an_earlier_key_file_is_reported() {
     let _alone = lab::alone();
-    let Some(site) = Site::new(2) else { return };
+    let site = Site::new(2);
     site.authorize(1, &[2]);
     site.ok(1, "cluster setup web node1 node2");
     (1..=2).for_each(|host| drop(site.ok(host, "cp /etc/cluster/cluster.conf /run/old")));

@@ -3,9 +3,10 @@
 use super::Site;
 
 #[test]
+#[ignore = "root"]
 fn a_configuration_at_another_path_is_set_up_and_destroyed() {
     let _alone = lab::alone();
-    let Some(site) = Site::new(2) else { return };
+    let site = Site::new(2);
     site.authorize(1, &[2]);
     let path =
         "mkdir /etc/ha; echo COROSYNC_CLUSTER_CONFIG_FILE=/etc/ha/my.conf >/etc/default/cman";
@@ -18,9 +19,10 @@ fn a_configuration_at_another_path_is_set_up_and_destroyed() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_new_cluster_on_fewer_hosts_warns_of_the_one_that_keeps_the_key() {
     let _alone = lab::alone();
-    let Some(site) = Site::new(3) else { return };
+    let site = Site::new(3);
     site.authorize(1, &[2, 3]);
     site.ok(1, "cluster setup web node1 node2 node3");
     (1..=3).for_each(|host| drop(site.ok(host, "cman_tool -w leave force")));
@@ -31,21 +33,22 @@ fn a_new_cluster_on_fewer_hosts_warns_of_the_one_that_keeps_the_key() {
 }
 
 /// `node2` has the files of another cluster, and the other hosts have used this one.
-fn with_a_foreign_host() -> Option<Site> {
-    let site = Site::new(3)?;
+fn with_a_foreign_host() -> Site {
+    let site = Site::new(3);
     site.authorize(1, &[2, 3]);
     site.ok(1, "cluster setup web node1 node2 node3 && cp /etc/cluster/key /run");
     (1..=3).for_each(|host| drop(site.ok(host, "cman_tool -w leave force")));
     site.ok(2, "sed -i 's/name=.web./name=\"other\"/' /etc/cluster/cluster.conf");
     let refused = site.exits(3, 1, "cluster setup web node1 node2 node3 --overwrite");
     assert!(refused.contains("cluster replace NODE --overwrite; for a new one, move"), "{refused}");
-    Some(site)
+    site
 }
 
 #[test]
+#[ignore = "root"]
 fn a_setup_that_must_guess_names_how_to_keep_the_cluster() {
     let _alone = lab::alone();
-    let Some(site) = with_a_foreign_host() else { return };
+    let site = with_a_foreign_host();
     site.ok(1, super::START);
     site.ok(3, super::START);
     site.ok(1, "cluster wait node1 node3 && cluster replace node2 --overwrite");
@@ -54,9 +57,10 @@ fn a_setup_that_must_guess_names_how_to_keep_the_cluster() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_setup_that_must_guess_names_how_to_make_a_new_cluster() {
     let _alone = lab::alone();
-    let Some(site) = with_a_foreign_host() else { return };
+    let site = with_a_foreign_host();
     for host in [1, 3] {
         site.ok(host, "mv /etc/cluster/cluster.conf /run");
     }
@@ -66,9 +70,10 @@ fn a_setup_that_must_guess_names_how_to_make_a_new_cluster() {
 }
 
 #[test]
+#[ignore = "root"]
 fn apply_names_the_lines_of_the_administrator_that_let_a_dropped_host_in() {
     let _alone = lab::alone();
-    let Some(mut site) = Site::new(3) else { return };
+    let mut site = Site::new(3);
     site.authorize(1, &[2, 3]);
     site.authorize(3, &[2]);
     site.ok(1, "cluster setup web node1 node2 node3");
@@ -82,9 +87,10 @@ fn apply_names_the_lines_of_the_administrator_that_let_a_dropped_host_in() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_host_in_fips_mode_gets_another_type_of_key() {
     let _alone = lab::alone();
-    let Some(site) = Site::new(2) else { return };
+    let site = Site::new(2);
     site.authorize(1, &[2]);
     // In FIPS mode, ssh-keygen refuses this type.
     let fips = r#"cp /usr/bin/ssh-keygen /run && cd /run && echo '#!/bin/sh

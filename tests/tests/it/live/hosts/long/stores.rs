@@ -19,11 +19,11 @@ const COROSYNC_CONF: &str = "totem {\n version: 2\n config_version: 1\n cluster_
 
 impl Site {
     /// Hosts with a running server. The first node can log in to the others.
-    fn with_server(nodes: usize) -> Option<Self> {
-        let mut site = Self::new(nodes)?;
+    fn with_server(nodes: usize) -> Self {
+        let mut site = Self::new(nodes);
         site.authorize(1, &Vec::from_iter(2..=nodes));
         site.start_server();
-        Some(site)
+        site
     }
 
     fn start_server(&mut self) {
@@ -78,9 +78,10 @@ impl Site {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_witness_with_a_url_is_tested_added_and_removed() {
     let _alone = lab::alone();
-    let Some(site) = Site::with_server(2) else { return };
+    let site = Site::with_server(2);
     site.refuses(1, &SETUP.replace(" node2", ""), "a single node gains nothing");
     site.ok(1, "cluster setup web node1 node2 && cp /etc/cluster/cluster.conf /run/before");
     site.refuses(1, "cluster witness add http://witness:9/web", "failed the test");
@@ -137,9 +138,10 @@ fn a_witness_with_a_url_is_tested_added_and_removed() {
 }
 
 #[test]
+#[ignore = "root"]
 fn one_command_moves_a_cluster_between_witnesses_and_it_keeps_its_quorum() {
     let _alone = lab::alone();
-    let Some(mut site) = Site::with_server(2) else { return };
+    let mut site = Site::with_server(2);
     site.start_bucket();
     site.authorize(1, &[3]);
     site.ok(1, "cluster setup web node1 node2 --witness witness");
@@ -177,9 +179,10 @@ fn one_command_moves_a_cluster_between_witnesses_and_it_keeps_its_quorum() {
 }
 
 #[test]
+#[ignore = "root"]
 fn an_outdated_node_continues_only_with_consent() {
     let _alone = lab::alone();
-    let Some(mut site) = Site::with_server(2) else { return };
+    let mut site = Site::with_server(2);
     site.ok(1, SETUP);
     site.shows(2, "cluster witness accept-loss", "node2 has the vote of the witness");
     site.stop_server();
@@ -206,9 +209,10 @@ fn an_outdated_node_continues_only_with_consent() {
 }
 
 #[test]
+#[ignore = "root"]
 fn the_nodes_need_consent_if_the_record_lists_none_of_them() {
     let _alone = lab::alone();
-    let Some(site) = Site::with_server(2) else { return };
+    let site = Site::with_server(2);
     site.ok(1, &format!("{SETUP} && cluster witness remove"));
     (1..=2).for_each(|host| drop(site.ok(host, "rm /var/lib/cluster/witness.json")));
     let remedy = "cluster witness accept-loss";
@@ -220,9 +224,10 @@ fn the_nodes_need_consent_if_the_record_lists_none_of_them() {
 }
 
 #[test]
+#[ignore = "root"]
 fn new_hosts_get_the_credentials_and_old_ones_lose_the_vote() {
     let _alone = lab::alone();
-    let Some(mut site) = Site::with_server(3) else { return };
+    let mut site = Site::with_server(3);
     site.start_bucket();
     site.ok(
         1,
@@ -255,9 +260,10 @@ fn new_hosts_get_the_credentials_and_old_ones_lose_the_vote() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_host_joins_only_with_the_same_store_and_a_replacement_needs_the_record() {
     let _alone = lab::alone();
-    let Some(mut site) = Site::with_server(3) else { return };
+    let mut site = Site::with_server(3);
     site.ok(1, SETUP);
     // On the new host, the name of the witness leads to another server.
     site.start(3, "server", "mkdir -p /var/lib/other; exec cluster-witness serve /var/lib/other");
@@ -284,9 +290,10 @@ fn a_host_joins_only_with_the_same_store_and_a_replacement_needs_the_record() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_description_creates_a_cluster_with_a_witness() {
     let _alone = lab::alone();
-    let Some(site) = Site::with_server(2) else { return };
+    let site = Site::with_server(2);
     let text = "<cluster name=\"web\"><clusternodes><clusternode name=\"node1\" nodeid=\"1\"/>\
                 <clusternode name=\"node2\" nodeid=\"2\"/></clusternodes>\
                 <witness url=\"http://witness:9/web\"/></cluster>";
@@ -297,9 +304,10 @@ fn a_description_creates_a_cluster_with_a_witness() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_corosync_conf_gets_a_witness_and_loses_it() {
     let _alone = lab::alone();
-    let Some(mut site) = Site::with_server(2) else { return };
+    let mut site = Site::with_server(2);
     let files = "/etc/corosync/corosync.conf /etc/corosync/authkey";
     site.ok(1, &format!("printf '{COROSYNC_CONF}' >/etc/corosync/corosync.conf; corosync-keygen"));
     site.ok(1, &format!("tar c {files} | ssh node2 tar xC /"));

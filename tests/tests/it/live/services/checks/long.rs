@@ -4,7 +4,7 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Instant;
 
-use lab::power::has;
+use lab::power::need;
 use lab::systemd::Machines;
 
 use super::super::figure;
@@ -16,6 +16,7 @@ const BLOCK: &str = "nft 'add table ip gw; add chain ip gw in { type filter hook
 const UNBLOCK: &str = "nft delete table ip gw";
 
 #[test]
+#[ignore = "root"]
 fn haproxy_returns_from_a_freeze_a_crash_and_a_lost_gateway() {
     with_site(|site| {
         site.add(&format!("--check-http {URL} --check-gateway {}", site.rack.address()));
@@ -54,6 +55,7 @@ fn haproxy_returns_from_a_freeze_a_crash_and_a_lost_gateway() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_wrong_check_never_stops_a_service() {
     with_site(|site| {
         let wrong = "--check-command false,grace=0,failures=1";
@@ -91,6 +93,7 @@ fn fence_after_a_failed_stop(site: &Site<'_>) {
 }
 
 #[test]
+#[ignore = "root"]
 fn the_log_names_the_resource_behind_a_fencing() {
     with_site(|site| {
         fence_after_a_failed_stop(site);
@@ -99,6 +102,7 @@ fn the_log_names_the_resource_behind_a_fencing() {
 }
 
 #[test]
+#[ignore = "root"]
 fn the_log_has_a_fencing_after_all_nodes_were_off() {
     with_site(|site| {
         fence_after_a_failed_stop(site);
@@ -122,10 +126,12 @@ fn the_log_has_a_fencing_after_all_nodes_were_off() {
 
 /// The unit is that of Debian's package.
 #[test]
+#[ignore = "root"]
 fn systemd_replaces_a_frozen_haproxy() {
-    let Some(mut image) = managed("<rm/>").filter(|_| has(&["haproxy"])) else { return };
+    need(&["haproxy"]);
+    let mut image = managed("<rm/>");
     (image.managers, image.tutorial) = (true, true);
-    let programs = lab::programs().expect("live tests are enabled");
+    let programs = lab::programs();
     image = image.copy(&programs.join("rg_test"), "/usr/sbin/rg_test");
     for file in ["/usr/sbin/haproxy", "/usr/lib/systemd/system/haproxy.service"] {
         image = image.copy(Path::new(file), file);
@@ -143,7 +149,7 @@ fn systemd_replaces_a_frozen_haproxy() {
     let conf = "defaults\n mode http\n timeout client 10s\nfrontend www\n bind :81\n http-request \
                 return status 200 content-type text/plain string ready\n";
     let image = image.with("/etc/haproxy/haproxy.cfg", conf, 0o644);
-    let Some(mut hosts) = Machines::new(&image, 2) else { return };
+    let mut hosts = Machines::new(&image, 2);
     (0..2).for_each(|host| hosts.boot(host, &[]));
     hosts.until(0, "test $(clustat | grep -c ', rgmanager') = 2");
     let parts = format!("--ip 192.168.10.101/24 --systemd haproxy --check-http {url},text=ready");
@@ -161,6 +167,7 @@ fn systemd_replaces_a_frozen_haproxy() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_typing_error_in_a_new_version_stops_no_service() {
     with_site(|site| {
         site.add("");

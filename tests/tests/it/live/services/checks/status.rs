@@ -5,6 +5,7 @@ mod long;
 use super::with_site;
 
 #[test]
+#[ignore = "root"]
 fn all_views_have_the_codes_of_the_problems() {
     with_site(|site| {
         site.add("");

@@ -79,6 +79,7 @@ impl Site<'_> {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_standby_that_was_off_is_promoted_only_by_an_operator() {
     with_site(false, |site| {
         site.boot_old_standby();
@@ -100,6 +101,7 @@ fn a_standby_that_was_off_is_promoted_only_by_an_operator() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_failover_and_the_return_of_the_last_primary_need_no_operator() {
     with_site(false, |site| {
         site.boot_old_standby();
@@ -112,6 +114,7 @@ fn a_failover_and_the_return_of_the_last_primary_need_no_operator() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_restored_or_wiped_host_is_no_proof() {
     with_site(false, |site| {
         let (first, second) = (site.disk(0), site.disk(1));
@@ -140,6 +143,7 @@ fn a_restored_or_wiped_host_is_no_proof() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_consent_on_a_wiped_host_is_not_overruled_by_an_old_primary() {
     with_site(false, |site| {
         site.rack.on(&[0, 1, 2]);
@@ -165,6 +169,7 @@ fn a_consent_on_a_wiped_host_is_not_overruled_by_an_old_primary() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_secondary_that_starts_after_a_change_has_demoted_the_primary_is_not_promoted() {
     with_site(true, |site| {
         site.boot_all();
@@ -184,6 +189,7 @@ fn a_secondary_that_starts_after_a_change_has_demoted_the_primary_is_not_promote
 }
 
 #[test]
+#[ignore = "root"]
 fn a_restart_of_the_whole_clone_needs_no_consent() {
     with_site(true, |site| {
         site.rack.on(&[0, 1, 2]);
@@ -198,6 +204,7 @@ fn a_restart_of_the_whole_clone_needs_no_consent() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_move_and_a_standby_are_refused_while_the_secondary_still_starts() {
     with_site(true, |site| {
         site.rack.on(&[0, 1, 2]);
@@ -220,8 +227,9 @@ fn a_move_and_a_standby_are_refused_while_the_secondary_still_starts() {
 }
 
 #[test]
+#[ignore = "root"]
 fn the_rule_holds_beside_a_manager_of_release_0_4() {
-    let Some(former) = lab::programs().and_then(|_| built("0.4.0")) else { return };
+    let former = built("0.4.0");
     with_site(false, |site| {
         let old = former.programs.join("rgmanager").display().to_string();
         site.ok(0, &format!("sed -i 's|^rgmanager|{old}|' {}/also", site.home(0)));
@@ -237,6 +245,7 @@ fn the_rule_holds_beside_a_manager_of_release_0_4() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_change_of_the_agent_returns_after_the_restart_of_all_instances() {
     with_site(true, |site| {
         site.boot_all();
@@ -258,6 +267,7 @@ fn a_change_of_the_agent_returns_after_the_restart_of_all_instances() {
 }
 
 #[test]
+#[ignore = "root"]
 fn the_web_page_has_one_card_for_the_clone() {
     with_site(true, |site| {
         site.boot_all();
@@ -267,6 +277,7 @@ fn the_web_page_has_one_card_for_the_clone() {
 }
 
 #[test]
+#[ignore = "root"]
 fn the_web_page_names_the_primary() {
     with_site(true, |site| {
         site.boot_all();
@@ -276,6 +287,7 @@ fn the_web_page_names_the_primary() {
 }
 
 #[test]
+#[ignore = "root"]
 fn the_web_page_warns_of_a_primary_without_a_secondary() {
     with_site(true, |site| {
         site.boot_all();

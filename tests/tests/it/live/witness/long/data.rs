@@ -5,10 +5,9 @@ use std::os::unix::fs::PermissionsExt;
 use std::process::{Command, Stdio};
 use std::time::Instant;
 
-use common::internal::witness::Request;
-use lab::TIMEOUT;
-use lab::internal::{Witnessed, await_write};
 use lab::power::Rack;
+use lab::{TIMEOUT, Witnessed, await_write};
+use runtime::witness::Request;
 use testbed::process::Process;
 
 use super::ask;
@@ -36,7 +35,7 @@ fn until(site: &Witnessed, host: usize, line: &str) {
 }
 
 fn spawn_files(site: &Witnessed, host: usize) -> Process {
-    let mut command = Command::new(lab::programs().expect("they exist").join("cluster-files"));
+    let mut command = Command::new(lab::programs().join("cluster-files"));
     site.lab.home(host).settle(&mut command);
     site.lab.spawn(host, command.arg("serve").stderr(Stdio::null()))
 }
@@ -71,11 +70,12 @@ fn push_without_the_agreed_version(site: &Witnessed) {
 }
 
 #[test]
+#[ignore = "root"]
 fn files_are_pushed_alone_only_by_a_host_that_has_every_version() {
     let more = "<totem token=\"2000\"/><files backup-directory=\"@KEY@.backups\">\
                 <prefix name=\"root\" path=\"@KEY@.%host%\"/>\
                 <group name=\"web\"><include path=\"%root%/etc\"/></group></files>";
-    let Some(mut site) = Witnessed::running(&Witnessed::conf(2, "", more), 2) else { return };
+    let mut site = Witnessed::running(&Witnessed::conf(2, "", more), 2);
     let roots = [1, 2].map(|id| site.file(&format!("key.iscsi{id}/etc")));
     roots.iter().for_each(|it| fs::create_dir_all(it).expect("the test owns it"));
     let push = |host: usize, file: &str| {
@@ -130,13 +130,14 @@ fn files_are_pushed_alone_only_by_a_host_that_has_every_version() {
 }
 
 #[test]
+#[ignore = "root"]
 fn an_instance_is_promoted_alone_only_if_it_has_missed_no_primary() {
     let fence =
         "<fence><method name=\"m\"><device name=\"switch\" port=\"NODE\"/></method></fence>";
     let more = "<totem token=\"2000\"/><fencedevices><fencedevice name=\"switch\" \
                 agent=\"fence_lab\"/></fencedevices><rm><clone name=\"db\" promotable=\"1\">\
                 <ocf type=\"test:db\" dir=\"@KEY@.db\"/></clone></rm>";
-    let Some(site) = Witnessed::new(&Witnessed::conf(2, fence, more), 2) else { return };
+    let site = Witnessed::new(&Witnessed::conf(2, fence, more), 2);
     let (dir, agent) = (site.file("key.db"), site.file("key.db/agents/test/db"));
     let dir = dir.display();
     site.shell(

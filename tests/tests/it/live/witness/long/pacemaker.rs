@@ -85,8 +85,9 @@ fn play(place: &mut Hosts, program: &Path) -> Result<(), String> {
 }
 
 #[test]
+#[ignore = "root"]
 fn the_host_with_the_resource_wins_a_partition_and_the_other_one_takes_over() {
-    let Some(programs) = lab::programs() else { return };
+    let programs = lab::programs();
     let _alone = lab::alone();
     let scratch = Scratch::new("cluster-libraries").expect("the temporary directory is writable");
     let (clusterd, libraries) = (programs.join("clusterd"), scratch.path().join("lib"));

@@ -3,21 +3,22 @@
 use std::fs;
 use std::path::PathBuf;
 
-use lab::internal::Witnessed;
+use lab::Witnessed;
 use lab::old_release::built;
 
 use crate::live::keys;
 use crate::live::witness::{REFUSED, is_quorate, running};
 
-fn old_programs() -> Option<PathBuf> {
-    lab::programs()?;
-    Some(built("0.4.0")?.programs)
+fn old_programs() -> PathBuf {
+    lab::programs();
+    built("0.4.0").programs
 }
 
 #[test]
+#[ignore = "root"]
 fn the_command_adds_no_witness_beside_an_older_member() {
-    let Some(old) = old_programs() else { return };
-    let Some(mut lab) = keys::start(2) else { return };
+    let old = old_programs();
+    let mut lab = keys::start(2);
     lab.kill(1);
     keys::install(&mut lab, 1, &old);
     lab.start(1, &[]);
@@ -29,11 +30,12 @@ fn the_command_adds_no_witness_beside_an_older_member() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_reload_adds_no_witness_beside_an_older_member() {
-    let Some(old) = old_programs() else { return };
+    let old = old_programs();
     let witness = "<witness url=\"@URL@\"/>";
     let conf = Witnessed::conf(2, "", "").replace(witness, "");
-    let Some(mut site) = Witnessed::new(&conf, 2) else { return };
+    let mut site = Witnessed::new(&conf, 2);
     site.lab.install(1, &old);
     (0..2).for_each(|host| site.lab.start(host, &[]));
     site.lab.agree(&[0, 1]);
@@ -48,9 +50,10 @@ fn a_reload_adds_no_witness_beside_an_older_member() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_downgraded_node_gives_no_second_quorate_side() {
-    let Some(old) = old_programs() else { return };
-    let Some(mut site) = running(2) else { return };
+    let old = old_programs();
+    let mut site = running(2);
     // A downgrade leaves the package of the vote program installed.
     site.kill(1);
     site.until_current(&[0]);

@@ -7,9 +7,8 @@ use std::time::{Duration, Instant};
 use client::map::{Map, Value};
 use client::{Change, Delivery};
 use fence::power::TRUSTED_KEY;
-use lab::internal::{Witnessed, await_write};
 use lab::power::Rack;
-use lab::{TIMEOUT, id};
+use lab::{TIMEOUT, Witnessed, await_write, id};
 
 use super::{losses, stays};
 use crate::live::cman::begin;
@@ -31,7 +30,7 @@ const QNETD: &str = "<quorum><device model=\"net\" votes=\"1\">\
                      <net host=\"iscsi3\" tls=\"off\" algorithm=\"ffsplit\"/></device></quorum>";
 
 /// Hosts that are off. They start `rgmanager`, and the vote of our witness or of `corosync-qnetd`.
-fn site(totem: &str, has_qnetd: bool) -> Option<Witnessed> {
+fn site(totem: &str, has_qnetd: bool) -> Witnessed {
     let fence =
         "<fence><method name=\"m\"><device name=\"switch\" port=\"NODE\"/></method></fence>";
     let more = format!(
@@ -43,14 +42,14 @@ fn site(totem: &str, has_qnetd: bool) -> Option<Witnessed> {
     if has_qnetd {
         conf = conf.replace("<witness url=\"@URL@\"/>", QNETD);
     }
-    let mut site = Witnessed::new(&conf, 2)?;
+    let mut site = Witnessed::new(&conf, 2);
     site.set_delay(ROUND_TRIP);
     fs::write(site.file("key.sh"), SCRIPT).expect("the test owns it");
     fs::set_permissions(site.file("key.sh"), fs::Permissions::from_mode(0o755)).expect("it exists");
     let mut vote = "cluster-witness vote 2>>\"$home/witness.out\"".to_owned();
     if has_qnetd {
         let (libraries, own) = (site.file("libraries"), site.file("qnetd"));
-        let installed = lab::managers::install(&lab::programs()?.join("clusterd"), &libraries);
+        let installed = lab::managers::install(&lab::programs().join("clusterd"), &libraries);
         installed.unwrap_or_else(|why| panic!("{why}"));
         let files = |at: &str| format!("-f -S lock_file={at}.pid,local_socket_file={at}.sock");
         let server = format!("corosync-qnetd -s off -p 15403 {}", files(&own.to_string_lossy()));
@@ -63,7 +62,7 @@ fn site(totem: &str, has_qnetd: bool) -> Option<Witnessed> {
         let also = format!("{vote} &\nrgmanager &\n");
         fs::write(site.lab.home(host).dir().join("also"), also).expect("the test owns it");
     }
-    Some(site)
+    site
 }
 
 fn until<T>(site: &Witnessed, what: &str, found: impl Fn() -> Option<T>) -> T {
@@ -102,8 +101,9 @@ fn complete(site: &Witnessed) -> usize {
 }
 
 #[test]
+#[ignore = "root"]
 fn the_host_with_the_service_wins_a_partition() {
-    let Some(site) = site("<totem token=\"2000\"/>", false) else { return };
+    let site = site("<totem token=\"2000\"/>", false);
     let rack = Rack::new(&site.lab);
     rack.on(&[0, 1]);
     for owner in [1, 0, 1] {
@@ -147,10 +147,11 @@ fn lose_power(site: &Witnessed, rack: &Rack<'_>) -> [Duration; 2] {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_takeover_is_faster_than_with_corosync_qnetd() {
     let mut medians = Vec::new();
     for (name, has_qnetd) in [("cluster-witness", false), ("corosync-qnetd", true)] {
-        let Some(site) = site("", has_qnetd) else { return };
+        let site = site("", has_qnetd);
         let rack = Rack::new(&site.lab);
         rack.on(&[0, 1]);
         let times = [(); 3].map(|()| lose_power(&site, &rack));

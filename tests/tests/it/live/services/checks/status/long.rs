@@ -20,6 +20,7 @@ fn write_script(path: &str, code: &str) {
 }
 
 #[test]
+#[ignore = "root"]
 fn the_end_of_a_maintenance_waits_for_a_service_that_was_stopped_in_it() {
     with_site(|site| {
         let (real, slow) = (&site.script, format!("{}-slow", site.script));
@@ -37,6 +38,7 @@ fn the_end_of_a_maintenance_waits_for_a_service_that_was_stopped_in_it() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_script_that_only_checks_causes_no_fencing_after_its_alarm() {
     with_site(|site| {
         let track = format!("{}-track", site.script);
@@ -66,6 +68,7 @@ fn a_script_that_only_checks_causes_no_fencing_after_its_alarm() {
 }
 
 #[test]
+#[ignore = "root"]
 fn simultaneous_changes_print_their_own_versions() {
     with_site(|site| {
         let add = |name: &str| format!("cluster service add {name} --ip 192.168.10.10{name}/24");
@@ -77,6 +80,7 @@ fn simultaneous_changes_print_their_own_versions() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_removed_node_is_confirmed_by_the_name_that_the_status_prints() {
     let node = |id| format!("<clusternode name=\"iscsi{id}\" nodeid=\"{id}\"/>");
     let conf = format!(
@@ -84,7 +88,7 @@ fn a_removed_node_is_confirmed_by_the_name_that_the_status_prints() {
          <clusternodes>{}</clusternodes></cluster>",
         [1, 2, 3].map(node).concat()
     );
-    let Some(lab) = Lab::new(&Setup::new(&conf, 4)) else { return };
+    let lab = Lab::new(&Setup::new(&conf, 4));
     let site = Site { lab: &lab, rack: Rack::new(&lab), script: String::new() };
     site.rack.on(&[0, 1, 2]);
     site.until(0, "cluster status | grep '3 nodes in the domain'");
@@ -98,6 +102,7 @@ fn a_removed_node_is_confirmed_by_the_name_that_the_status_prints() {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_node_that_was_fenced_before_it_joined_is_off() {
     let node = |id| {
         format!(
@@ -111,7 +116,7 @@ fn a_node_that_was_fenced_before_it_joined_is_off() {
          agent=\"fence_lab\"/></fencedevices></cluster>",
         [1, 2, 3].map(node).concat()
     );
-    let Some(lab) = Lab::new(&Setup::new(&conf, 4)) else { return };
+    let lab = Lab::new(&Setup::new(&conf, 4));
     let site = Site { lab: &lab, rack: Rack::new(&lab), script: String::new() };
     site.rack.on(&[0, 1]);
     site.until(0, "cluster log | grep 'iscsi3 .* fenced by'");
@@ -120,13 +125,13 @@ fn a_node_that_was_fenced_before_it_joined_is_off() {
 }
 
 /// Two hosts with systemd, whose managers have arrived.
-fn boot(image: &Image) -> Option<Machines> {
-    let programs = lab::programs().expect("live tests are enabled");
+fn boot(image: &Image) -> Machines {
+    let programs = lab::programs();
     let mut hosts =
-        Machines::new(&image.clone().copy(&programs.join("rg_test"), "/usr/sbin/rg_test"), 2)?;
+        Machines::new(&image.clone().copy(&programs.join("rg_test"), "/usr/sbin/rg_test"), 2);
     (0..2).for_each(|host| hosts.boot(host, &[]));
     hosts.until(0, "test $(clustat | grep -c ', rgmanager') = 2");
-    Some(hosts)
+    hosts
 }
 
 /// The output of a command that must fail.
@@ -136,11 +141,10 @@ fn refused(hosts: &Machines, line: &str) -> String {
 }
 
 #[test]
+#[ignore = "root"]
 fn a_manager_that_hangs_is_reported_and_replaced_by_the_remedy() {
-    let Some(image) = managed(SERVICE) else { return };
-    let Some(hosts) = boot(&image.with("/etc/systemd/system/page.service", PAGE, 0o644)) else {
-        return;
-    };
+    let image = managed(SERVICE);
+    let hosts = boot(&image.with("/etc/systemd/system/page.service", PAGE, 0o644));
     let _ = hosts.run_ok(0, "cluster service move www iscsi2");
     let process = hosts.run_ok(1, "systemctl show page -P MainPID");
     let _ = hosts.run_ok(1, "systemctl kill -s STOP --kill-who=main rgmanager fenced");
@@ -169,10 +173,11 @@ const SERVER: &str = "[Service]\nExecStartPre=rm -f /run/hangs\nExecStart=/bin/s
                       ExecStop=/bin/sh -c 'sleep 3; touch /run/released'\n";
 
 #[test]
+#[ignore = "root"]
 fn a_server_that_ignores_its_stop_is_replaced_within_seconds() {
-    let Some(image) = managed("<rm/>") else { return };
+    let image = managed("<rm/>");
     let image = image.with("/etc/systemd/system/server.service", SERVER, 0o644);
-    let Some(hosts) = boot(&image) else { return };
+    let hosts = boot(&image);
     let check = "--check-command 'test ! -e /run/hangs || sleep 60'";
     let _ =
         hosts.run_ok(0, &format!("cluster service add s --only iscsi1 --systemd server {check}"));
@@ -189,13 +194,14 @@ fn a_server_that_ignores_its_stop_is_replaced_within_seconds() {
 
 /// The units are those of Debian's package. None of its servers is marked for a start.
 #[test]
+#[ignore = "root"]
 fn a_unit_that_groups_no_running_server_does_not_start() {
     let units = ["postgresql.service", "postgresql@.service"]
         .map(|it| format!("/usr/lib/systemd/system/{it}"));
-    let is_installed = kit::need(Path::new(&units[0]).is_file(), "apt install postgresql");
-    let Some(image) = managed("<rm/>").filter(|_| is_installed) else { return };
+    kit::need(Path::new(&units[0]).is_file(), "apt install postgresql");
+    let image = managed("<rm/>");
     let image = units.iter().fold(image, |image, unit| image.copy(Path::new(unit), unit));
-    let Some(hosts) = boot(&image) else { return };
+    let hosts = boot(&image);
     let failure = refused(&hosts, "cluster service add pg --only iscsi1 --systemd postgresql");
     assert!(failure.contains("only groups the units postgresql@NAME, and none"), "{failure}");
     let server = "[Service]\nType=simple\nPIDFile=\nExecStart=\nExecStart=sleep infinity\nExecStop=\n\
@@ -207,9 +213,10 @@ fn a_unit_that_groups_no_running_server_does_not_start() {
 }
 
 #[test]
+#[ignore = "root"]
 fn pacemaker_beside_rgmanager_is_seen() {
-    let Some(mut image) = managed(SERVICE) else { return };
-    let programs = lab::programs().expect("live tests are enabled");
+    let mut image = managed(SERVICE);
+    let programs = lab::programs();
     let libraries = Scratch::new("cluster-libraries").expect("the temporary directory is writable");
     managers::install(&programs.join("clusterd"), libraries.path()).expect("cargo build -p capi");
     image.managers = true;
@@ -217,7 +224,7 @@ fn pacemaker_beside_rgmanager_is_seen() {
         .copy(libraries.path(), "/usr/lib/cluster")
         .with("/etc/ld.so.conf.d/cluster.conf", "/usr/lib/cluster\n", 0o644)
         .with("/etc/systemd/system/page.service", PAGE, 0o644);
-    let Some(hosts) = boot(&image) else { return };
+    let hosts = boot(&image);
     hosts.until(0, "cluster service move www iscsi1 && ! cluster status | grep -i pacemaker");
     (0..2).for_each(|host| drop(hosts.run_ok(host, "ldconfig && systemctl start pacemaker")));
     hosts.until(0, "crm_mon -1 | grep 'Online: . iscsi1 iscsi2'");

@@ -1,0 +1,92 @@
+//! The HTTP client below `object_store`.
+//!
+//! The default one follows redirects to any address, reads replies of any size, and reports whole
+//! error pages, which may repeat a token of the request. It also takes a missing bucket for a
+//! missing object.
+
+use std::pin::Pin;
+
+use http_body_util::{BodyExt, LengthLimitError, Limited};
+use object_store::ClientOptions;
+use object_store::client::{
+    HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService,
+};
+use reqwest::{NoProxy, Proxy, StatusCode};
+
+use super::http_client;
+use crate::Address;
+use crate::credentials::Credentials;
+use crate::register::{MAX_RECORD, StoreError};
+
+#[derive(Clone, Debug)]
+pub(super) struct Transport(pub(super) HttpClient);
+
+impl Transport {
+    pub(super) fn new(address: &Address, credentials: &Credentials) -> Result<Self, StoreError> {
+        let mut builder = http_client(address.endpoint.as_deref().unwrap_or("https:"));
+        // Metadata addresses use plain HTTP, so their tokens never pass the proxy.
+        if let Some(url) = credentials.get("https_proxy") {
+            let invalid = |_| StoreError::Denied("HTTPS_PROXY in their file is no URL".to_owned());
+            let exceptions = credentials.get("no_proxy").and_then(NoProxy::from_string);
+            builder = builder.proxy(Proxy::https(url).map_err(invalid)?.no_proxy(exceptions));
+        }
+        Ok(Self(HttpClient::new(builder.build()?)))
+    }
+
+    async fn send(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
+        let failed = |why| HttpError::new(HttpErrorKind::Unknown, why);
+        let (head, body) = self.0.execute(request).await?.into_parts();
+        let body = match Limited::new(body, MAX_RECORD).collect().await {
+            Ok(body) => body.to_bytes(),
+            Err(why) if why.is::<LengthLimitError>() => return Err(failed(StoreError::TooLarge)),
+            Err(why) => return Err(HttpError::new_boxed(HttpErrorKind::Interrupted, why)),
+        };
+        if head.status.is_success() {
+            return Ok(HttpResponse::from_parts(head, body.into()));
+        }
+        check(head.status, code(&String::from_utf8_lossy(&body))).map_err(failed)?;
+        Ok(HttpResponse::from_parts(head, String::new().into()))
+    }
+}
+
+/// The code in an error page. All three clouds use this XML element.
+fn code(page: &str) -> &str {
+    let code = page.split_once("<Code>").and_then(|(_, rest)| rest.split_once("</Code>"));
+    code.map(|it| it.0).filter(|it| it.chars().all(char::is_alphanumeric)).unwrap_or_default()
+}
+
+/// Lets the replies pass that mean a missing object or a conflict.
+fn check(status: StatusCode, code: &str) -> Result<(), StoreError> {
+    let reply = || format!("{status} {code}");
+    match (status.as_u16(), code) {
+        (404, "NoSuchBucket" | "ContainerNotFound") => {
+            Err(StoreError::Unavailable("the bucket does not exist: create it".to_owned()))
+        }
+        (404 | 409 | 412, _) => Ok(()),
+        (401 | 403, _) | (_, "ExpiredToken" | "InvalidToken") => Err(StoreError::Denied(reply())),
+        (300..=399, _) | (_, "AuthorizationHeaderMalformed") => {
+            Err(StoreError::Unavailable(format!("{}: wrong region or endpoint", reply())))
+        }
+        _ => Err(StoreError::Unavailable(reply())),
+    }
+}
+
+impl HttpConnector for Transport {
+    fn connect(&self, _: &ClientOptions) -> object_store::Result<HttpClient> {
+        Ok(HttpClient::new(self.clone()))
+    }
+}
+
+impl HttpService for Transport {
+    // This is the signature that the macro `async_trait` generates.
+    fn call<'a, 'b>(
+        &'a self,
+        request: HttpRequest,
+    ) -> Pin<Box<dyn Future<Output = Result<HttpResponse, HttpError>> + Send + 'b>>
+    where
+        'a: 'b,
+        Self: 'b,
+    {
+        Box::pin(self.send(request))
+    }
+}

@@ -1,0 +1,213 @@
+//! Opens the files of a node: verifies them, migrates those of release 0.4, and handles damage.
+//!
+//! A replica that may have forgotten a promise or an acknowledgement must not keep its vote. With a
+//! damaged journal, each replica keeps the earlier state that can still be read, and gets a new id.
+//! With a damaged database, all replicas start empty. The damaged files are set aside. Each step
+//! can be repeated after a power failure.
+
+use std::collections::BTreeMap;
+use std::io::{self, ErrorKind};
+
+use prost::Message;
+use redb::{
+    DatabaseError, ReadableTable, StorageBackend, StorageError, TableDefinition, TableError,
+    TableHandle, WriteTransaction,
+};
+use tracing::{error, warn};
+
+use super::snapshots::{self, Snapshots};
+use super::{
+    CACHE, Damaged, FILE, Failure, GENERATION, JOURNAL_FILE, JournalEntry, Writes, begin, groups,
+    load, store,
+};
+use crate::host::files::Directory;
+use crate::host::journal::{self, Journal, NO_GENERATION};
+use crate::host::system::random;
+use crate::replication::Write;
+use crate::replication::wire::SnapshotFile;
+
+const GENERATION_0_4: TableDefinition<'_, (), u64> = TableDefinition::new("journal");
+
+/// The files after recovery, and the records that the last checkpoint does not contain.
+pub(super) struct Opened {
+    pub(super) file: redb::Database,
+    pub(super) journal: Journal,
+    pub(super) writes: Writes,
+    pub(super) snapshots: Snapshots,
+}
+
+/// The snapshot of each group that has a file for it.
+type Used = BTreeMap<String, SnapshotFile>;
+
+pub(super) fn open(dir: &impl Directory, capacity: usize) -> Result<Opened, Failure> {
+    let (file, used) = match open_database(dir) {
+        Err(why) if why.is::<Damaged>() => {
+            report(dir, FILE, &why.to_string());
+            snapshots::set_aside(dir)?;
+            dir.set_aside(FILE)?;
+            dir.set_aside(JOURNAL_FILE)?;
+            open_database(dir)?
+        }
+        result => result?,
+    };
+    let transaction = begin(&file)?;
+    let (mut generation, is_0_4) = stored_generation(&transaction)?;
+    let content = read_journal(dir).map_err(|why| format!("{JOURNAL_FILE}: {why}"))?;
+    let (payloads, damage) = match &content {
+        None => (Vec::new(), (generation != NO_GENERATION).then(|| "it is missing".to_owned())),
+        Some(content) if is_0_4 => {
+            journal::release_0_4::recover(content, generation, !groups(&transaction)?.is_empty())
+        }
+        Some(content) => journal::recover(content, capacity, generation),
+    };
+    let mut writes = Writes::default();
+    for payload in payloads {
+        writes.add_record(JournalEntry::decode(payload)?);
+    }
+    if let Some(why) = &damage {
+        report(dir, JOURNAL_FILE, why);
+        // A missing journal is damage, too, until the new ids are stored.
+        dir.set_aside(JOURNAL_FILE)?;
+    }
+    if damage.is_some() || is_0_4 {
+        detach_journal(transaction, &std::mem::take(&mut writes), damage.is_some())?;
+        generation = NO_GENERATION;
+    } else {
+        transaction.abort()?;
+    }
+    let journal = Journal::new(Box::new(dir.open(JOURNAL_FILE)?), capacity, generation)?;
+    dir.sync()?;
+    let damaged = dir.damaged()?;
+    if !damaged.is_empty() {
+        let (path, names) = (dir.path().display(), damaged.join(", "));
+        warn!("{path} keeps damaged files: {names}. Remove them when all replicas are ready");
+    }
+    Ok(Opened { file, journal, writes, snapshots: Snapshots::new(dir, used)? })
+}
+
+/// Opens the database again after a failed write. Damage is an error here, because the replicas
+/// can give up their votes only at a start.
+pub(super) fn reopen(
+    dir: &impl Directory,
+    journal: &mut Journal,
+) -> Result<redb::Database, Failure> {
+    let mut reopen = || -> Result<_, Failure> {
+        let file = open_existing(dir)?;
+        let (generation, _) = stored_generation(&begin(&file)?)?;
+        let is_own = journal.resume(generation);
+        Ok(is_own.then_some(file).ok_or_else(|| Damaged("it was replaced".to_owned()))?)
+    };
+    reopen().map_err(|why| {
+        if why.is::<Damaged>() { format!("{why}. Restart this node").into() } else { why }
+    })
+}
+
+fn report(dir: &impl Directory, name: &str, why: &str) {
+    error!(
+        "{} is damaged: {why}. The replicas of this node give up their votes until they are \
+         rebuilt from the other nodes. Check the disk",
+        dir.path().join(name).display()
+    );
+}
+
+/// Opens or creates the database, and verifies all of it.
+fn open_database(dir: &impl Directory) -> Result<(redb::Database, Used), Failure> {
+    if !dir.contains(FILE)? && !dir.contains(JOURNAL_FILE)? {
+        // redb never opens a file whose creation was interrupted, so it gets its name afterwards.
+        let new = dir.open("replicas.new")?;
+        new.set_len(0)?;
+        let file = builder().create_with_backend(new)?;
+        dir.rename("replicas.new", FILE)?;
+        dir.sync()?;
+        return Ok((file, Used::new()));
+    }
+    let (file, mut used) = (open_existing(dir)?, Used::new());
+    // A checkpoint may have copied a damaged row into a page with a new checksum.
+    let transaction = begin(&file)?;
+    for group in groups(&transaction)? {
+        if let Some(snapshot) = load(&transaction, &group)?.snapshot.and_then(|it| it.file) {
+            snapshots::read(dir, snapshot, |_| ())?;
+            used.insert(group, snapshot);
+        }
+    }
+    transaction.abort()?;
+    Ok((file, used))
+}
+
+fn builder() -> redb::Builder {
+    let mut builder = redb::Database::builder();
+    builder.set_cache_size(CACHE).set_check_integrity_on_open(true);
+    builder
+}
+
+/// Opens the database, and verifies its pages.
+fn open_existing(dir: &impl Directory) -> Result<redb::Database, Failure> {
+    if !dir.contains(FILE)? {
+        return Err(Damaged("it is missing".to_owned()).into());
+    }
+    let backend = dir.open(FILE)?;
+    if backend.len()? == 0 {
+        return Err(Damaged("it is empty".to_owned()).into());
+    }
+    builder().create_with_backend(backend).map_err(|why| -> Failure {
+        if is_damage(&why) { Damaged(why.to_string()).into() } else { why.into() }
+    })
+}
+
+/// Other errors, such as a full disk or a lock, say nothing about the content.
+fn is_damage(why: &DatabaseError) -> bool {
+    let is_invalid =
+        |why: &io::Error| matches!(why.kind(), ErrorKind::InvalidData | ErrorKind::UnexpectedEof);
+    matches!(why, DatabaseError::Storage(StorageError::Io(why)) if is_invalid(why))
+        || matches!(
+            why,
+            DatabaseError::Storage(StorageError::Corrupted(_)) | DatabaseError::UpgradeRequired(_)
+        )
+}
+
+/// The generation of the journal, and whether it has the format of release 0.4.
+fn stored_generation(transaction: &WriteTransaction) -> Result<(u64, bool), Failure> {
+    let (found, is_0_4) = match transaction.open_table(GENERATION) {
+        Err(TableError::TableTypeMismatch { .. }) => {
+            (transaction.open_table(GENERATION_0_4)?.get(())?.map(|it| it.value()), true)
+        }
+        table => (table?.get(0)?.map(|it| it.value()), false),
+    };
+    Ok((found.unwrap_or(NO_GENERATION), is_0_4))
+}
+
+/// Reads at most one byte more than a valid file has.
+fn read_journal(dir: &impl Directory) -> Result<Option<Vec<u8>>, Failure> {
+    if !dir.contains(JOURNAL_FILE)? {
+        return Ok(None);
+    }
+    let file = dir.open(JOURNAL_FILE)?;
+    let mut content = vec![0; usize::try_from(file.len()?)?.min(journal::CAPACITY + 1)];
+    file.read(0, &mut content)?;
+    Ok(Some(content))
+}
+
+/// Stores the records of the journal, so that the file can be replaced.
+fn detach_journal(
+    transaction: WriteTransaction,
+    writes: &Writes,
+    is_damaged: bool,
+) -> Result<(), Failure> {
+    for (group, write) in &writes.0 {
+        store(&transaction, group, write)?;
+    }
+    for group in groups(&transaction)? {
+        // Rows of release 0.4 get their checksums here.
+        let stored = load(&transaction, &group)?;
+        let Some(mut meta) = stored.meta else { continue };
+        if is_damaged {
+            meta.id = random()?.max(1);
+        }
+        let (snapshot, entries) = (stored.snapshot, stored.entries);
+        let from = snapshot.as_ref().map_or(0, |it| it.position.index) + 1;
+        store(&transaction, &group, &Write { meta, snapshot, from, entries })?;
+    }
+    let table = transaction.list_tables()?.find(|table| table.name() == GENERATION.name());
+    table.map(|table| transaction.delete_table(table)).transpose()?;
+    Ok(transaction.commit()?)
+}

@@ -1,0 +1,76 @@
+//! A cluster node inside a tokio program: membership, leader election, locks and replicated state.
+//!
+//! A [`Node`] is either embedded ([`Node::builder`]) or uses the daemon of its host
+//! ([`Node::connect`]). It offers:
+//!
+//! | call | result |
+//! |---|---|
+//! | [`Node::views`] | the members and the quorum state, then every change |
+//! | [`Node::lead`] | a [`Leader`], or the holder of a lock, with a fencing token |
+//! | [`Node::leaders`] | the leader under a name and its value, then every change |
+//! | [`Node::map`] | a linearizable [`Map`] with compare-and-set, atomic batches and watch |
+//! | [`Node::replicate`] | a [`Replica`] of your own state [`Machine`] |
+//! | [`Node::status`] | readiness, lag, sizes, and the problems of the replicas on all nodes |
+//! | [`Node::backup`] | all maps and machines as a stream, for [`Builder::restore`] |
+//!
+//! A guest ([`Builder::start_guest`]) reads, writes and leads without a vote. This is a complete
+//! program:
+//!
+//! ```no_run
+#![doc = include_str!("../examples/leader.rs")]
+//! ```
+//!
+// The file is a link to docs/library.md, because `cargo vendor` copies only this directory. Only
+// rustdoc reads it, so an edit of the page does not rebuild the crate.
+#![cfg_attr(any(doc, doctest), doc = include_str!("../guide.md"))]
+#![cfg_attr(not(target_os = "linux"), expect(dead_code, reason = "only a real node uses it"))]
+
+mod backup;
+mod builder;
+#[cfg(test)]
+mod captured;
+mod checksum;
+mod configuration;
+mod error;
+mod founding;
+#[cfg(target_os = "linux")]
+#[doc(hidden)]
+pub mod fuzz;
+mod guest;
+mod host;
+mod large;
+mod leader;
+mod map;
+mod node;
+mod overview;
+mod planted;
+mod precedence;
+mod presence;
+mod replica;
+mod replication;
+mod status;
+#[cfg(feature = "testing")]
+pub mod testing;
+mod view;
+mod witness;
+
+pub use self::builder::{Builder, Connector};
+pub use self::error::{Error, Wait};
+pub use self::leader::{Guard, Holder, Leader, LeaderInfo, Leaders, Safety};
+pub use self::map::{Batch, Change, Map, Versioned, Watch};
+pub use self::node::Node;
+pub use self::replica::{Data, Machine, Replica, Status};
+pub use self::status::{Condition, NodeStatus, Problem, ReplicaStatus, Statuses};
+pub use self::view::{Member, View, Views};
+pub use self::witness::Risk;
+#[cfg(feature = "witness")]
+pub use self::witness::settings::Witness;
+
+/// Locks a mutex. A panic of the application in another task does not make the data unusable here.
+fn lock<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
+}
+
+#[cfg(test)]
+#[cfg(feature = "testing")]
+mod tests;

@@ -1,0 +1,105 @@
+//! The state that the replicas of one node share: whether they may make a first start, and their
+//! readiness and seats.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, Weak};
+
+use witness::watch;
+
+use crate::backup::capture::Sources;
+use crate::founding::Founding;
+use crate::guest::Relays;
+use crate::presence::Presence;
+use crate::replication::Seating;
+use crate::replication::wire::Ballot;
+use crate::status::listing::Rows;
+use crate::{Error, Status, lock};
+
+/// The condition of one replica.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub(crate) struct Summary {
+    pub(crate) is_ready: bool,
+    pub(crate) has_had_loss: bool,
+    pub(crate) has_had_consent: bool,
+    pub(crate) accepts_loss: bool,
+    pub(crate) seating: Seating,
+    pub(crate) is_only_voter: bool,
+    /// Whether the replica commits without its peer, with the grant of the witness.
+    pub(crate) is_alone: bool,
+    /// The nodes that have lost their seat.
+    pub(crate) unseated: Vec<u32>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Overview {
+    pub(crate) founding: Founding,
+    pub(crate) presence: Presence,
+    /// The open replicas, for the status of the node.
+    pub(crate) rows: watch::Sender<Rows>,
+    pub(crate) relays: Relays,
+    pub(crate) sources: Sources,
+    /// On a guest: the epoch in which a closed replica has left a command without a result, by
+    /// group. The next replica under that name waits for its end.
+    pub(crate) unsettled: Mutex<BTreeMap<String, Ballot>>,
+    /// The running replicas, by group.
+    replicas: watch::Sender<BTreeMap<String, Summary>>,
+    /// The status of each replica that has stopped. It exists while the program has a handle.
+    stopped: Mutex<BTreeMap<String, Weak<Mutex<Status>>>>,
+}
+
+impl Overview {
+    pub(crate) fn new(founding: Founding) -> Self {
+        let (presence, rows, relays, sources, unsettled, replicas, stopped) = Default::default();
+        Self { founding, presence, rows, relays, sources, unsettled, replicas, stopped }
+    }
+
+    pub(crate) fn subscribe(&self) -> watch::Receiver<BTreeMap<String, Summary>> {
+        self.replicas.subscribe()
+    }
+
+    pub(crate) fn publish(&self, group: &str, summary: Summary) {
+        if self.replicas.borrow().get(group) == Some(&summary) {
+            return;
+        }
+        lock(&self.stopped).remove(group);
+        if summary.is_ready {
+            self.founding.on_ready(group);
+        }
+        self.replicas.send_modify(|all| drop(all.insert(group.to_owned(), summary)));
+    }
+
+    /// Notes that a replica has ended. `status` is `None` if the program has closed it.
+    pub(crate) fn remove(&self, group: &str, status: Option<Weak<Mutex<Status>>>) {
+        let mut stopped = lock(&self.stopped);
+        stopped.retain(|_, it| it.strong_count() > 0);
+        stopped.extend(status.map(|it| (group.to_owned(), it)));
+        drop(stopped);
+        self.replicas.send_modify(|all| drop(all.remove(group)));
+    }
+
+    /// Waits until a condition holds for all running replicas. Returns the error of one that has
+    /// stopped and is still open.
+    pub(crate) async fn until_all(&self, holds: impl Fn(&Summary) -> bool) -> Result<(), Error> {
+        // Fails only without a sender.
+        let _ = self.replicas.subscribe().wait_for(|all| all.values().all(&holds)).await;
+        let error = |status: &Weak<Mutex<Status>>| lock(&*status.upgrade()?).stopped.clone();
+        lock(&self.stopped).values().find_map(error).map_or(Ok(()), Err)
+    }
+
+    /// Waits until a condition holds for the running replicas, by group. They are locked while it
+    /// runs, so it must not call [`Overview::get`].
+    pub(crate) async fn until(&self, holds: impl Fn(&BTreeMap<String, Summary>) -> bool) {
+        // Fails only without a sender.
+        let _ = self.replicas.subscribe().wait_for(holds).await;
+    }
+
+    pub(crate) fn get(&self, group: &str) -> Option<Summary> {
+        self.replicas.borrow().get(group).cloned()
+    }
+
+    /// The groups for which a condition does not hold.
+    pub(crate) fn exceptions(&self, holds: impl Fn(&Summary) -> bool) -> Vec<String> {
+        let all = self.replicas.borrow();
+        all.iter().filter(|(_, summary)| !holds(summary)).map(|(group, _)| group.clone()).collect()
+    }
+}

@@ -1,0 +1,567 @@
+//! The task of a replica: connects the protocol to its group, its storage, the clock and the
+//! callers. It decides nothing. All events that are ready are handled together, so that one write
+//! and one acknowledgement cover many commands.
+
+mod monitor;
+
+use std::collections::BTreeMap;
+use std::future::pending;
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::sleep_until;
+use tracing::{error, info, warn};
+use witness::watch;
+
+use self::monitor::Monitor;
+use super::background::Background;
+use super::mesh::Mesh;
+use super::relay::{self, Relay};
+use super::retry::Retrying;
+use super::{Machine, Place, Replica, Shared, Status};
+use crate::founding::Founder;
+use crate::host::{Event, Link, Task, compute};
+use crate::overview::Summary;
+use crate::precedence::Claim;
+use crate::replication::wire::Position;
+use crate::replication::{Action, Core, Outcome, Output};
+use crate::witness::Risks;
+use crate::{Error, Member, Risk, View, Views, Wait, lock};
+
+/// Resolution of the timeouts, and delay before the next attempt to join the group.
+const TICK: Duration = Duration::from_millis(100);
+
+/// Maximum number of events, and of requests, between two writes.
+const BATCH: usize = 512;
+
+/// Maximum number of requests without a result. Further callers wait.
+pub(super) const MAX_PENDING: usize = 16 << 10;
+
+/// A reason to wait is logged after this time.
+pub(super) const LOG_DELAY: Duration = Duration::from_secs(3);
+
+/// Time that a replica is not ready while the witness records both voters.
+const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(5);
+
+pub(super) type Caller<R> = oneshot::Sender<Result<Option<R>, Error>>;
+
+pub(super) enum Request<R> {
+    /// A command, or a read.
+    Submit(Option<Bytes>, Caller<R>),
+    /// A command that release 0.4 cannot decode.
+    SubmitNew(Bytes, Caller<R>),
+    /// An entry without a command.
+    Store(Caller<R>),
+    AcceptLoss,
+}
+
+pub(super) struct Driver<M: Machine> {
+    place: Place,
+    shared: Arc<Shared<M>>,
+    core: Core<Arc<Shared<M>>>,
+    requests: mpsc::Receiver<Request<M::Reply>>,
+    callers: BTreeMap<u64, Caller<M::Reply>>,
+    views: Views,
+    /// The last view, and the nodes with a replica in the group, for the log.
+    view: Option<View>,
+    members: Vec<u32>,
+    link: Option<Link>,
+    mesh: Mesh,
+    relay: Relay,
+    /// Why this replica is not in its group, and the details for the log.
+    outside: Option<(Wait, String)>,
+    storage: Option<Arc<Retrying>>,
+    background: Background<M>,
+    is_damaged: bool,
+    write: Option<Task<'static, Result<(), Error>>>,
+    /// The part of a state transfer that is on its way, and its donor.
+    collection: Option<Task<'static, (u32, io::Result<Bytes>)>>,
+    /// Whether the last part could not be deposited.
+    cannot_deposit: bool,
+    published: Position,
+    waiting_since: Duration,
+    logged: Option<Wait>,
+    monitor: Monitor,
+    /// The last claim that the lease table has passed to its host.
+    claim: Option<Claim>,
+    witness_changes: Option<watch::Receiver<()>>,
+    witness_risks: Risks,
+    /// The program has called `accept_loss`. Unlike the consent of the core, this lasts while the
+    /// replica is alone, and then only allows the removal of the other voter.
+    has_consent: bool,
+    /// The end of the wait for the witness to record both voters. It begins in each epoch.
+    confirm_until: Option<Duration>,
+}
+
+impl<M: Machine> Driver<M> {
+    pub(super) async fn load(
+        place: Place,
+        shared: Arc<Shared<M>>,
+        requests: mpsc::Receiver<Request<M::Reply>>,
+    ) -> Result<Self, Error> {
+        let host = &place.host;
+        let mut core = Core::new(place.node, Arc::clone(&shared), host.random()?, host.limits());
+        core.enable_direct();
+        if shared.hooks.is_some() {
+            core.tolerate_loss();
+        }
+        if let Some(witness) = &place.witness {
+            core.set_witness(witness.address);
+        }
+        let (storage, mut is_damaged) = (Retrying::new(host, &place.group), false);
+        if let Some(storage) = &storage {
+            let stored = storage.load().await?;
+            is_damaged = stored.is_damaged;
+            core = compute(&**host, move || core.load(stored).map(|()| core)).await?;
+        }
+        if shared.hooks.is_none() {
+            core.use_external_jobs();
+        }
+        let mut driver = Self {
+            background: Background::new(&place, &shared, storage.clone()),
+            shared,
+            core,
+            requests,
+            callers: BTreeMap::new(),
+            views: host.views().subscribe(),
+            view: None,
+            members: Vec::new(),
+            link: Some(host.join(&place.group)),
+            mesh: Mesh::new(&place),
+            relay: Relay::new(&place, Replica::<M>::check_command),
+            outside: None,
+            storage,
+            is_damaged,
+            write: None,
+            collection: None,
+            cannot_deposit: false,
+            published: Position::default(),
+            waiting_since: host.now(),
+            logged: None,
+            monitor: Monitor::default(),
+            claim: None,
+            witness_changes: place.witness.as_ref().map(|it| it.session.subscribe()),
+            witness_risks: Risks::default(),
+            has_consent: false,
+            confirm_until: None,
+            place,
+        };
+        let status = lock(&driver.shared.status).clone();
+        driver.sample(&status);
+        driver.summarize(false);
+        Ok(driver)
+    }
+
+    pub(super) async fn run(mut self) {
+        let Err(why) = self.serve().await;
+        if why != Error::Stopped {
+            error!(group = self.place.group, "the replica has stopped: {why}");
+        }
+        lock(&self.shared.status).stopped = Some(why);
+        self.link = None;
+        self.mesh.close();
+        self.background.close().await;
+        // The next replica under this name must find the final state on the disk.
+        if let Some(write) = self.write.take() {
+            let _ = write.await;
+        }
+    }
+
+    async fn serve(&mut self) -> Result<std::convert::Infallible, Error> {
+        let host = Arc::clone(&self.place.host);
+        let mut tick_at = host.now() + TICK;
+        let mut tick = std::pin::pin!(sleep_until(host.instant(tick_at)));
+        loop {
+            let (mut event, mut request, mut part, mut step) = (None, None, None, None);
+            tokio::select! {
+                biased;
+                view = self.views.next() => self.on_view(view.ok_or(Error::Stopped)?),
+                result = finished(&mut self.write) => {
+                    result?;
+                    self.core.on_written();
+                }
+                () = &mut tick => {
+                    tick_at = host.now() + TICK;
+                    tick.as_mut().reset(host.instant(tick_at));
+                    self.join_or_leave();
+                }
+                next = self.background.next(self.core.has_backlog()) => step = Some(next),
+                () = changed(&mut self.witness_changes) => {}
+                result = finished(&mut self.collection) => part = Some(result),
+                next = next_event(&mut self.link) => event = Some(next),
+                () = self.mesh.ready() => {}
+                next = self.requests.recv(), if self.callers.len() < MAX_PENDING => {
+                    request = Some(next.ok_or(Error::Stopped)?);
+                }
+                () = self.relay.ready() => {}
+            }
+            self.core.set_time(host.now(), host.wall());
+            if self.core.is_empty() {
+                self.core.set_first_start(self.first_start());
+            }
+            if let Some(step) = step {
+                self.background.handle(step, &mut self.core)?;
+            }
+            if let Some((donor, part)) = part {
+                self.on_collected(donor, part)?;
+            }
+            for _ in 0..BATCH {
+                let ready = || self.link.as_mut()?.events.try_recv().ok();
+                let Some(event) = event.take().or_else(ready) else { break };
+                self.on_event(event)?;
+            }
+            self.mesh.receive(&mut self.core)?;
+            for _ in 0..BATCH.min(MAX_PENDING - self.callers.len()) {
+                let ready = || self.requests.try_recv().ok();
+                let Some(request) = request.take().or_else(ready) else { break };
+                self.on_request(request);
+            }
+            self.flush()?;
+            if let Some(deadline) = self.core.deadline().filter(|at| *at < tick_at) {
+                tick_at = deadline;
+                tick.as_mut().reset(host.instant(tick_at));
+            }
+        }
+    }
+
+    fn on_view(&mut self, view: View) {
+        self.core.set_roster(view.roster(self.place.node));
+        let is_proof = self.place.host.views().proves_removals(&view.voter_ids());
+        self.core.keep_seats(self.place.witness.is_some() && !is_proof);
+        let lost =
+            self.view.iter().flat_map(|old| &old.members).filter(|it| !view.members.contains(it));
+        self.place.overview.presence.on_departure(lost.map(|it| it.id), self.place.host.now());
+        self.view = Some(view);
+        self.set_running();
+    }
+
+    /// Keeps the replica in its group, except while its disk fails.
+    fn join_or_leave(&mut self) {
+        let Place { host, group, .. } = &self.place;
+        let Some(why) = self.storage.as_ref().and_then(|it| it.failure()) else {
+            self.link.get_or_insert_with(|| host.join(group));
+            return;
+        };
+        if self.outside.as_ref().is_none_or(|(_, logged)| *logged != why) {
+            error!(group, "the replica has left its group until its disk works again: {why}");
+        }
+        self.close_link(Wait::Disk, why);
+    }
+
+    fn first_start(&self) -> Option<Duration> {
+        self.place.overview.founding.first_start(&Founder {
+            group: &self.place.group,
+            is_lease_table: self.shared.hooks.is_some(),
+            is_durable: self.storage.is_some(),
+            is_damaged: self.is_damaged,
+        })
+    }
+
+    fn on_event(&mut self, event: Event) -> Result<(), Error> {
+        match event {
+            Event::Members(members) => {
+                self.outside = None;
+                self.members.clone_from(&members);
+                self.core.set_members(members);
+            }
+            Event::Interrupted => self.core.on_ring_change(),
+            Event::Reconfigured => self.renew_ticket(),
+            Event::Message { from, payload } => self.core.on_message(from, payload)?,
+            Event::Closed(wait, why) => self.close_link(wait, why),
+        }
+        Ok(())
+    }
+
+    /// Replaces the keys of the direct connections. A host that is locked out has the old ones.
+    fn renew_ticket(&mut self) {
+        if !self.mesh.forget_ticket() {
+            return;
+        }
+        match self.mesh.execute(Action::Announce, &mut self.core) {
+            Some(message) => self.send(message),
+            None => self.close_link(Wait::Connection, "the transfer port is closed".to_owned()),
+        }
+    }
+
+    fn on_collected(&mut self, donor: u32, part: io::Result<Bytes>) -> Result<(), Error> {
+        if let Err(why) = &part {
+            let group = &self.place.group;
+            warn!(group, "cannot fetch the state from node {donor}, using the ring: {why}");
+        }
+        self.core.on_collected(part.ok())
+    }
+
+    fn on_request(&mut self, request: Request<M::Reply>) {
+        match request {
+            Request::Submit(None, caller) => drop(self.callers.insert(self.core.read(), caller)),
+            Request::Submit(command, caller) => {
+                self.callers.insert(self.core.submit(command), caller);
+            }
+            Request::SubmitNew(command, caller) => {
+                self.callers.insert(self.core.submit_new(command), caller);
+            }
+            Request::Store(caller) => drop(self.callers.insert(self.core.submit(None), caller)),
+            Request::AcceptLoss => {
+                if self.core.wait() == Some(Wait::Majority) {
+                    let group = &self.place.group;
+                    warn!(
+                        group,
+                        "accept_loss without a majority: it stays valid until one is back"
+                    );
+                }
+                self.core.accept_loss(true);
+                self.has_consent = true;
+            }
+        }
+    }
+
+    fn close_link(&mut self, wait: Wait, why: String) {
+        (self.link, self.outside) = (None, Some((wait, why)));
+        // The replica would miss a new configuration.
+        self.mesh.forget_ticket();
+        self.core.disconnect();
+    }
+
+    fn flush(&mut self) -> Result<(), Error> {
+        self.relay.receive(&mut self.core);
+        let Place { witness, group, host, .. } = &self.place;
+        let voters = witness.as_ref().map(|_| host.views().voters()).unwrap_or_default();
+        if let Some(witness) = witness {
+            self.witness_risks = witness.read(group, &voters, &mut self.core);
+        }
+        let is_closed = |id| self.callers.get(&id).is_none_or(Caller::is_closed);
+        self.core.flush(|id| is_closed(id) && !self.relay.awaits(id))?;
+        if let Some(witness) = witness {
+            witness.write(group, &voters, &mut self.core);
+        }
+        self.background.start(&mut self.core);
+        if let Some(storage) = &self.storage
+            && let Some(write) = self.core.next_write()
+        {
+            self.write = Some(storage.write(write));
+        }
+        while let Some(output) = self.core.next_output() {
+            match output {
+                Output::Send(message) => self.send(message),
+                Output::Direct(action) => {
+                    if let Some(message) = self.mesh.execute(action, &mut self.core) {
+                        self.send(message);
+                    }
+                }
+                Output::Deposit(part) => {
+                    let Place { host, group, .. } = &self.place;
+                    let ticket = host.deposit(group, part.to, &part.content);
+                    if !std::mem::replace(&mut self.cannot_deposit, ticket.is_err())
+                        && let Err(why) = &ticket
+                    {
+                        warn!(group, "cannot open the transfer port, using the ring: {why}");
+                    }
+                    self.core.route(ticket.map(|it| part.announcement(it)).unwrap_or(part.content));
+                }
+                Output::Collect(donor, ticket) => {
+                    let part = self.place.host.collect(ticket);
+                    self.collection = Some(Box::pin(async move { (donor, part.await) }));
+                }
+                Output::Done(id, outcome) => self.reply(id, outcome),
+            }
+        }
+        self.publish();
+        let health = || relay::health(self.view.as_ref()?, &self.shared.listing);
+        self.relay.flush(&mut self.core, self.place.host.now(), health)
+    }
+
+    fn send(&mut self, message: Bytes) {
+        let sent = self.link.as_ref().map(|link| link.messages.try_send(message));
+        // A link that has ended reports the reason with its last event.
+        if matches!(sent, Some(Err(mpsc::error::TrySendError::Full(_)))) {
+            self.close_link(Wait::Connection, "it does not read".to_owned());
+        }
+    }
+
+    fn reply(&mut self, id: u64, outcome: Outcome<M::Reply>) {
+        self.relay.on_done(id, &outcome, self.core.applied());
+        let result = match outcome {
+            Outcome::Applied(Some(_)) if self.place.host.loses_reply() => {
+                Err(Error::OutcomeUnknown)
+            }
+            Outcome::Applied(reply) => Ok(reply),
+            Outcome::Refused(wait) => {
+                Err(Error::Unavailable(self.outside.as_ref().map_or(wait, |(wait, _)| *wait)))
+            }
+            Outcome::Unknown => Err(Error::OutcomeUnknown),
+        };
+        if let Some(caller) = self.callers.remove(&id) {
+            // Fails if the caller no longer waits.
+            let _ = caller.send(result);
+        }
+    }
+
+    /// Updates the status, and wakes the tasks that wait for a change.
+    fn publish(&mut self) {
+        let waiting = self.outside.as_ref().map(|(wait, _)| *wait).or_else(|| self.core.wait());
+        if waiting.is_none() {
+            self.core.accept_loss(false);
+        }
+        if let Some(hooks) = &self.shared.hooks {
+            (hooks.on_applied)(&mut lock(&self.shared.machine), self.place.host.now());
+        }
+        let risk = self.risk();
+        let is_unconfirmed = self.awaits_witness(waiting.is_none());
+        let waiting = waiting.or(is_unconfirmed.then_some(Wait::CatchUp));
+        // A stall is only reported. It must not prolong a consent, or delay a change of the voters.
+        let is_ready = waiting.is_none();
+        let waiting = waiting.or(self.core.is_stalled().then_some(Wait::Majority));
+        let (unresponsive, differing) = (self.core.unresponsive(), self.core.differing());
+        let (unresponsive, differing) = (unresponsive.to_vec(), differing.to_vec());
+        let ahead = self.core.peer().filter(|_| waiting == Some(Wait::Outdated));
+        let (sequencer, stopped) = (self.core.sequencer(), None);
+        let new = Status { waiting, unresponsive, differing, risk, ahead, sequencer, stopped };
+        self.sample(&new);
+        self.summarize(is_ready);
+        let old = std::mem::replace(&mut *lock(&self.shared.status), new.clone());
+        self.log(&old, &new);
+        let applied = self.core.applied();
+        if std::mem::replace(&mut self.published, applied) != applied || old != new {
+            self.shared.changed.notify_waiters();
+        }
+    }
+
+    fn risk(&self) -> Option<Risk> {
+        self.place.witness.as_ref()?;
+        let risk = self.core.risk();
+        let Risks { removed, obstacle } = &self.witness_risks;
+        removed
+            .as_ref()
+            .or(obstacle.as_ref())
+            .cloned()
+            .filter(|_| risk != Some(Risk::Alone))
+            .or(risk)
+    }
+
+    /// A rolling restart must not stop the other voter before the witness lists this one. A witness
+    /// that fails or is full must not block the program either.
+    fn awaits_witness(&mut self, works: bool) -> bool {
+        let may_confirm = self.place.witness.is_some() && self.witness_risks.obstacle.is_none();
+        let waits = may_confirm && self.core.risk() == Some(Risk::Unconfirmed);
+        let now = self.place.host.now();
+        let until = self.confirm_until.unwrap_or(now + CONFIRMATION_TIMEOUT);
+        let until = if waits { until } else { now };
+        self.confirm_until = works.then_some(until);
+        works && now < until
+    }
+
+    /// Passes the condition of this replica to its node.
+    fn summarize(&mut self, is_ready: bool) {
+        let Self { core, place, .. } = self;
+        let claim = self.shared.hooks.is_some().then(|| core.claim());
+        if let Some(claim) = claim.filter(|claim| self.claim.as_ref() != Some(claim)) {
+            place.host.claim(self.claim.insert(claim).clone());
+        }
+        let (seating, is_only_voter) = (core.seating(), core.is_only_voter());
+        let (has_had_loss, accepts_loss) = (core.has_had_loss(), core.accepts_loss());
+        let is_alone = core.is_alone();
+        self.has_consent &= is_alone || !is_ready;
+        let accepts_loss = accepts_loss || (is_alone && self.has_consent);
+        let summary = Summary {
+            is_ready,
+            has_had_loss,
+            has_had_consent: core.has_had_consent(),
+            accepts_loss,
+            seating,
+            is_only_voter,
+            is_alone,
+            unseated: core.unseated().to_vec(),
+        };
+        place.overview.publish(&place.group, summary);
+    }
+
+    fn log(&mut self, old: &Status, new: &Status) {
+        let group = &self.place.group;
+        for node in new.unresponsive.iter().filter(|node| !old.unresponsive.contains(node)) {
+            warn!(
+                group,
+                node, "the replica on node {node} does not respond: continuing without it"
+            );
+        }
+        for node in new.differing.iter().filter(|node| !old.differing.contains(node)) {
+            error!(
+                group,
+                node,
+                "the state on node {node} differs from that of other replicas: correct the \
+                 program. Then keep a node whose state is right, stop all other named ones, and \
+                 move their state_dir aside"
+            );
+        }
+        // The session logs the failures of the witness.
+        let is_shown = |it: &Status| it.risk.clone().filter(|_| it.waiting.is_none());
+        if let Some(risk) = is_shown(new).filter(|it| !matches!(it, Risk::Witness(_)))
+            && is_shown(old).as_ref() != Some(&risk)
+        {
+            warn!(group, "{risk}");
+        }
+        let Some(wait) = new.waiting else {
+            if self.logged.take().is_some() {
+                info!(group, "the replica is ready");
+            }
+            return;
+        };
+        let now = self.place.host.now();
+        if old.waiting != new.waiting {
+            // The wait for a running cluster is normal.
+            let listens_until = self.first_start().filter(|_| wait == Wait::FirstStart);
+            self.waiting_since = now.max(listens_until.unwrap_or_default());
+        }
+        if now >= self.waiting_since + LOG_DELAY && self.logged.replace(wait) != Some(wait) {
+            let missing = || missing(self.view.as_ref()?, &self.members);
+            let cause = self.outside.as_ref().map(|(_, why)| why.clone()).or_else(missing);
+            warn!(group, cause, ahead = new.ahead, "the replica is waiting: {wait}");
+        }
+    }
+}
+
+/// Names the voters that have no replica in the group.
+fn missing(view: &View, replicas: &[u32]) -> Option<String> {
+    if view.members.is_empty() && replicas.len() > 1 {
+        return Some("the others have another list of voters or failure_timeout".to_owned());
+    }
+    let voters = view.voters.iter().filter(|voter| !replicas.contains(&voter.id));
+    let reason = |voter: &Member| {
+        let is_member = view.members.contains(voter);
+        let why = if is_member { "has not opened this name" } else { "is not a member" };
+        format!("node {} {why}", voter.id)
+    };
+    Some(voters.map(reason).collect::<Vec<_>>().join(", ")).filter(|text| !text.is_empty())
+}
+
+/// Also runs after a panic of the state machine, and when the runtime shuts down.
+impl<M: Machine> Drop for Driver<M> {
+    fn drop(&mut self) {
+        if let Some(witness) = &self.place.witness {
+            witness.session.change(|arbiter| arbiter.release(&self.place.group));
+        }
+        self.shared.on_end(&self.place, self.requests.is_closed());
+    }
+}
+
+/// Waits for the task, if there is one, and removes it. Cancel safe.
+pub(super) async fn finished<T>(slot: &mut Option<Task<'static, T>>) -> T {
+    let Some(task) = slot else { return pending().await };
+    let result = task.await;
+    *slot = None;
+    result
+}
+
+async fn changed(changes: &mut Option<watch::Receiver<()>>) {
+    let Some(changes) = changes else { return pending().await };
+    // The replica has a handle of the sender.
+    let _ = changes.changed().await;
+}
+
+async fn next_event(link: &mut Option<Link>) -> Event {
+    let Some(link) = link else { return pending().await };
+    let closed = || Event::Closed(Wait::Connection, "the connection has ended".to_owned());
+    link.events.recv().await.unwrap_or_else(closed)
+}

@@ -1,0 +1,419 @@
+//! New clusters from a backup, and the recovery from the loss of a majority.
+
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+
+use super::replicas::Sum;
+use super::returns::lead;
+use super::{Numbers, open, open_all, restart, value};
+use crate::testing::{Cluster, Simulation};
+use crate::{Batch, Error, Wait};
+
+const SECOND: Duration = Duration::from_secs(1);
+const DAY: Duration = Duration::from_secs(24 * 3600);
+
+async fn backup(cluster: &Cluster, id: u32) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    cluster.node(id).backup(&mut bytes).await.unwrap();
+    bytes
+}
+
+/// Replaces the cluster by one that starts from the backup on node 2.
+async fn restore(cluster: &Cluster, bytes: &[u8]) {
+    (1..=3).for_each(|id| cluster.wipe(id));
+    cluster.start(1).await;
+    cluster.restore(2, bytes).await.unwrap();
+    cluster.join(3).await;
+}
+
+#[test]
+fn each_restored_cluster_has_the_state_and_higher_tokens_and_revisions() {
+    for seed in 0..3 {
+        Simulation::new(3).seed(seed).durable().run(async |cluster| {
+            // The first tokens are far ahead of the clocks.
+            let set_clocks = |time| (1..=3).for_each(|id| cluster.set_wall_clock(id, time));
+            set_clocks(cluster.wall_clock(1) + DAY);
+            let [a, _b, _c] = open_all(cluster).await;
+            let held = lead(cluster, 1).await;
+            set_clocks(cluster.wall_clock(1) - DAY);
+            let first = a.put(1, 10).await.unwrap();
+            let bytes = backup(cluster, 3).await;
+            let mut revision = a.put(1, 11).await.unwrap();
+            drop(held);
+            let mut token = lead(cluster, 1).await.token();
+            for _ in 0..2 {
+                restore(cluster, &bytes).await;
+                let [a, _b, c] = open_all(cluster).await;
+                assert_eq!(cluster.node(1).leader("job").await, Ok(None));
+                assert_eq!(value(&c, 1).await, Some(10));
+                let new = a.compare_and_set(1, Some(first), 12).await.unwrap();
+                let leader = lead(cluster, 3).await;
+                assert!(new > revision && leader.token() > token);
+                (revision, token) = (new, leader.token());
+                cluster.wipe(2);
+                assert_eq!(value(&c, 1).await, Some(12));
+            }
+        });
+    }
+}
+
+#[test]
+fn guards_and_announced_values_end_with_the_old_cluster() {
+    Simulation::new(3).durable().force_snapshots().run(async |cluster| {
+        let ([a, _b, _c], old) = (open_all(cluster).await, lead(cluster, 1).await);
+        old.announce("here").await.unwrap();
+        let guard = a.guard(&old).await.unwrap();
+        let revision = a.write(Batch::new().if_leading(&guard).put(1, 10)).await.unwrap();
+        restore(cluster, &backup(cluster, 2).await).await;
+        let [a, _b, _c] = open_all(cluster).await;
+        assert_eq!(value(&a, 1).await, Some(10));
+        assert_eq!(cluster.node(1).leaders("job").next().await, Ok(None));
+        let new = lead(cluster, 3).await;
+        let batch = Batch::new().if_leading(&a.guard(&new).await.unwrap());
+        let written = a.write(batch.if_revision(1, Some(revision)).put(1, 11)).await.unwrap();
+        assert!(written > revision + 1 && new.token() > old.token());
+    });
+}
+
+#[test]
+fn a_machine_that_begins_during_a_backup_is_part_of_it() {
+    Simulation::new(1).durable().run(async |cluster| {
+        let (node, map) = (cluster.node(1), open(cluster, 1).await);
+        map.put(1, 10).await.unwrap();
+        cluster.set_snapshot_time(1, 3 * SECOND);
+        let begin = async {
+            sleep(SECOND).await;
+            cluster.set_snapshot_time(1, Duration::ZERO);
+            let sum = node.replicate::<Sum>("sum").await.unwrap();
+            sum.submit(5).await.unwrap();
+            sum
+        };
+        let (bytes, _sum) = tokio::join!(backup(cluster, 1), begin);
+        let node = cluster.restore(1, &bytes).await.unwrap();
+        assert_eq!(node.replicate::<Sum>("sum").await.unwrap().submit(1).await, Ok(6));
+    });
+}
+
+#[test]
+fn a_restored_cluster_needs_all_voters_and_survives_power_failures_at_its_start() {
+    Simulation::new(3).durable().run(async |cluster| {
+        let [a, _b, _c] = open_all(cluster).await;
+        a.put(1, 10).await.unwrap();
+        let bytes = backup(cluster, 1).await;
+        for millis in [0, 4, 8, 12, 16, 24, 40] {
+            restore(cluster, &bytes).await;
+            let [a, _b] = [open(cluster, 1).await, open(cluster, 2).await];
+            sleep(3 * SECOND).await;
+            assert_eq!(a.status().waiting, Some(Wait::FirstStart));
+            let _c = open(cluster, 3).await;
+            sleep(Duration::from_millis(millis)).await;
+            (1..=3).for_each(|id| cluster.crash(id));
+            let _maps = [restart(cluster, 2).await, restart(cluster, 3).await];
+            assert_eq!(value(&restart(cluster, 1).await, 1).await, Some(10), "{millis} ms");
+        }
+    });
+}
+
+#[test]
+fn a_backup_replaces_no_running_cluster_and_no_other_restored_state() {
+    Simulation::new(3).durable().run(async |cluster| {
+        let [a, _b, _c] = open_all(cluster).await;
+        a.put(1, 10).await.unwrap();
+        let bytes = backup(cluster, 1).await;
+        a.put(1, 11).await.unwrap();
+        sleep(SECOND).await;
+        for id in [3, 2] {
+            cluster.restore(id, &bytes).await.unwrap();
+            let map = open(cluster, id).await;
+            assert_eq!(map.get(&1).await, Err(Error::Unavailable(Wait::OtherHistory)));
+            assert_eq!(a.get_local(&1).unwrap().value, 11);
+        }
+        cluster.wipe(1);
+        let maps = [restart(cluster, 1).await, open(cluster, 2).await, open(cluster, 3).await];
+        assert_eq!(maps[1].get(&1).await, Err(Error::Unavailable(Wait::OtherHistory)));
+    });
+}
+
+#[test]
+fn a_closed_machine_fails_a_backup_unless_it_is_left_out_and_then_needs_consent() {
+    Simulation::new(1).durable().run(async |cluster| {
+        let (node, _map) = (cluster.node(1), open(cluster, 1).await);
+        let sum = async || cluster.node(1).replicate::<Sum>("sum").await.unwrap();
+        sum().await.submit(5).await.unwrap();
+        sleep(SECOND).await;
+        let mut bytes = Vec::new();
+        let why = node.backup(&mut bytes).await.unwrap_err().to_string();
+        assert!(why.starts_with("the machine \"sum\" is not open") && bytes.is_empty(), "{why}");
+        node.backup_without(&["sum"], &mut bytes).await.unwrap();
+        let (_sum, mut complete) = (sum().await, Vec::new());
+        node.backup(&mut complete).await.unwrap();
+        cluster.restore(1, &bytes).await.unwrap();
+        let omitted = sum().await;
+        assert_eq!(omitted.submit(1).await, Err(Error::Unavailable(Wait::NoCluster)));
+        omitted.accept_loss().await;
+        assert_eq!(omitted.submit(1).await, Ok(1));
+        cluster.restore(1, &complete).await.unwrap();
+        assert_eq!(sum().await.submit(1).await, Ok(6));
+    });
+}
+
+#[test]
+fn a_backup_needs_a_majority_and_a_restore_needs_a_later_clock() {
+    Simulation::new(3).durable().run(async |cluster| {
+        let _maps = open_all(cluster).await;
+        let bytes = backup(cluster, 1).await;
+        cluster.partition(&[1]);
+        let refused = cluster.node(1).backup(Vec::new()).await;
+        assert_eq!(refused, Err(Error::Unavailable(Wait::Majority)));
+        cluster.set_wall_clock(1, cluster.wall_clock(1) - DAY);
+        let why = cluster.restore(1, &bytes).await.unwrap_err().to_string();
+        assert!(why.ends_with("set the clock"), "{why}");
+    });
+}
+
+#[test]
+fn other_nodes_write_while_a_backup_is_encoded() {
+    Simulation::new(3).run(async |cluster| {
+        let ([_a, b, _c], mut others) = (open_all(cluster).await, Vec::<Numbers>::new());
+        for id in 1..=3 {
+            others.push(cluster.node(id).map("other").await.unwrap());
+        }
+        let leader = lead(cluster, 1).await;
+        cluster.set_snapshot_time(1, 5 * SECOND);
+        let write = async {
+            loop {
+                let start = Instant::now();
+                b.put(1, 10).await.unwrap();
+                assert!(start.elapsed() < SECOND / 10, "{:?}", start.elapsed());
+                sleep(SECOND / 25).await;
+            }
+        };
+        tokio::select! { biased; _ = write => {}, _ = backup(cluster, 1) => {} }
+        assert!(leader.is_valid());
+    });
+}
+
+/// The steps of the guide. Node 1 is left of a cluster that had changed its voters.
+#[test]
+fn a_survivor_continues_with_any_new_list_after_the_loss_of_a_majority() {
+    for voters in [&[1][..], &[1, 2, 3], &[1, 4, 5]] {
+        Simulation::new(1).durable().run(async |cluster| {
+            let _old = super::returns::grow(cluster).await;
+            let token = lead(cluster, 2).await.token();
+            [2, 3].into_iter().for_each(|id| cluster.wipe(id));
+            cluster.delete_voters(1);
+            let mut maps = Vec::new();
+            for &id in voters {
+                cluster.set_voters(id, voters);
+                cluster.join(id).await;
+                maps.push(open(cluster, id).await);
+            }
+            assert_eq!(maps[0].get(&1).await, Err(Error::Unavailable(Wait::StateLost)));
+            assert_eq!(cluster.node(1).status().waiting, Some(Wait::StateLost));
+            cluster.node(1).accept_loss().await;
+            maps[0].accept_loss().await;
+            for (&id, map) in voters.iter().zip(&maps) {
+                cluster.node(id).ready().await.unwrap();
+                assert_eq!(value(map, 1).await, Some(10));
+            }
+            assert!(lead(cluster, voters[voters.len() - 1]).await.token() > token);
+        });
+    }
+}
+
+/// The steps of the guide. Only node 2 has the last write, and it opens the map late.
+#[test]
+fn an_accepted_loss_keeps_the_writes_of_each_survivor() {
+    for is_hasty in [false, true] {
+        Simulation::new(5).durable().run(async |cluster| {
+            let mut maps = Vec::new();
+            for id in 1..=5 {
+                maps.push(open(cluster, id).await);
+            }
+            maps[0].put(1, 10).await.unwrap();
+            sleep(SECOND).await;
+            cluster.crash(1);
+            sleep(2 * SECOND).await;
+            maps[1].put(1, 11).await.unwrap();
+            sleep(SECOND).await;
+            (3..=5).for_each(|id| cluster.wipe(id));
+            (1..=2).for_each(|id| cluster.delete_voters(id));
+            cluster.join(2).await;
+            maps.clear();
+            for id in [1, 3, 4, 5] {
+                cluster.join(id).await;
+                maps.push(open(cluster, id).await);
+            }
+            sleep(4 * SECOND).await;
+            assert_eq!(maps[0].status().waiting, Some(Wait::Majority));
+            if is_hasty {
+                maps[0].accept_loss().await;
+                sleep(4 * SECOND).await;
+            }
+            let late = open(cluster, 2).await;
+            if !is_hasty {
+                sleep(SECOND).await;
+                for (id, map) in [(1, &maps[0]), (2, &late)] {
+                    let waiting = [cluster.node(id).status().waiting, map.status().waiting];
+                    assert_eq!(waiting, [Some(Wait::StateLost); 2]);
+                }
+                maps[0].accept_loss().await;
+            }
+            cluster.node(1).accept_loss().await;
+            for id in 1..=5 {
+                cluster.node(id).ready().await.unwrap();
+            }
+            assert_eq!(value(&maps[0], 1).await, Some(11));
+        });
+    }
+}
+
+/// Gives the consent on the first of these nodes, before node `last` has opened the map. That node
+/// has the only copy of the value 11.
+async fn consent_early(cluster: &Cluster, ids: &[u32], last: u32) {
+    let mut maps = Vec::new();
+    for &id in ids {
+        maps.push(open(cluster, id).await);
+    }
+    sleep(4 * SECOND).await;
+    assert_eq!(maps[0].status().waiting, Some(Wait::Majority));
+    maps[0].accept_loss().await;
+    for map in &maps {
+        assert_eq!(map.get(&1).await, Err(Error::Unavailable(Wait::Majority)));
+    }
+    let late = open(cluster, last).await;
+    assert_eq!([value(&late, 1).await, value(&maps[0], 1).await], [Some(11); 2]);
+}
+
+#[test]
+fn an_accepted_loss_keeps_the_only_copy_on_a_running_voter() {
+    Simulation::new(3).durable().run(async |cluster| {
+        open_all(cluster).await[0].put(1, 11).await.unwrap();
+        sleep(SECOND).await;
+        (2..=3).for_each(|id| cluster.wipe(id));
+        for id in 1..=3 {
+            cluster.start(id).await;
+        }
+        cluster.node(1).accept_loss().await;
+        cluster.node(2).ready().await.unwrap();
+        consent_early(cluster, &[2, 3], 1).await;
+    });
+}
+
+#[test]
+fn an_accepted_loss_keeps_a_restored_state() {
+    Simulation::new(3).durable().run(async |cluster| {
+        let [a, _b, _c] = open_all(cluster).await;
+        a.put(1, 11).await.unwrap();
+        restore(cluster, &backup(cluster, 1).await).await;
+        consent_early(cluster, &[1, 3], 2).await;
+    });
+}
+
+#[test]
+fn an_accepted_loss_waits_for_a_voter_whose_seat_no_report_has() {
+    Simulation::new(3).durable().run(async |cluster| {
+        let [a, b, _c] = open_all(cluster).await;
+        b.put(1, 10).await.unwrap();
+        drop(a);
+        sleep(SECOND).await;
+        cluster.node(2).add_voter(4, "node4").await.unwrap();
+        (1..=4).for_each(|id| cluster.set_voters(id, &[1, 2, 3, 4]));
+        let added = restart(cluster, 4).await;
+        added.ready().await.unwrap();
+        added.put(1, 11).await.unwrap();
+        (2..=3).for_each(|id| cluster.wipe(id));
+        for id in 1..=4 {
+            cluster.join(id).await;
+        }
+        consent_early(cluster, &[1, 2, 3], 4).await;
+    });
+}
+
+#[test]
+fn tokens_and_revisions_rise_between_restores_of_different_backups() {
+    Simulation::new(3).durable().run(async |cluster| {
+        let _maps = open_all(cluster).await;
+        let older = backup(cluster, 1).await;
+        sleep(30 * SECOND).await;
+        let (newer, mut last) = (backup(cluster, 1).await, [0, 0]);
+        for bytes in [&older, &newer, &older] {
+            restore(cluster, bytes).await;
+            let [a, _b, _c] = open_all(cluster).await;
+            let new = [a.put(1, 10).await.unwrap(), lead(cluster, 1).await.token()];
+            assert!(new[0] > last[0] && new[1] > last[1], "{new:?} after {last:?}");
+            last = new;
+        }
+    });
+}
+
+#[test]
+fn the_restored_node_removes_a_voter_that_never_starts() {
+    Simulation::new(3).durable().run(async |cluster| {
+        let [a, _b, _c] = open_all(cluster).await;
+        a.put(1, 10).await.unwrap();
+        let bytes = backup(cluster, 1).await;
+        (1..=3).for_each(|id| cluster.wipe(id));
+        let node = cluster.restore(1, &bytes).await.unwrap();
+        let [_a, b] = [open(cluster, 1).await, restart(cluster, 2).await];
+        sleep(3 * SECOND).await;
+        node.remove_voter(3).await.unwrap();
+        assert_eq!(value(&b, 1).await, Some(10));
+    });
+}
+
+mod long {
+    use super::*;
+
+    /// Opens two maps on each node. With only one, a backup needs no pause.
+    async fn open_two(cluster: &Cluster, nodes: u32) -> Vec<Numbers> {
+        let mut maps = Vec::new();
+        for id in 1..=nodes {
+            maps.extend([open(cluster, id).await, cluster.node(id).map("other").await.unwrap()]);
+        }
+        for id in 1..=nodes {
+            cluster.node(id).ready().await.unwrap();
+        }
+        maps
+    }
+
+    #[test]
+    #[ignore = "slow"]
+    fn a_rebuilt_replica_does_not_repeat_the_pauses_of_past_backups() {
+        Simulation::new(3).durable().run(async |cluster| {
+            let _maps = open_two(cluster, 3).await;
+            for _ in 0..100 {
+                backup(cluster, 1).await;
+            }
+            cluster.wipe(3);
+            cluster.join(3).await.ready().await.unwrap();
+            let start = Instant::now();
+            open(cluster, 3).await.ready().await.unwrap();
+            assert!(start.elapsed() < SECOND, "{:?}", start.elapsed());
+        });
+    }
+
+    #[test]
+    #[ignore = "slow"]
+    fn backups_on_all_nodes_at_once_succeed_with_short_pauses() {
+        for seed in 0..3 {
+            Simulation::new(7).seed(seed).durable().run(async |cluster| {
+                let maps = open_two(cluster, 7).await;
+                let mut backups = Vec::new();
+                for node in (1..=7).map(|id| cluster.node(id)) {
+                    backups.push(tokio::spawn(async move { node.backup(Vec::new()).await }));
+                }
+                while !backups.iter().all(tokio::task::JoinHandle::is_finished) {
+                    let start = Instant::now();
+                    maps[0].put(1, 10).await.unwrap();
+                    assert!(start.elapsed() < SECOND / 2, "{:?}", start.elapsed());
+                    sleep(SECOND / 25).await;
+                }
+                for backup in backups {
+                    backup.await.unwrap().unwrap();
+                }
+            });
+        }
+    }
+}

@@ -1,0 +1,25 @@
+//! Infrastructure of the cluster managers: their event loop ([`event_loop`]), a replicated state
+//! machine ([`replica`]), commands that are sent again until the state reflects them ([`outbox`]),
+//! the control socket for their tools ([`control`]), log files ([`log`]), the current time
+//! ([`now`]), the marker of services that may still be running after a crash ([`service_marker`]),
+//! crashes of the cluster daemon ([`outage`]), paths of this host ([`host_paths`]), the limit of
+//! open files ([`descriptors`]), output of tools ([`terminal`]), and fault injection for the
+//! simulators ([`mod@planted`]).
+//!
+//! The crate contains no fencing or failover policy.
+
+pub mod control;
+pub mod copies;
+pub mod descriptors;
+pub mod event_loop;
+pub mod files;
+pub mod host_paths;
+pub mod log;
+pub mod now;
+pub mod outage;
+pub mod outbox;
+pub mod planted;
+pub mod replica;
+pub mod service_marker;
+pub mod terminal;
+pub mod witness;

@@ -1,0 +1,282 @@
+//! The state of a cluster as one node sees it, and its problems.
+//!
+//! The tools and the monitor call [`Facts::collect`], and [`Assessment::of`] judges the result, so
+//! that all interfaces report the same problems.
+
+use std::thread::{self, ScopedJoinHandle};
+
+use client::map::{FENCE_DEVICES, SERVICES};
+use client::picture::Picture;
+use client::{Connection, Error, HistoryEvent};
+use confdb::cluster::modes::Modes;
+use confdb::witness::MAP_KEY;
+use health::{
+    CodedProblem, FencedNode, Headline, ManagerView, MissingProgram, MoreFacts, Problem, Programs,
+    Service, Times, without_codes,
+};
+use services::machine::LocalState;
+
+use crate::witness::{self, Witness};
+use crate::{FenceView, Managers, Proof, ServiceView, Unknown, problems};
+
+/// Process group of Pacemaker's controller.
+const PACEMAKER_GROUP: &[u8] = b"crmd\0";
+
+/// Replies of the cluster daemon and the managers of one node.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct Facts {
+    pub picture: Picture,
+    /// Recent changes of membership and quorum. Empty with a daemon of release 0.1.0.
+    pub history: Vec<HistoryEvent>,
+    /// Managers that the configuration requires.
+    pub required: Programs,
+    /// Standby nodes and the maintenance mode. Without `rgmanager`, only root can read them.
+    pub modes: Modes,
+    pub fencing: Result<FenceView, Unknown>,
+    pub services: Result<ServiceView, Unknown>,
+    /// Problems of `cluster-files`.
+    pub files: Vec<Problem>,
+    /// Names of the members that run Pacemaker.
+    pub(crate) pacemaker: Vec<String>,
+    pub(crate) witness: Option<Witness>,
+}
+
+impl Facts {
+    /// Facts about a node without managers.
+    #[must_use]
+    pub fn new(picture: Picture) -> Self {
+        Self {
+            picture,
+            history: Vec::new(),
+            required: Programs::default(),
+            modes: Modes::default(),
+            fencing: Err(Unknown::NotRunning),
+            services: Err(Unknown::NotRunning),
+            files: Vec::new(),
+            pacemaker: Vec::new(),
+            witness: None,
+        }
+    }
+
+    /// Queries the daemon and the managers.
+    ///
+    /// # Errors
+    /// The daemon does not reply.
+    pub fn collect(daemon: &mut Connection, managers: &Managers) -> Result<Self, Error> {
+        // The managers may take long, and the members should be the more recent information.
+        // They are queried in parallel, so that several hanging ones cost one timeout.
+        let (fencing, files, view, mut services) = thread::scope(|scope| {
+            let view = scope.spawn(|| witness::status(managers));
+            let (fencing, files) =
+                (scope.spawn(|| managers.fencing()), scope.spawn(|| managers.files()));
+            let services = managers.services();
+            (joined(fencing), joined(files), joined(view), services)
+        });
+        let picture = Picture::take(daemon)?;
+        if let Ok(view) = &mut services {
+            view.see(&picture.nodes);
+        }
+        let history = match daemon.history() {
+            Ok(history) => history,
+            Err(why) if why.is_harmless() => Vec::new(),
+            Err(why) => return Err(why),
+        };
+        let modes = match (daemon.running(), &services) {
+            (Ok(running), _) => {
+                Modes::read(&confdb::load::xml::load("cluster.conf", &running.text).tree)
+            }
+            (Err(_), Ok(view)) => modes(view),
+            (Err(_), Err(_)) => Modes::default(),
+        };
+        let (required, pacemaker) = (required(daemon)?, pacemaker(daemon, &picture)?);
+        let witness = daemon.map_has_any(MAP_KEY)?.then_some(Witness { view });
+        Ok(Self { picture, history, required, modes, fencing, services, files, pacemaker, witness })
+    }
+
+    /// Name of the node that has replied.
+    #[must_use]
+    pub fn here(&self) -> &str {
+        &self.picture.status.me.name
+    }
+
+    /// The names of the members that run Pacemaker.
+    #[must_use]
+    pub fn pacemaker_nodes(&self) -> &[String] {
+        &self.pacemaker
+    }
+
+    /// The witness; `None` if the configuration has none.
+    #[must_use]
+    pub const fn witness(&self) -> Option<&Witness> {
+        self.witness.as_ref()
+    }
+
+    /// Judges the facts at the Unix time `now`.
+    #[must_use]
+    pub fn assess(&self, now: i64) -> Assessment {
+        let sources = Sources {
+            away: None,
+            picture: Some(&self.picture),
+            history: &self.history,
+            required: self.required,
+            modes: &self.modes,
+            fencing: self.fencing.as_ref(),
+            services: self.services.as_ref(),
+            files: &self.files,
+        };
+        Assessment::beside(&sources, &self.pacemaker, self.witness.as_ref(), now)
+    }
+}
+
+fn joined<T>(thread: ScopedJoinHandle<'_, T>) -> T {
+    thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+}
+
+/// The managers that the configuration requires.
+fn required(daemon: &mut Connection) -> Result<Programs, Error> {
+    let fenced = daemon.map_has_any(FENCE_DEVICES)?;
+    Ok(Programs { fenced, rgmanager: daemon.map_has_any(SERVICES)? })
+}
+
+/// The members that run Pacemaker, whatever the source of the configuration is.
+fn pacemaker(daemon: &mut Connection, picture: &Picture) -> Result<Vec<String>, Error> {
+    let group = match daemon.group_members(PACEMAKER_GROUP) {
+        Ok(group) => group,
+        Err(why) if why.is_harmless() => Vec::new(),
+        Err(why) => return Err(why),
+    };
+    let nodes = picture.nodes.iter().filter(|node| group.iter().any(|it| it.node == node.id));
+    Ok(nodes.map(|node| node.name.clone()).collect())
+}
+
+/// The modes that the resource managers apply.
+#[must_use]
+pub fn modes(view: &ServiceView) -> Modes {
+    let policies = view.services.policies();
+    Modes { maintenance: policies.maintenance, standby: policies.standby_nodes() }
+}
+
+/// The input of [`Assessment::of`]. The fields are those of [`Facts`].
+#[derive(Clone, Copy, Debug)]
+pub struct Sources<'a> {
+    /// Cause and start of an outage of the local cluster daemon.
+    pub away: Option<(&'a str, Option<i64>)>,
+    /// The last reply of the daemon.
+    pub picture: Option<&'a Picture>,
+    pub history: &'a [HistoryEvent],
+    pub required: Programs,
+    pub modes: &'a Modes,
+    pub fencing: Result<&'a FenceView, &'a Unknown>,
+    pub services: Result<&'a ServiceView, &'a Unknown>,
+    pub files: &'a [Problem],
+}
+
+/// The health of a cluster.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct Assessment {
+    pub headline: Headline,
+    /// All problems, the most serious first. Their remedies are commands of `cluster`.
+    pub problems: Vec<Problem>,
+    /// Nodes of the fence domain; `None` if unknown.
+    pub fencing: Option<Vec<FencedNode>>,
+    /// The services; `None` if unknown.
+    pub services: Option<Vec<Service>>,
+    /// Members that do not run a required manager.
+    pub missing: Vec<MissingProgram>,
+    pub times: Times,
+    /// The same problems with their codes.
+    pub(crate) coded: Vec<CodedProblem>,
+}
+
+impl Assessment {
+    /// The problems with their codes.
+    #[must_use]
+    pub fn problems(&self) -> &[CodedProblem] {
+        &self.coded
+    }
+
+    /// Judges replies at the Unix time `now`.
+    #[must_use]
+    pub fn of(sources: &Sources<'_>, now: i64) -> Self {
+        Self::beside(sources, &[], None, now)
+    }
+
+    /// `pacemaker` are the members that run Pacemaker.
+    #[must_use]
+    pub fn beside(
+        sources: &Sources<'_>,
+        pacemaker: &[String],
+        witness: Option<&Witness>,
+        now: i64,
+    ) -> Self {
+        let fencing = sources.fencing.ok().map(|view| view.domain.facts());
+        let services = sources.services.ok().map(services_of);
+        let rgmanagers: Option<Vec<u32>> =
+            sources.services.ok().map(|view| view.services.present().collect());
+        let runs = |why: Option<&Unknown>| why != Some(&Unknown::NotRunning);
+        let here = Programs {
+            fenced: runs(sources.fencing.err()),
+            rgmanager: runs(sources.services.err()),
+        };
+        let managers = ManagerView {
+            required: sources.required,
+            here,
+            fencing: fencing.as_deref(),
+            rgmanagers: rgmanagers.as_deref(),
+        };
+        let missing = sources.picture.map(|it| managers.missing(it, now)).unwrap_or_default();
+        let facts = health::Facts {
+            away: sources.away,
+            picture: sources.picture,
+            history: sources.history,
+            fencing: fencing.as_deref(),
+            services: services.as_deref(),
+            missing_programs: &missing,
+            standby: &sources.modes.standby,
+            maintenance: sources.modes.maintenance,
+        };
+        let more = more_facts(sources, services.as_deref().unwrap_or_default(), witness.is_some());
+        let mut coded = health::problems(&facts, &more);
+        if let Some(picture) = sources.picture.filter(|_| sources.away.is_none()) {
+            problems::explain_fencings(&mut coded, sources);
+            coded.extend(problems::of_managers(sources, picture, &missing, now));
+            coded.extend(problems::pacemaker(sources, pacemaker));
+            if let Some(witness) = witness {
+                witness.explain(&mut coded, picture);
+            }
+            coded.sort_by_key(|problem| (problem.severity, problem.kind));
+        }
+        let (headline, times) = (health::headline(&facts, &coded), Times::of(&facts));
+        Self { headline, problems: without_codes(&coded), fencing, services, missing, times, coded }
+    }
+}
+
+fn more_facts(sources: &Sources<'_>, services: &[Service], has_witness: bool) -> MoreFacts {
+    let waiting = services.iter().filter(|it| !it.waits_for.is_empty() || !it.next.is_empty());
+    let wait = |it: &Service| Some((it.name.clone(), sources.services.ok()?.wait(&it.name)));
+    let nodes = sources.fencing.into_iter().flat_map(|view| view.domain.nodes().values());
+    let fenced = nodes.filter(|node| {
+        let proofs = [Proof::Fenced, Proof::External, Proof::Acknowledged];
+        node.is_safe() && !node.member && node.safe.iter().any(|it| proofs.contains(&it.proof))
+    });
+    let fenced = fenced.map(|node| node.name.clone()).collect();
+    MoreFacts { waits: waiting.filter_map(wait).collect(), fenced, has_witness }
+}
+
+/// The services as [`health`] judges them, with commands of `cluster` as their remedies.
+#[must_use]
+pub fn services_of(view: &ServiceView) -> Vec<Service> {
+    let mut services = view.service_facts();
+    // A frozen service keeps its phase, even after its node was fenced.
+    for service in services.iter_mut().filter(|it| it.frozen && it.is_running()) {
+        let record = view.services.services().get(&service.name);
+        if record.and_then(|it| it.local_states.get(&it.owner?)) == Some(&LocalState::Clean) {
+            "stopped".clone_into(&mut service.state);
+            "it has ended on its node while it was frozen".clone_into(&mut service.reason);
+            service.last_owner = service.owner.take();
+        }
+    }
+    services
+}

@@ -1,0 +1,147 @@
+//! Failed health checks, restarts, changes, copies and missing parts of services, as problems
+//! and as text.
+
+use health::{Code, CodedProblem, Remedy, duration};
+use services::{CheckOutcome, Restarts, Stray};
+use text::quote;
+
+use crate::{Goal, Phase, ServiceView};
+
+/// The problems of all services at the Unix time `now`.
+pub(crate) fn problems(view: &ServiceView, now: i64) -> Vec<CodedProblem> {
+    let names = view.services.services().keys().filter(|_| view.acting);
+    let of = |name: &String| {
+        [
+            change(view, name),
+            check(view, name),
+            restarts(view, name, now),
+            gateway(view, name),
+            stray_problem(view, name),
+            missing_part_problem(view, name),
+        ]
+    };
+    names.flat_map(of).flatten().collect()
+}
+
+/// The problem of a service that was found on a node where the cluster has not started it.
+#[must_use]
+pub fn stray_problem(view: &ServiceView, name: &str) -> Option<CodedProblem> {
+    let Stray { node, has_manager, is_whole, error } = view.services.stray(name)?;
+    let service = view.services.services().get(name)?;
+    let problem = |code, [what, why, remedy]: [String; 3]| {
+        let remedy =
+            if has_manager { remedy } else { Remedy::StartManager(node.clone()).to_string() };
+        CodedProblem::new(code, vec![name.to_owned()], [what, why, remedy])
+    };
+    let found = "the last probe did not find it stopped there".to_owned();
+    if service.owner.is_none() {
+        let what = format!("{name} may run on {node}, outside the control of the cluster");
+        let remedy = "stop it there by hand, or enable the service".to_owned();
+        let rests = matches!(service.goal, Goal::Off | Goal::Rest);
+        return rests.then(|| problem(Code::ServiceUnmanaged, [what, found, remedy]));
+    }
+    if view.services.is_held(name) && !is_whole && error.is_none() {
+        let what = format!("a part of {name} may run on {node}");
+        return Some(problem(Code::ServiceUnmanaged, [what, found, String::new()]));
+    }
+    let what = format!("{name} may also run on {node}");
+    let fence =
+        format!("stop it there by hand and wait a minute, or: {}", Remedy::Fence(node.clone()));
+    let texts = match error {
+        Some(error) => [what, format!("it could not be stopped there: {error}"), fence],
+        None => [what, found, String::new()],
+    };
+    Some(problem(Code::SecondCopy, texts))
+}
+
+/// The problem of a service that runs without a non-critical resource.
+#[must_use]
+pub fn missing_part_problem(view: &ServiceView, name: &str) -> Option<CodedProblem> {
+    let what = view.services.missing_parts(name)?;
+    let why = "a non-critical resource has failed; the log of its node has the reason".to_owned();
+    let remedy = if view.services.is_held(name) {
+        String::new()
+    } else {
+        format!("once the cause is repaired: clusvcadm -c {}", quote(name))
+    };
+    Some(CodedProblem::new(Code::PartMissing, vec![name.to_owned()], [what, why, remedy]))
+}
+
+fn change(view: &ServiceView, name: &str) -> Option<CodedProblem> {
+    view.services.is_changing(name).then(|| {
+        let why = "its resources follow a new configuration, and may restart".to_owned();
+        let texts = [format!("{name} is being changed"), why, String::new()];
+        CodedProblem::new(Code::ResourcesChanging, vec![name.to_owned()], texts)
+    })
+}
+
+fn check(view: &ServiceView, name: &str) -> Option<CodedProblem> {
+    let (code, what, why) = match view.services.check_verdict(name)? {
+        CheckOutcome::Passes | CheckOutcome::Pending => return None,
+        CheckOutcome::Unknown(why) => (Code::CheckUnknown, "checks give no result", why),
+        CheckOutcome::Fails(why) => (Code::CheckFails, "its check fails", why),
+    };
+    let remedy = "repair the cause, or correct the check; the service is left running".to_owned();
+    Some(CodedProblem::new(
+        code,
+        vec![name.to_owned()],
+        [format!("{name} runs, but {what}"), why, remedy],
+    ))
+}
+
+/// A crash loop is a warning, and other restarts are a note.
+fn restarts(view: &ServiceView, name: &str, now: i64) -> Option<CodedProblem> {
+    view.services.services().get(name).filter(|it| it.phase != Phase::Idle)?;
+    let Restarts { count, crash_loop, last_failure, .. } =
+        view.services.recent_restarts(name, now)?;
+    let why = format!("it last failed {last_failure}");
+    let Some((count, first)) = crash_loop else {
+        let times = if count == 1 { "once".to_owned() } else { format!("{count} times") };
+        let texts = [format!("{name} was restarted {times} in the last 24 h"), why, String::new()];
+        return Some(CodedProblem::new(Code::ServiceRestarted, vec![name.to_owned()], texts));
+    };
+    let what = format!("{name} was restarted {count} times in {}", age(first, now));
+    let condition = "once the cause is repaired, this resets the count";
+    let remedy = format!("{condition}: cluster service restart {}", quote(name));
+    Some(CodedProblem::new(Code::CrashLoop, vec![name.to_owned()], [what, why, remedy]))
+}
+
+/// Other nodes that could not take over a running service, because they lack its gateway.
+fn gateway(view: &ServiceView, name: &str) -> Option<CodedProblem> {
+    let services = &view.services;
+    let owner = services.services().get(name)?.owner?;
+    let is_able = |id: &u32| {
+        let policies = services.policies();
+        let domain = policies.services.get(name).and_then(|it| policies.domain_of(it));
+        *id != owner && domain.is_none_or(|it| !it.restricted || it.members.contains_key(id))
+    };
+    let lost = |id| Some((services.policies().name(id), services.lost_gateway(name, id)?));
+    let (nodes, reasons): (Vec<String>, Vec<&str>) =
+        services.present().filter(is_able).filter_map(lost).unzip();
+    let why = (*reasons.first()?).to_owned();
+    let what = format!("{name} would lack its gateway on {}", nodes.join(", "));
+    let texts = [what, why, "repair the network there".to_owned()];
+    Some(CodedProblem::new(Code::GatewayLost, vec![name.to_owned()], texts))
+}
+
+fn age(at: u64, now: i64) -> String {
+    duration(now.saturating_sub_unsigned(at))
+}
+
+/// The recent restarts of a service in one line; `None` without any.
+#[must_use]
+pub fn restarts_text(view: &ServiceView, name: &str, now: i64) -> Option<String> {
+    let Restarts { count, last_at, last_failure, .. } = view.services.recent_restarts(name, now)?;
+    Some(format!("{count} in 24 h, the last {} ago {last_failure}", age(last_at, now)))
+}
+
+/// The result of the health checks of a running service in one line; `None` if none is made.
+#[must_use]
+pub fn checks_text(view: &ServiceView, name: &str) -> Option<String> {
+    Some(match view.services.check_verdict(name)? {
+        CheckOutcome::Passes => "pass".to_owned(),
+        CheckOutcome::Pending => "no result yet".to_owned(),
+        CheckOutcome::Unknown(why) => format!("no result: {why}"),
+        CheckOutcome::Fails(why) => format!("FAIL: {why}"),
+    })
+}

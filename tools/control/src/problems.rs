@@ -1,0 +1,145 @@
+//! The problems that only the state of the managers shows, beside those that [`health`] finds.
+
+use client::Node;
+use client::picture::{Picture, is_there, several};
+use fence::domain::FenceReason;
+use health::{Code, CodedProblem, MissingProgram, Program, hang_remedy};
+use text::quote;
+
+use crate::{FenceRecord, FenceView, Goal, ServiceView, Sources, Unknown, failures, files};
+
+/// Longest time from a fencing by hand until the ring notices the loss, seconds.
+const FENCING_TO_LOSS: i64 = 60;
+
+const FIND_CAUSE: &str = "find the cause with: cluster check";
+
+/// `missing` are the members without a manager, and `now` is the Unix time.
+pub(crate) fn of_managers(
+    sources: &Sources<'_>,
+    picture: &Picture,
+    missing: &[MissingProgram],
+    now: i64,
+) -> Vec<CodedProblem> {
+    let mut problems = unknowns(sources, &picture.status.me, missing);
+    if let Ok(view) = sources.services {
+        problems.extend(locks(view, picture));
+        problems.extend(view.services.unresponsive().iter().map(|id| {
+            hang(
+                Code::RgmanagerHangs,
+                "the services",
+                Program::Rgmanager,
+                &view.services.policies().name(*id),
+            )
+        }));
+        problems.extend(vetoes(view));
+        problems.extend(failures::problems(view, now));
+    }
+    if let Ok(view) = sources.fencing {
+        let ids = view.domain.unresponsive().iter();
+        let nodes = ids.filter_map(|id| view.domain.nodes().get(id));
+        problems
+            .extend(nodes.map(|it| hang(Code::FencedHangs, "fencing", Program::Fenced, &it.name)));
+    }
+    problems.extend(sources.files.iter().map(files::with_code));
+    problems
+}
+
+/// Replaces the cause of missing nodes that an operator has fenced: nothing has to be diagnosed.
+pub(crate) fn explain_fencings(problems: &mut [CodedProblem], sources: &Sources<'_>) {
+    let Ok(view) = sources.fencing else { return };
+    for CodedProblem { code, problem } in problems {
+        let (Code::NodeMissing | Code::NodeFenced, [name]) = (*code, &problem.names[..]) else {
+            continue;
+        };
+        if was_fenced_on_request(view, name, problem.since) {
+            *code = Code::NodeFenced;
+            "an operator has fenced it".clone_into(&mut problem.why);
+            problem.remedy =
+                format!("if it does not return by itself: cluster start {}", quote(name));
+        }
+    }
+}
+
+/// `since` is the Unix time at which the node was lost.
+fn was_fenced_on_request(view: &FenceView, name: &str, since: Option<i64>) -> bool {
+    let last = view.domain.history().iter().rev().find(|it| it.name == name);
+    let Some(last) = last.map(FenceRecord::with_reason) else { return false };
+    let is_off = view.domain.nodes().get(&last.victim).is_some_and(|node| node.is_safe());
+    // An older record belongs to an earlier absence.
+    let at = i64::try_from(last.at).unwrap_or(i64::MAX).saturating_add(FENCING_TO_LOSS);
+    is_off && last.stopped && last.why == FenceReason::Asked && since <= Some(at)
+}
+
+/// Managers whose state is required and unknown, unless they are reported as `missing`.
+fn unknowns(sources: &Sources<'_>, me: &Node, missing: &[MissingProgram]) -> Vec<CodedProblem> {
+    let unknown = |code: Code, subject: &str, program: Program, why: &Unknown| {
+        let (name, node) = (program.name(), quote(&me.name));
+        let remedy = match why {
+            Unknown::NotRunning => format!("if it does not start by itself: cluster start {node}"),
+            Unknown::NoReply | Unknown::Refused(_) | Unknown::Broken(_) => FIND_CAUSE.to_owned(),
+        };
+        let what = format!("the state of {subject} is unknown");
+        CodedProblem::new(code, Vec::new(), [what, format!("{name} {why}"), remedy])
+    };
+    let is_reported =
+        missing.iter().any(|it| it.node == me.name && it.program == Program::Rgmanager);
+    let fencing = sources.fencing.err().filter(|why| **why != Unknown::NotRunning);
+    let fencing = fencing.map(|why| unknown(Code::FencingUnknown, "fencing", Program::Fenced, why));
+    let services = match sources.services {
+        _ if !sources.required.rgmanager || is_reported => None,
+        Err(why) => Some(unknown(Code::ServicesUnknown, "the services", Program::Rgmanager, why)),
+        Ok(view) if view.services.policies().nodes.is_empty() => {
+            let what = "the state of the services is unknown".to_owned();
+            let why = "rgmanager has not loaded the configuration yet".to_owned();
+            Some(CodedProblem::new(Code::ServicesLoading, Vec::new(), [what, why, String::new()]))
+        }
+        Ok(_) => None,
+    };
+    services.into_iter().chain(fencing).collect()
+}
+
+/// A manager that hangs on another node.
+fn hang(code: Code, subject: &str, program: Program, node: &str) -> CodedProblem {
+    let what = format!("the state of {subject} on {node} is unknown");
+    let why = format!("{} does not answer there", program.name());
+    CodedProblem::new(code, vec![node.to_owned()], [what, why, hang_remedy(program.name(), node)])
+}
+
+/// Instances of promotable clones that could not take over.
+fn vetoes(view: &ServiceView) -> impl Iterator<Item = CodedProblem> {
+    view.services.vetoed_instances().into_iter().map(|(name, reason)| {
+        let what = format!("{name} runs, but must not be promoted");
+        let texts = [what, format!("its agent reports: {reason}"), String::new()];
+        CodedProblem::new(Code::PromotionVetoed, vec![name.clone()], texts)
+    })
+}
+
+/// Members on which no service may start, because of `cluster stop --all` or `clusvcadm -l`.
+fn locks(view: &ServiceView, picture: &Picture) -> Option<CodedProblem> {
+    let is_locked = |node: &&Node| view.services.nodes().get(&node.id).is_some_and(|it| it.locked);
+    let locked = picture.nodes.iter().filter(|node| is_there(node)).filter(is_locked);
+    let names: Vec<&str> = locked.map(|node| node.name.as_str()).collect();
+    let what = format!("no service may start on {}", several(&names));
+    let why = "the lock of an unfinished stop of all nodes, or of an operator, is set".to_owned();
+    let texts = [what, why, "cluster start --all".to_owned()];
+    let is_stopped = view.services.services().values().any(|it| it.goal == Goal::Rest);
+    let code = if is_stopped { Code::StopUnfinished } else { Code::NodesLocked };
+    let names: Vec<String> = names.into_iter().map(str::to_owned).collect();
+    (!names.is_empty()).then(|| CodedProblem::new(code, names, texts))
+}
+
+/// Pacemaker on these `nodes`, if the status would otherwise speak for all resources. Without
+/// `rgmanager`, it speaks only of nodes and votes.
+pub(crate) fn pacemaker(sources: &Sources<'_>, nodes: &[String]) -> Option<CodedProblem> {
+    if nodes.is_empty() || !sources.required.rgmanager && sources.services.is_err() {
+        return None;
+    }
+    let names: Vec<&str> = nodes.iter().map(String::as_str).collect();
+    let what = format!("Pacemaker runs on {}", several(&names));
+    let mut why = "its resources are not checked here".to_owned();
+    if sources.required.fenced {
+        why.push_str("; if it has fence devices too, a lost node is fenced twice");
+    }
+    let texts = [what, why, "to see its state: crm_mon -1".to_owned()];
+    Some(CodedProblem::new(Code::PacemakerUnchecked, nodes.to_vec(), texts))
+}

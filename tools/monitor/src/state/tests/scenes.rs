@@ -1,0 +1,251 @@
+//! States of a cluster for the tests of the page and of the alert rules, with the names and the
+//! number of services of a small company.
+
+use client::HistoryEvent;
+use client::proto::{self, Departure};
+use control::forecast::{Change, forecast};
+use health::Severity;
+use jiff::Timestamp;
+use services::machine::{Command, Done, Outcome, Phase, Services};
+use services::policy::{ClusterPolicy, Domain, NodePolicy, Policy};
+use services::shell::control::ServiceView;
+
+use super::{domain, domain_of, failed_fencing, failed_service, fence, loss, picture, two_links};
+use crate::clusters::OtherCluster;
+use crate::judgement::Summary;
+use crate::state::ClusterState;
+
+const NODES: [&str; 3] = ["iscsi1", "iscsi2", "iscsi3"];
+
+/// The services, each with the node that it prefers.
+const SERVICES: [(&str, u32); 6] = [
+    ("service:www", 1),
+    ("service:mail", 2),
+    ("service:postgresql-accounting", 2),
+    ("service:nfs-home", 3),
+    ("service:print", 3),
+    ("vm:build", 1),
+];
+
+/// A state, and what the page has to show about it.
+pub(crate) struct Scene {
+    pub(crate) name: &'static str,
+    pub(crate) state: ClusterState,
+    /// Beginning of the headline.
+    pub(crate) first: &'static str,
+    /// The first service.
+    pub(crate) service: &'static str,
+    /// The first node.
+    pub(crate) node: &'static str,
+    /// A cluster above the headline; empty if there is none.
+    pub(crate) elsewhere: &'static str,
+}
+
+/// Fault of the node `iscsi3`.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Loss {
+    None,
+    Fenced,
+    FencingFailed,
+}
+
+/// Plays the nodes: services start and stop as ordered, except the broken one, which never starts.
+fn play(services: &mut Services, broken: Option<&str>, at: u64) {
+    loop {
+        let due = services.services().iter().find_map(|(name, service)| {
+            let result = match service.phase {
+                Phase::Starting if broken == Some(name) => {
+                    Outcome::NotStarted("apache2: address already in use".to_owned())
+                }
+                Phase::Starting => Outcome::Started,
+                Phase::Stopping => Outcome::Stopped,
+                Phase::New | Phase::Idle | Phase::Started | Phase::Failed => return None,
+            };
+            let done = Done { service: name.clone(), generation: service.generation, result, at };
+            Some((service.owner?, done))
+        });
+        let Some((node, done)) = due else { return };
+        services.on_command(node, Command::Done(done));
+    }
+}
+
+fn service_view(now: u64, broken: Option<&str>, loss: Loss) -> ServiceView {
+    let nodes = (1..).zip(NODES);
+    let node = |name: &str| NodePolicy { name: name.to_owned(), fenced: true, standby: false };
+    let domain = |id: u32| {
+        let domain = Domain { ordered: true, members: [(id, 1)].into(), ..Domain::default() };
+        (format!("on{id}"), domain)
+    };
+    let service = |(name, node): (&str, u32)| {
+        (name.to_owned(), Policy { domain: Some(format!("on{node}")), ..Policy::default() })
+    };
+    let policy = ClusterPolicy {
+        nodes: nodes.map(|(id, name)| (id, node(name))).collect(),
+        domains: (1..=3).map(domain).collect(),
+        services: SERVICES.map(service).into(),
+        ..ClusterPolicy::default()
+    };
+    let mut services = Services::default();
+    services.on_view([(1, 10), (2, 20), (3, 30)]);
+    let start = now - 40 * 86_400;
+    for id in 1..=3 {
+        let boot = format!("boot {id}");
+        let arrival = Command::Arrive { boot, arrival: id.into(), first: true, at: start };
+        services.on_command(id, arrival);
+    }
+    services.on_command(1, Command::Configure(Box::new(policy), start));
+    for id in 1..=3 {
+        for (name, _) in SERVICES {
+            let generation = services.services()[name].generation;
+            let done =
+                Done { service: name.to_owned(), generation, result: Outcome::Absent, at: start };
+            services.on_command(id, Command::Done(done));
+        }
+    }
+    play(&mut services, None, start);
+    if let Some(name) = broken {
+        let service = &services.services()[name];
+        let (generation, owner) = (service.generation, service.owner.expect("it has started"));
+        let result = Outcome::Broken("apache2 has exited".to_owned());
+        let done = Done { service: name.to_owned(), generation, result, at: now - 240 };
+        services.on_command(owner, Command::Done(done));
+        play(&mut services, broken, now - 240);
+    }
+    if loss != Loss::None {
+        services.on_view([(1, 10), (2, 20)]);
+    }
+    if loss == Loss::Fenced {
+        let (boot, how) = ("boot 3".to_owned(), "fenced".to_owned());
+        services.on_command(1, Command::Off { node: 3, boot, how, at: now - 700 });
+        play(&mut services, None, now - 700);
+    }
+    let members = if loss == Loss::None { vec![1, 2, 3] } else { vec![1, 2] };
+    ServiceView { me: 1, members, acting: true, services }
+}
+
+fn cluster(broken: Option<&str>, lost: Loss) -> ClusterState {
+    let now = Timestamp::now().as_second();
+    let unsigned = now.unsigned_abs();
+    let mut state = ClusterState::default();
+    let seen = picture(|status: &mut proto::Status, nodes: &mut [proto::Node]| {
+        for (node, name) in nodes.iter_mut().zip(NODES) {
+            name.clone_into(&mut node.name);
+        }
+        two_links(status, false);
+        if lost != Loss::None {
+            loss(status, nodes);
+            status.members = 2;
+            status.quorum.as_mut().expect("there is one").present = 2;
+        }
+    });
+    let mut fencing = domain_of(NODES, if lost == Loss::None { &[] } else { &[3] });
+    if lost != Loss::None {
+        let (left, joined, members) = (vec![(3, Some(Departure::Silent))], vec![], vec![1, 2]);
+        let event = HistoryEvent { at: now - 720, members, joined, left, quorate: true };
+        state.set_history(vec![event]);
+        fence(&mut fencing, lost == Loss::Fenced, unsigned - 710);
+    }
+    let _ = state.update(now, seen, true);
+    let _ = state.update_fencing(now, Some(fencing));
+    let _ = state.update_services(now, Some(service_view(unsigned, broken, lost)));
+    state
+}
+
+/// The healthy cluster with a clone, two services that run together, and a node in standby.
+pub(crate) fn with_clone() -> ClusterState {
+    let mut state = cluster(None, Loss::None);
+    let view = state.services().expect("there are services");
+    let mut policy = view.services.policies().clone();
+    policy.version += 1;
+    policy.clones.insert("clone:cache".to_owned(), Default::default());
+    policy
+        .services
+        .entry("vm:build".to_owned())
+        .and_modify(|it| it.with = Some("service:www".to_owned()));
+    let mut view = view.clone();
+    view.services.on_rules(2);
+    let changes = [Change::Configure(Box::new(policy)), Change::Standby(3, true)];
+    let _ = state.update_services(0, Some(forecast(&view, &changes).after));
+    state
+}
+
+/// Two other clusters, and one that does not answer.
+fn add_clusters(state: &mut ClusterState) {
+    let now = Timestamp::now().as_second();
+    let summary = |cluster: &str, severity, headline: &str, remedy: &str| Summary {
+        cluster: cluster.to_owned(),
+        severity,
+        headline: headline.to_owned(),
+        since: (severity != Severity::Good).then_some(now - 300),
+        remedy: remedy.to_owned(),
+    };
+    let good = "all 9 services run, quorate, all 4 nodes are members";
+    let others = [
+        ("berlin", Ok(summary("berlin", Severity::Good, good, ""))),
+        ("vienna", Err("192.0.2.31: no answer in 3 s; 192.0.2.32: no answer in 3 s".to_owned())),
+        (
+            "zurich",
+            Ok(summary(
+                "zurich",
+                Severity::Critical,
+                "service:erp is not running",
+                "clusvcadm -e service:erp",
+            )),
+        ),
+    ];
+    for (place, (host, summary)) in others.into_iter().enumerate() {
+        let address = format!("http://{host}.example.com:9664/");
+        state.set_other_cluster(place, OtherCluster { address, summary });
+    }
+}
+
+/// Names that break HTML, and everything that can go wrong at once.
+fn hostile() -> ClusterState {
+    let now = Timestamp::now().as_second();
+    let mut state = ClusterState::default();
+    let _ = state.update(now, picture(loss), true);
+    let _ = state.update_fencing(now, Some(domain(&[])));
+    let _ = state.update_fencing(now, Some(failed_fencing()));
+    let _ = state.update_services(now, Some(failed_service()));
+    state
+}
+
+/// The states with their names: healthy, a dead service, a dead node, failed fencing, and others.
+pub(crate) fn scenes() -> Vec<Scene> {
+    let scene = |name, state, first, service, node| Scene {
+        name,
+        state,
+        first,
+        service,
+        node,
+        elsewhere: "",
+    };
+    let good = "OK: all 6 services run";
+    let healthy = || cluster(None, Loss::None);
+    let mut several = healthy();
+    add_clusters(&mut several);
+    let dead = cluster(Some("service:www"), Loss::None);
+    let failed = cluster(None, Loss::FencingFailed);
+    let lost = "nfs-home";
+    vec![
+        scene("healthy", healthy(), good, "mail", "iscsi1"),
+        scene("clone", with_clone(), "OK: 8 of 9 services run", "mail", "iscsi1"),
+        scene("dead-service", dead, "PROBLEM: service:www is not", "www", "iscsi1"),
+        scene(
+            "dead-node",
+            cluster(None, Loss::Fenced),
+            "WARNING: iscsi3 is missing",
+            "mail",
+            "iscsi3",
+        ),
+        scene(
+            "failed-fencing",
+            failed,
+            "PROBLEM: service:nfs-home, service:print are",
+            lost,
+            "iscsi3",
+        ),
+        Scene { elsewhere: "zurich", ..scene("clusters", several, good, "mail", "iscsi1") },
+        scene("hostile", hostile(), "PROBLEM: service:<script>", "<script>", "iscsi3"),
+    ]
+}
