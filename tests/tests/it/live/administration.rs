@@ -8,7 +8,6 @@ mod rgmanager;
 use std::path::Path;
 use std::time::Duration;
 
-use lab::programs;
 use lab::systemd::{Image, Machines};
 
 use super::adopt::with_ssh;
@@ -20,7 +19,6 @@ const LIMIT: Duration = Duration::from_secs(300);
 /// Hosts with Debian's Corosync, Pacemaker, `pcs` and `crm`, which have no cluster yet. They will
 /// use `clusterd`.
 fn hosts(scratch: &Path, hosts: usize) -> Machines {
-    programs();
     let mut image = with_packages(Image::default(), scratch);
     image.administration = true;
     let mut machines = Machines::new(&with_ssh(image, scratch), hosts);

@@ -46,7 +46,6 @@ fn server(name: &str, conf: &str) -> Server {
 
 /// The same, with more lines in the configuration of the server itself.
 fn server_with(name: &str, conf: &str, more: &str) -> Server {
-    lab::programs();
     let server = Server::start(&format!("live-{name}"), more);
     let file = server.file("cluster.conf");
     fs::write(&file, conf).expect("it can be written");

@@ -47,7 +47,6 @@ fn a_node_starts_despite_an_unwritable_or_hung_log() {
 
 /// Three hosts whose disks behave as files in their directories specify.
 fn three(dir: &Scratch) -> Lab {
-    lab::programs();
     let library = slow_disks(dir);
     let setup = Setup::new(THREE, 3).token(1_000).with(&[("LD_PRELOAD", &library)]);
     let mut lab = Lab::new(&setup);

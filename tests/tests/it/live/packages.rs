@@ -190,7 +190,7 @@ fn configure(hosts: &Machines) {
     let key = hosts.run_ok(1, "base64 -w0 /etc/cluster/key");
     let copied = format!("umask 377; echo {key} | base64 -d >/etc/cluster/key");
     let _ = hosts.run_ok(0, &copied);
-    let example = "/usr/share/doc/library/examples/cluster.conf";
+    let example = "/usr/share/doc/clusterd/examples/cluster.conf";
     for host in 0..2 {
         let _ = hosts.run_ok(
             host,

@@ -26,7 +26,6 @@ fn file(totem: &str, quorum: &str, nodes: usize, lines: &str) -> String {
 
 /// Starts a cluster of release 0.3.0. The names `both1` and so on have both address families.
 fn start(text: &str) -> Lab {
-    programs();
     let old = built(THIRD);
     let mut lab =
         Lab::new(&Setup { networks: 2, ..Setup::new(text, text.matches("name: i").count()) });

@@ -10,7 +10,6 @@ use crate::live::keys;
 use crate::live::witness::{REFUSED, is_quorate, running};
 
 fn old_programs() -> PathBuf {
-    lab::programs();
     built("0.4.0").programs
 }
 
