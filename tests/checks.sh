@@ -1,5 +1,21 @@
-# shellcheck shell=bash
-# Functions for the scripts of the suites `commit` and `libraries`. `tests/run` sets LISTED_TESTS.
+# shellcheck shell=bash disable=SC2034
+# Shared by tests/run, tests/release and tests/seeds.
+
+# The live tests of CI. They need no host with systemd, no server and no earlier release.
+ci_live='test(/^live::(access|admission|callbacks|cman|conflicts|demo|device|errors|groups|identity|logs|modes)::/)
+    | test(/^live::(objects|quorum_loss|replicas|stored|transcripts|versions)::/)
+    | test(/^live::(fencing|files|locks|services)::[^:]+$/)'
+# Simulations and searches that take minutes.
+searches='test(/(^|::)long::/) - test(/^live::/) - kind(test) | test(/^(planted|run)::every_planted_bug_is_found$/)'
+# These need an earlier release, or packages that only tests/release installs.
+upgrades='test(/^live::(last_release|packages|upgrades)::/) | binary_id(clusterd::upgrade)'
+servers='test(/^runner::tests::servers::/) | binary(stores) & test(long::)'
+# Benchmarks, and tests that a script of their own prepares.
+by_script='test(/^live::(arm64|files::speed)::/) | test(live::life::long::drawn)'
+# Everything else is a test of CI, or of the step `hosts`.
+ci="not (test(/(^|::)long::/) | test(/^(live|directory)::/) - ($ci_live) | test(page::tests::browser) | test(promtool)
+    | test(adopt::prediction) | $searches | $upgrades | $servers)"
+hosts="not ($ci | $searches | $upgrades | $servers | $by_script)"
 
 failed=()
 # Runs a check, and continues after a failure, so that one run reports all of them.
@@ -15,9 +31,20 @@ finish() {
     exit 0
 }
 
-# Takes the options of cargo that select the packages.
-every_test_has_a_suite() {
-    local others
-    others=$(cargo nextest list --cargo-quiet --tests --message-format=oneline -E "not ($LISTED_TESTS)" "$@") || return 1
-    [ -z "$others" ] || { printf 'No row of tests/suites.toml selects these tests:\n%s\n' "$others"; return 1; }
+# Starts this command again in the container tree of the tests, unless it runs there.
+enter_system() {
+    [ "$(id -u)" = 0 ] || { echo "these tests need root; \`cargo test\` runs those that do not" >&2; exit 2; }
+    [ -n "${CLUSTER_SYSTEM:-}" ] || exec tests/system "$@"
+}
+
+# Installs those of these Debian packages that are missing.
+install_packages() {
+    local installed package missing=()
+    installed=$(dpkg-query --show --showformat='${db:Status-Status} ${Package},${Provides},\n' | sed -n 's/^installed //p' | tr ', ' '\n')
+    for package in "$@"; do grep -qxF "$package" <<<"$installed" || missing+=("$package"); done
+    [ "${#missing[@]}" != 0 ] || return 0
+    # The last run may have been stopped during an installation.
+    DEBIAN_FRONTEND=noninteractive dpkg --configure -a &&
+        apt-get update -qq &&
+        DEBIAN_FRONTEND=noninteractive apt-get install -qqyf --no-install-recommends "${missing[@]}" >/dev/null
 }

@@ -58,7 +58,7 @@ enum Part {
         #[arg(required = true)]
         records: Vec<PathBuf>,
         /// Output directory
-        #[arg(long, value_name = "DIR", default_value = "docs/speed")]
+        #[arg(long, value_name = "DIR", default_value = "target/speed")]
         into: PathBuf,
     },
     /// Print the table of faults in docs/speed.md

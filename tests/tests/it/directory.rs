@@ -2,7 +2,7 @@
 //! generated schema and entries, and returns the same configuration.
 //!
 //! The servers listen on sockets in a temporary directory or on the loopback address, and end with
-//! their test. Without `slapd` the tests are skipped with a message; `tests/run` installs it.
+//! their test. The tests need `slapd`.
 
 mod asking;
 mod ds389;

@@ -20,7 +20,7 @@ const ARM: usize = 1;
 #[ignore = "root"]
 fn nodes_of_two_architectures_form_a_cluster() {
     let programs = std::env::var_os("CLUSTER_ARM64").map(PathBuf::from);
-    let programs = kit::need_ok(programs.ok_or("run tests/run arm64"));
+    let programs = kit::need_ok(programs.ok_or("run tests/arm64"));
     let mut lab = Lab::new(&Setup::new(CONF, 2));
     lab.install(ARM, &programs);
     lab.start_all();

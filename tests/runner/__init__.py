@@ -1,1 +1,0 @@
-"""The program behind `tests/run`. Start reading at `__main__.py`."""
