@@ -1,10 +1,11 @@
-//! Real nodes whose state directories are damaged, or were written by release 0.4.
+//! Real nodes whose state directories are damaged, or were written by an earlier release.
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::time::Duration;
 
-use clusterd::{Error, Map, Node, Wait};
+use clusterd::{Batch, Builder, Error, Machine, Map, Node, Safety, Wait};
+use serde::{Deserialize, Serialize};
 use tokio::time::{sleep, timeout};
 
 type Words = Map<u32, String>;
@@ -47,19 +48,19 @@ async fn get(map: &Words, key: u32) -> Option<String> {
     until(async || map.get(&key).await.ok()).await.map(|entry| entry.value)
 }
 
-/// The directories that `release-0.4/write.rs` has left.
-fn release_0_4() -> tempfile::TempDir {
+/// The files that `release-RELEASE/write.rs` has left.
+fn written_by(release: &str) -> tempfile::TempDir {
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let archive = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/release-0.4/state.tar.gz");
+    let archive = format!("{}/tests/release-{release}/state.tar.gz", env!("CARGO_MANIFEST_DIR"));
     let status =
-        std::process::Command::new("tar").args(["-xzf", archive]).current_dir(&dir).status();
+        std::process::Command::new("tar").args(["-xzf", &archive]).current_dir(&dir).status();
     assert!(status.expect("tar runs").success());
     dir
 }
 
 #[tokio::test]
 async fn directories_of_release_0_4_open_with_their_votes_and_become_private() {
-    let dir = release_0_4();
+    let dir = written_by("0.4");
     let [(_one, a), (_two, _b)] = [start(0, dir.path(), 1).await, start(0, dir.path(), 2).await];
     for (key, value) in [(1, "in a snapshot"), (2, "in the database"), (3, "in the journal")] {
         assert_eq!(get(&a, key).await.as_deref(), Some(value));
@@ -71,7 +72,7 @@ async fn directories_of_release_0_4_open_with_their_votes_and_become_private() {
 
 #[tokio::test]
 async fn a_backup_does_not_omit_a_closed_map_of_release_0_4() {
-    let (dir, mut nodes) = (release_0_4(), Vec::new());
+    let (dir, mut nodes) = (written_by("0.4"), Vec::new());
     std::fs::remove_dir_all(dir.path().join("3")).unwrap();
     for id in 1..=3 {
         nodes.push(start_node(4, dir.path(), id).await);
@@ -87,9 +88,79 @@ async fn a_backup_does_not_omit_a_closed_map_of_release_0_4() {
     until(async || nodes[2].backup_without(&["words"], Vec::new()).await.ok()).await;
 }
 
+/// As in `release-0.5/write.rs`.
+#[derive(Default, Serialize, Deserialize)]
+struct Sum(u64);
+
+impl Machine for Sum {
+    type Command = u64;
+    type Reply = ();
+
+    fn apply(&mut self, number: u64) {
+        self.0 += number;
+    }
+}
+
+fn builder(dir: &Path, voters: impl IntoIterator<Item = (u32, String)>) -> Builder {
+    let builder = Node::builder("tests", "the key of these tests").voters(voters);
+    builder.failure_timeout(Duration::from_secs(3)).state_dir(dir)
+}
+
+/// Requires all that `release-0.5/write.rs` has written, and that the cluster continues from it.
+async fn expect_state_of_release_0_5(nodes: &[Node], dir: &Path) {
+    let mut open = Vec::new();
+    for node in nodes {
+        let map: Words = node.map("words").await.expect("the map opens");
+        open.push((map, node.replicate::<Sum>("sum").await.expect("the machine opens")));
+    }
+    let large = "x".repeat(400_000);
+    let expected = [
+        (1, 1, "in a batch"),
+        (2, 14, "in the journal"),
+        (10, 11, &large),
+        (11, 12, &large),
+        (12, 13, &large),
+    ];
+    for (map, sum) in &open {
+        let entries = until(async || map.entries().await.ok()).await;
+        assert!(entries.iter().map(|(key, it)| (*key, it.revision, &*it.value)).eq(expected));
+        assert_eq!(until(async || sum.read(|sum| sum.0).await.ok()).await, 42);
+    }
+    let token = std::fs::read_to_string(dir.join("token")).expect("the archive has it");
+    let leader = nodes[0].lead("next", Safety::Lease(Duration::from_secs(4))).await;
+    let (leader, map) = (leader.expect("it leads"), &open[0].0);
+    assert!(leader.token() > token.parse().expect("it is a number"));
+    let guard = map.guard(&leader).await.expect("the token is stored");
+    let revision = map.write(Batch::new().if_leading(&guard).remove(1)).await;
+    assert!(revision.expect("the write succeeds") > 14);
+}
+
+#[tokio::test]
+async fn directories_of_release_0_5_open_whole() {
+    let (dir, mut nodes) = (written_by("0.5"), Vec::new());
+    for id in [2, 3] {
+        // The addresses of the voters are in the directories.
+        let builder = builder(&dir.path().join(id.to_string()), [(id, "unused".to_owned())]);
+        nodes.push(builder.start(id).await.unwrap());
+    }
+    expect_state_of_release_0_5(&nodes, dir.path()).await;
+    let leader = nodes[0].leader("job").await.unwrap();
+    assert_eq!(leader.map(|it| it.node), Some(1));
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn a_backup_of_release_0_5_is_restored_whole() {
+    let dir = written_by("0.5");
+    let backup = std::fs::read(dir.path().join("backup")).unwrap();
+    let builder = builder(&dir.path().join("new"), [(1, host(5, 1))]);
+    let node = builder.restore(1, &backup[..]).await.unwrap();
+    expect_state_of_release_0_5(&[node], dir.path()).await;
+}
+
 /// Only nodes 1 and 2 have a write, and then node 2 loses it.
 async fn lose_a_write(test: u32, name: &str, damage: fn(&mut Vec<u8>)) {
-    let dir = release_0_4();
+    let dir = written_by("0.4");
     let [(one, a), (two, _b)] =
         [start(test, dir.path(), 1).await, start(test, dir.path(), 2).await];
     until(async || a.put(3, "the new value".into()).await.ok()).await;

@@ -1,10 +1,10 @@
-//! A rolling upgrade: processes of release 0.4.0 and nodes of this release share a lease and a
+//! A rolling upgrade: processes of the last release and nodes of this release share a lease and a
 //! map, and fetch snapshots from each other.
 
 use std::process::Stdio;
 use std::time::Duration;
 
-use clusterd::{Error, Node, NodeStatus, Safety};
+use clusterd::{Node, NodeStatus, Safety};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::{Child, Command};
 use tokio::sync::mpsc;
@@ -80,7 +80,7 @@ async fn start_from_snapshot(third: &mut Child, start_old: impl Fn(u32) -> Child
 #[tokio::test]
 #[ignore = "root"]
 async fn the_lease_passes_from_old_nodes_to_new_ones() {
-    let old = lab::old_release::built("0.4.0");
+    let old = lab::old_release::former();
     let (sender, mut old_tokens) = mpsc::unbounded_channel::<u64>();
     let start_old = |id: u32| {
         let mut command = Command::new(old.programs.join("examples/leader"));
@@ -135,36 +135,11 @@ async fn the_lease_passes_from_old_nodes_to_new_ones() {
     timeout(TIMEOUT, upgrade).await.unwrap();
 }
 
-#[tokio::test]
-#[ignore = "root"]
-async fn a_voter_with_a_port_is_refused_beside_an_old_node() {
-    let old = lab::old_release::built("0.4.0");
-    let hosts: Vec<String> = hosts().map(|host| host + "0").collect();
-    let mut command = Command::new(old.programs.join("examples/leader"));
-    command.arg("2").args(&hosts[..2]).env("KEY", KEY).stdout(Stdio::null());
-    let _old = command.kill_on_drop(true).spawn().unwrap();
-    let builder = Node::builder("shop", KEY).voters((1..).zip(&hosts[..2]));
-    let node = builder.start(1).await.unwrap();
-    let add = async {
-        node.ready().await.unwrap();
-        loop {
-            match node.add_voter(3, &format!("{}:7001", hosts[2])).await {
-                Err(Error::Unavailable(_)) => {}
-                // The old node refuses the port too, and its reply can come first.
-                Err(why) if why.to_string().starts_with("node 2 refuses") => {}
-                result => return result,
-            }
-        }
-    };
-    let error = timeout(TIMEOUT, add).await.unwrap().unwrap_err().to_string();
-    assert!(error.ends_with("needs release 0.5.0: upgrade node 2 first"), "{error}");
-}
-
 #[cfg(test)]
 mod long {
     use std::path::Path;
 
-    use clusterd::Map;
+    use clusterd::{Batch, Map};
     use tokio::io::{AsyncWriteExt, Lines};
     use tokio::process::ChildStdout;
 
@@ -172,23 +147,24 @@ mod long {
 
     type Words = Map<String, String>;
 
-    /// As in `release-0.4/map.rs`.
+    /// As in `release-0.5/map.rs`.
     const FAILURE_TIMEOUT: Duration = Duration::from_secs(3);
 
     fn voters() -> impl Iterator<Item = String> {
         hosts().map(|host| host + "1")
     }
 
-    /// A process of `release-0.4/map.rs`.
+    /// A process of `release-0.5/map.rs`.
     struct OldNode {
         process: Child,
         replies: Lines<BufReader<ChildStdout>>,
     }
 
     impl OldNode {
-        fn start(programs: &Path, id: u32) -> Self {
+        fn start(programs: &Path, dir: &Path, id: u32) -> Self {
             let mut command = Command::new(programs.join("examples/map"));
             command.arg(id.to_string()).args(voters()).env("KEY", KEY).kill_on_drop(true);
+            command.env("STATE_DIR", dir.join(id.to_string()));
             let mut process = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
             let replies = BufReader::new(process.stdout.take().unwrap()).lines();
             Self { process, replies }
@@ -214,23 +190,63 @@ mod long {
         }
     }
 
-    /// Starts an empty node, and waits until it has installed a snapshot. Its log then lacks the
-    /// first entries, so it can pass its state on only as a snapshot, too.
-    async fn join(id: u32) -> (Node, Words) {
-        let builder = Node::builder("shop", KEY).voters((1..).zip(voters())).join_only();
+    async fn start(dir: &Path, id: u32) -> (Node, Words) {
+        let builder = Node::builder("shop", KEY).voters((1..).zip(voters()));
+        let builder = builder.state_dir(dir.join(id.to_string()));
         let node = builder.failure_timeout(FAILURE_TIMEOUT).start(id).await.unwrap();
         let map: Words = node.map("words").await.unwrap();
         node.ready().await.unwrap();
+        (node, map)
+    }
+
+    async fn start_old_cluster(programs: &Path, dir: &Path) -> [OldNode; 3] {
+        let mut nodes = [1, 2, 3].map(|id| OldNode::start(programs, dir, id));
+        for node in &mut nodes {
+            node.ask("ready").await;
+        }
+        nodes
+    }
+
+    fn wipe(dir: &Path, id: u32) {
+        std::fs::remove_dir_all(dir.join(id.to_string())).unwrap();
+    }
+
+    /// Starts an empty node, and waits until it has installed a snapshot. Its log then lacks the
+    /// first entries, so it can pass its state on only as a snapshot, too.
+    async fn join(dir: &Path, id: u32) -> (Node, Words) {
+        wipe(dir, id);
+        let (node, map) = start(dir, id).await;
         until(&node, |it| it.replicas.get("map/words").is_some_and(|it| it.snapshot_bytes > 0))
             .await;
         (node, map)
     }
 
-    async fn exchange_snapshots(programs: &Path) {
-        let [mut first, mut second, mut third] = [1, 2, 3].map(|id| OldNode::start(programs, id));
-        for node in [&mut first, &mut second, &mut third] {
-            node.ask("ready").await;
+    async fn upgrade_in_place(programs: &Path, dir: &Path) {
+        let (mut old, mut new) = (Vec::from(start_old_cluster(programs, dir).await), Vec::new());
+        for id in 1..=3 {
+            old[0].ask(&format!("put old{id} tea")).await;
+            old.remove(0).leave().await;
+            let (node, map) = start(dir, id).await;
+            map.write(Batch::new().put(format!("new{id}"), "milk".to_owned())).await.unwrap();
+            for node in &mut old {
+                node.expect_entries_of(&map).await;
+            }
+            new.push((node, map));
         }
+        for (_, map) in &new {
+            assert_eq!(map.entries().await.unwrap().len(), 6);
+        }
+    }
+
+    #[tokio::test]
+    #[ignore = "root"]
+    async fn nodes_are_upgraded_one_by_one_on_their_directories() {
+        let (old, dir) = (lab::old_release::former(), tempfile::tempdir().unwrap());
+        timeout(TIMEOUT, upgrade_in_place(&old.programs, dir.path())).await.unwrap();
+    }
+
+    async fn exchange_snapshots(programs: &Path, dir: &Path) {
+        let [first, second, mut third] = start_old_cluster(programs, dir).await;
         third.ask("put a tea").await;
         third.ask("put b milk").await;
         // The second compaction, after 8 MiB, drops the start of the logs.
@@ -242,17 +258,18 @@ mod long {
         assert_eq!(third.ask("remove b").await, "true");
 
         first.leave().await;
-        let (_first, map) = join(1).await;
+        let (_first, map) = join(dir, 1).await;
         assert_eq!(map.get(&"a".to_owned()).await.unwrap().unwrap().value, "tea");
         map.put("c".to_owned(), "rice".to_owned()).await.unwrap();
         third.expect_entries_of(&map).await;
 
         second.leave().await;
-        let _second = join(2).await;
+        let _second = join(dir, 2).await;
         third.leave().await;
         map.put("d".to_owned(), "salt".to_owned()).await.unwrap();
         assert!(map.remove("a".to_owned()).await.unwrap());
-        let mut third = OldNode::start(programs, 3);
+        wipe(dir, 3);
+        let mut third = OldNode::start(programs, dir, 3);
         third.ask("ready").await;
         third.ask("put e oil").await;
         third.expect_entries_of(&map).await;
@@ -261,8 +278,7 @@ mod long {
     #[tokio::test]
     #[ignore = "root"]
     async fn snapshots_of_a_map_pass_between_old_and_new_nodes() {
-        let old = lab::old_release::built("0.4.0");
-
-        timeout(TIMEOUT, exchange_snapshots(&old.programs)).await.unwrap();
+        let (old, dir) = (lab::old_release::former(), tempfile::tempdir().unwrap());
+        timeout(TIMEOUT, exchange_snapshots(&old.programs, dir.path())).await.unwrap();
     }
 }
