@@ -10,11 +10,11 @@ use daemon::settings::KeySource;
 use tokio::io::AsyncRead;
 
 use crate::backup::Backup;
-use crate::backup::seed::Seeds;
 use crate::configuration::Configuration;
 use crate::host::local::Local;
 use crate::host::system::{System, blocking, random, wall};
 use crate::node::Options;
+use crate::replication::Seeds;
 use crate::{Error, Node};
 
 /// Limits for the length of a key, bytes. A daemon uses 128 bytes of its key file.
@@ -52,8 +52,7 @@ impl Builder {
     /// others reach the node. Names may resolve late, and their addresses may change.
     ///
     /// `HOST:PORT` or `[IPV6]:PORT` gives a node its own port, for UDP and TCP. It uses the UDP
-    /// port below, too, so the ports on one host must differ by at least 2. This needs release 0.5
-    /// on all nodes.
+    /// port below, too, so the ports on one host must differ by at least 2.
     ///
     /// After [`Node::add_voter`] or [`Node::remove_voter`], the list in the state directory is used
     /// instead.

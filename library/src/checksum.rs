@@ -1,7 +1,7 @@
 //! A CRC-32 in front of a Protocol Buffers message, for the disk and for the network.
 //!
-//! The checksum is field 31 of the message, so release 0.4 skips it. The messages of that release
-//! have none, and begin with one of the fields 1 to 3.
+//! The checksum is field 31 of the message. Old files have rows without one, which begin with one
+//! of the fields 1 to 3. Only [`decode_stored`] accepts those.
 
 use bytes::{Bytes, BytesMut};
 use prost::Message;
@@ -24,21 +24,29 @@ pub(crate) fn encode(message: &impl Message) -> Vec<u8> {
     bytes
 }
 
-/// Whether the bytes are as [`encode`] has returned them, or a message of release 0.4.
+/// Whether the bytes are as [`encode`] has returned them.
 pub(crate) fn is_intact(bytes: &[u8]) -> bool {
     verify(bytes, crc32fast::hash)
 }
 
 fn verify(bytes: &[u8], hash: impl FnOnce(&[u8]) -> u32) -> bool {
-    match bytes.strip_prefix(&KEY).and_then(<[u8]>::split_first_chunk) {
-        Some((sum, rest)) => hash(rest).to_le_bytes() == *sum,
-        None => bytes.first().is_some_and(|key| (1..FIELD_4).contains(key)),
-    }
+    let parts = bytes.strip_prefix(&KEY).and_then(<[u8]>::split_first_chunk);
+    parts.is_some_and(|(sum, rest)| hash(rest).to_le_bytes() == *sum)
+}
+
+/// Whether the bytes begin like a message without a checksum.
+pub(crate) fn is_absent(bytes: &[u8]) -> bool {
+    bytes.first().is_some_and(|key| (1..FIELD_4).contains(key))
 }
 
 /// Returns `None` for a damaged message.
 pub(crate) fn decode<M: Message + Default>(bytes: Bytes) -> Option<M> {
     is_intact(&bytes).then(|| M::decode(bytes).ok())?
+}
+
+/// Like [`decode`], for a row of the database.
+pub(crate) fn decode_stored<M: Message + Default>(bytes: Bytes) -> Option<M> {
+    if is_absent(&bytes) { M::decode(bytes).ok() } else { decode(bytes) }
 }
 
 /// A large message that arrives in parts. Each one is hashed at once, so that no step takes long.
@@ -80,7 +88,9 @@ mod tests {
         for bit in 0..8 * bytes.len() {
             let mut changed = bytes.clone();
             changed[bit / 8] ^= 1 << (bit % 8);
-            assert!(!is_intact(&changed) && !is_intact(&bytes[..bit / 8]), "bit {bit}");
+            for damaged in [changed, bytes[..bit / 8].to_vec()] {
+                assert_eq!(decode_stored::<Snapshot>(damaged.into()), None, "bit {bit}");
+            }
         }
     }
 
@@ -99,9 +109,9 @@ mod tests {
     }
 
     #[test]
-    fn releases_with_and_without_checksums_read_each_other() {
+    fn only_a_stored_message_may_lack_its_checksum() {
         let snapshot = Snapshot { state: "the state".into(), ..Snapshot::default() };
-        assert_eq!(Snapshot::decode(encode(&snapshot).as_slice()).as_ref(), Ok(&snapshot));
-        assert_eq!(decode(snapshot.encode_to_vec().into()), Some(snapshot));
+        assert_eq!(decode::<Snapshot>(snapshot.encode_to_vec().into()), None);
+        assert_eq!(decode_stored(snapshot.encode_to_vec().into()), Some(snapshot));
     }
 }

@@ -117,9 +117,11 @@ pub enum Wait {
     /// The replicas work, but earlier requests have taken all the time of this one.
     #[error("the network or the disks are too slow for this load: send fewer or smaller writes")]
     Overloaded,
-    /// A voter has release 0.4, or had it when this replica last saw it. That release cannot apply
-    /// [`Map::write`](crate::Map::write).
-    #[error("a node has release 0.4, which cannot apply this write: upgrade it, or remove it")]
+    /// A replica in the group has a release before 0.5. This one takes no part until that has left.
+    #[error(
+        "a node has a release before 0.5: upgrade all nodes to 0.5 first, or stop all of them and \
+         upgrade them together"
+    )]
     Upgrade,
     /// [`Node::try_lead`](crate::Node::try_lead) must let a lease expire. Either this node has seen
     /// no renewal by the holder yet, or the lease table is new or has had a loss, and may lack a
@@ -135,8 +137,8 @@ pub enum Wait {
     Disk,
     /// This guest has no voter. The log names the last attempt.
     #[error(
-        "no voter serves this guest: one must be ready and reachable over TCP, and have release \
-         0.5, admit_guests, the same key, and this name open"
+        "no voter serves this guest: one must be ready and reachable over TCP, and have \
+         admit_guests, the same key, and this name open"
     )]
     NoVoter,
     /// The voter that this guest has reached may belong to a second cluster.

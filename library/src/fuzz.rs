@@ -7,8 +7,7 @@ use crate::checksum::{self, Parts};
 use crate::configuration::Configuration;
 use crate::guest::wire::{Calls, Hello, Update};
 pub use crate::host::fuzz::{open_frame, read_journal, seal_frame, voters, write_journal};
-use crate::precedence::Claim;
-use crate::replication::wire::{Envelope, Frame, Snapshot};
+use crate::replication::wire::{Claim, Envelope, Frame, Snapshot};
 
 /// Decodes a message, and encodes it again.
 pub type Codec = fn(&[u8]) -> Option<Vec<u8>>;

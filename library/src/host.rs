@@ -6,7 +6,7 @@
 #[cfg(target_os = "linux")]
 mod courier;
 #[cfg(target_os = "linux")]
-pub(crate) mod database;
+mod database;
 #[cfg(target_os = "linux")]
 mod files;
 #[cfg(target_os = "linux")]
@@ -19,6 +19,8 @@ pub(crate) mod local;
 #[cfg(target_os = "linux")]
 mod opening;
 pub(crate) mod pipe;
+#[cfg(target_os = "linux")]
+mod random;
 #[cfg(target_os = "linux")]
 mod sealed;
 pub(crate) mod socket;
@@ -37,8 +39,7 @@ use tokio::sync::{mpsc, oneshot};
 
 use self::pipe::{Ends, Pipe};
 use crate::configuration::{InUse, Proposal};
-use crate::precedence::Claim;
-use crate::replication::wire::{Snapshot, Ticket};
+use crate::replication::wire::{Claim, Snapshot, Ticket};
 use crate::replication::{Limits, Stored, Write};
 use crate::view::Publisher;
 use crate::{Error, Member, Wait};

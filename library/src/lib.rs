@@ -20,9 +20,11 @@
 #![doc = include_str!("../examples/leader.rs")]
 //! ```
 //!
-// The file is a link to docs/library.md, because `cargo vendor` copies only this directory. Only
-// rustdoc reads it, so an edit of the page does not rebuild the crate.
+// The files are links to the pages in docs/, because `cargo vendor` copies only this directory.
+// Only rustdoc reads them, so an edit of a page does not rebuild the crate.
 #![cfg_attr(any(doc, doctest), doc = include_str!("../guide.md"))]
+#![cfg_attr(any(doc, doctest), doc = "")]
+#![cfg_attr(any(doc, doctest), doc = include_str!("../operation.md"))]
 #![cfg_attr(not(target_os = "linux"), expect(dead_code, reason = "only a real node uses it"))]
 
 mod backup;
@@ -36,6 +38,7 @@ mod founding;
 #[cfg(target_os = "linux")]
 #[doc(hidden)]
 pub mod fuzz;
+mod group;
 mod guest;
 mod host;
 mod large;

@@ -17,7 +17,6 @@ use self::batch::Transaction;
 use self::kept::Kept;
 pub use self::watch::Watch;
 use self::watch::Watches;
-use crate::planted::{Bug, planted};
 use crate::replica::{Place, hash};
 use crate::replication::wire::StateHash;
 use crate::{Data, Error, Machine, Replica, Status};
@@ -177,7 +176,7 @@ impl<K: Data + Clone + Ord, V: Data + Clone> Entries<K, V> {
 
     fn remove(&mut self, key: &Kept<K>) {
         let revision = self.head.revision;
-        if let Some(key) = self.take(key).filter(|_| !planted(Bug::WatchMissesRemovals)) {
+        if let Some(key) = self.take(key) {
             self.watches.publish(&key, None, || Change::Removed { key: key.clone(), revision });
         }
     }

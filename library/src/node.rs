@@ -1,4 +1,4 @@
-//! The handle of a node, and the names of its replicas.
+//! The handle of a node.
 
 mod backup;
 mod subscriptions;
@@ -15,6 +15,7 @@ use tracing::warn;
 
 use crate::configuration::{DEFAULT_FAILURE_TIMEOUT, InUse};
 use crate::founding::{self, Founding};
+use crate::group::{LEASES, MAP, group};
 use crate::host::Host;
 use crate::leader::table::Table;
 use crate::leader::{Leases, Patience};
@@ -27,28 +28,9 @@ use crate::{
     Wait, configuration, guest, leader, lock, presence,
 };
 
-/// Maximum length of the name of an application, a map or a state machine, bytes.
-const MAX_NAME: usize = 48;
-
 /// A node makes no first start until twice the failure timeout and this time have passed. By then a
 /// running cluster has given up the previous process of the node, and has found the new one.
 const DISCOVERY_MARGIN: Duration = Duration::from_millis(500);
-
-/// The kinds of group that a backup treats specially.
-pub(crate) const LEASES: &str = "leases";
-pub(crate) const MAP: &str = "map";
-
-/// The name of a process group, which is also the key of its state on the disk.
-pub(crate) fn group(application: &str, kind: &str, name: &str) -> Result<String, Error> {
-    for name in [application, kind, name] {
-        if !(1..=MAX_NAME).contains(&name.len()) || name.contains('/') {
-            let text = format!("the name {name:?} must have 1 to {MAX_NAME} bytes, and no /");
-            return Err(Error::Invalid(text));
-        }
-    }
-    // The number is the version of the protocol.
-    Ok(format!("clusterd/1/{application}/{kind}/{name}"))
-}
 
 /// The settings of a node that its host does not need.
 #[derive(Clone, Debug, Default)]

@@ -19,26 +19,7 @@ use prost::Message;
 use tracing::warn;
 
 use crate::replication::is_majority;
-
-/// The history of a lease table.
-#[derive(Clone, PartialEq, Eq, Message)]
-pub(crate) struct Claim {
-    /// The nonce of the first epoch, and its Unix time in microseconds. Both are 0 for a cluster
-    /// that release 0.4 has founded.
-    #[prost(fixed64, tag = "1")]
-    pub(crate) history: u64,
-    #[prost(uint64, tag = "2")]
-    pub(crate) founded_at: u64,
-    /// The nodes with a seat, ascending. An empty table has none.
-    #[prost(uint32, repeated, tag = "3")]
-    pub(crate) seats: Vec<u32>,
-    /// Unix time in microseconds of the last consent to a loss, or 0.
-    #[prost(uint64, tag = "4")]
-    pub(crate) consented_at: u64,
-    /// If `history` is 0: the ids of the replicas with a seat, and that of the last loss.
-    #[prost(fixed64, repeated, tag = "5")]
-    pub(crate) ids: Vec<u64>,
-}
+use crate::replication::wire::Claim;
 
 impl Claim {
     pub(crate) fn arbiter(&self) -> Arbiter {

@@ -2,7 +2,7 @@
 //! the second one, but a replica leaves its group while it cannot write.
 //!
 //! So among daemons, each node with a disk also joins a process group that has no messages and no
-//! state. Release 0.4 does not join it, and is visible only by its lease table.
+//! state.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};

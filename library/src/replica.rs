@@ -207,29 +207,10 @@ impl<M: Machine> Replica<M> {
     /// [`Error::Unavailable`] or [`Error::OutcomeUnknown`] after 5 seconds, the second also if the
     /// replica stops or takes over a snapshot. [`Error::Invalid`] above 512 KiB.
     pub async fn submit(&self, command: M::Command) -> Result<M::Reply, Error> {
-        let encoded = Self::encode_command(&command)?;
-        self.write(|reply| Request::Submit(Some(encoded), reply)).await
-    }
-
-    /// Like [`Replica::submit`], for a command that release 0.4 cannot decode.
-    pub(crate) async fn submit_new(&self, command: M::Command) -> Result<M::Reply, Error> {
-        let encoded = Self::encode_command(&command)?;
-        self.write(|reply| Request::SubmitNew(encoded, reply)).await
-    }
-
-    async fn write(
-        &self,
-        request: impl FnOnce(Caller<M::Reply>) -> Request<M::Reply>,
-    ) -> Result<M::Reply, Error> {
-        let start = self.host.now();
-        let result = self.request(false, request).await;
-        self.record(false, start, result.and_then(|reply| reply.ok_or(Error::OutcomeUnknown)))
-    }
-
-    fn encode_command(command: &M::Command) -> Result<Bytes, Error> {
-        let encoded = encode(command)?;
+        let (encoded, start) = (encode(&command)?, self.host.now());
         Self::check_command(&encoded)?;
-        Ok(encoded)
+        let result = self.request(false, |reply| Request::Submit(Some(encoded), reply)).await;
+        self.record(false, start, result.and_then(|reply| reply.ok_or(Error::OutcomeUnknown)))
     }
 
     /// Each command must pass this check on the voter that submits it.

@@ -67,7 +67,6 @@ mod jobs;
 mod log;
 mod progress;
 mod reads;
-mod releases;
 mod reports;
 mod requests;
 #[cfg(test)]
@@ -80,7 +79,7 @@ mod turns;
 mod watchdog;
 pub(crate) mod wire;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -93,7 +92,7 @@ use self::comparison::Comparison;
 use self::direct::Direct;
 pub(crate) use self::direct::{Action, announcement};
 use self::durability::{Compaction, KEEP_LOG, Receipt};
-pub(crate) use self::durability::{Stored, Write};
+pub(crate) use self::durability::{Seeds, Stored, Write};
 use self::election::Election;
 use self::epoch::Epoch;
 pub(crate) use self::epoch::is_majority;
@@ -102,7 +101,6 @@ pub(crate) use self::jobs::{Job, MAX_HOLD_MILLIS, Product};
 use self::log::Log;
 pub(crate) use self::progress::Progress;
 use self::reads::Barriers;
-use self::releases::Release;
 use self::reports::Reports;
 use self::requests::Queue;
 pub(crate) use self::seats::{Roster, Seating};
@@ -215,7 +213,8 @@ pub(crate) struct Core<S: State> {
     role: Role,
     epoch: Option<Epoch>,
     reports: Reports,
-    releases: BTreeMap<u32, Release>,
+    /// The members that have sent a message without a checksum, as releases before 0.5 did.
+    too_old: BTreeSet<u32>,
     must_report: bool,
     prepare_at: Duration,
     last_prepared: u64,
@@ -270,7 +269,7 @@ impl<S: State> Core<S> {
             role: Role::Idle,
             epoch: None,
             reports: Reports::default(),
-            releases: BTreeMap::new(),
+            too_old: BTreeSet::new(),
             must_report: false,
             prepare_at: Duration::ZERO,
             last_prepared: 0,
@@ -315,11 +314,10 @@ impl<S: State> Core<S> {
 
     /// The group has other members.
     pub(crate) fn set_members(&mut self, members: Vec<u32>) {
+        self.too_old.retain(|node| members.contains(node));
         self.members = members;
         self.reset_backoff();
         self.on_ring_change();
-        // The next process of a node that has left may have another release.
-        self.learn_releases();
     }
 
     /// This replica is no longer in the group.
@@ -352,6 +350,7 @@ impl<S: State> Core<S> {
     fn deliver(&mut self, from: u32, message: Bytes, is_on_ring: bool) -> Result<(), Error> {
         // The others may have received an intact copy, so this replica has a gap.
         if !checksum::is_intact(&message) {
+            self.too_old.extend(checksum::is_absent(&message).then_some(from));
             self.interrupt();
             return Ok(());
         }
@@ -430,7 +429,6 @@ impl<S: State> Core<S> {
         }
         self.watchdog.check(self.now, self.epoch.as_ref(), &self.listed_members());
         self.name_silent_members();
-        self.learn_releases();
         self.choose_path();
         self.report();
         self.follow_witness();
@@ -461,7 +459,9 @@ impl<S: State> Core<S> {
 
     /// Like [`Core::wait`], without regard to a change of the path.
     fn obstacle_to_readiness(&self) -> Option<Wait> {
-        if let Some(reason) = self.exclusion() {
+        if !self.too_old.is_empty() {
+            return Some(Wait::Upgrade);
+        } else if let Some(reason) = self.exclusion() {
             return Some(reason);
         }
         match (&self.role, &self.epoch) {
@@ -569,9 +569,6 @@ impl<S: State> Core<S> {
             self.outputs.push_back(Output::Done(id, Outcome::Refused(Wait::Majority)));
         }
         self.refuse_outdated_commands(ballot);
-        if self.withhold_new_commands() {
-            return;
-        }
         while let Some(requests) = self.requests.next_batch(ballot) {
             self.send(Body::Requests(Requests { requests }));
         }

@@ -1,7 +1,7 @@
 //! The health of a node: readiness, lag, sizes, and the problems of the replicas on all nodes.
 //!
 //! Each replica sees the members of its group and their acknowledgements. So the status needs no
-//! messages of its own, and covers nodes that hang or have release 0.4.
+//! messages of its own, and covers nodes that hang.
 
 mod instruments;
 pub(crate) mod listing;

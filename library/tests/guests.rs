@@ -72,7 +72,7 @@ mod long {
         assert_eq!(map.get(&0).await, Err(Error::Stopped));
     }
 
-    /// A voter without `admit_guests` has no port for them, like one of release 0.4.
+    /// A voter without `admit_guests` has no port for them.
     #[tokio::test]
     #[ignore = "slow"]
     async fn a_guest_waits_with_another_key_and_for_a_voter_that_admits_none() {

@@ -14,15 +14,12 @@ use serde::de::IgnoredAny;
 
 use super::{Backup, Section, damaged};
 use crate::Error;
+use crate::group::{LEASES, MAP, group};
 use crate::leader::table::Table;
 use crate::map::Head;
-use crate::node::{LEASES, MAP, group};
 use crate::replica::encode;
-use crate::replication::Write;
 use crate::replication::wire::{Ballot, Meta, Position, Snapshot, Voters};
-
-/// The first write of each group.
-pub(crate) type Seeds = Vec<(String, Write)>;
+use crate::replication::{Seeds, Write};
 
 impl Backup {
     /// `wall` is the Unix time. Blocks for a large map.

@@ -95,9 +95,7 @@ pub(crate) struct Call {
     /// `None` for a linearizable read.
     #[prost(bytes = "bytes", optional, tag = "2")]
     pub(crate) command: Option<Bytes>,
-    /// Whether release 0.4 cannot decode the command.
-    #[prost(bool, tag = "3")]
-    pub(crate) is_new: bool,
+    // Field 3 is reserved.
 }
 
 /// The message of a voter, which is its heartbeat, too.

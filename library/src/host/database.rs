@@ -41,8 +41,8 @@ use self::snapshots::Snapshots;
 use super::files::{Directory, StateDir};
 use super::journal::{CAPACITY, Journal, NO_GENERATION};
 use super::opening::Unopened;
-use super::system::random;
-use crate::backup::seed::Seeds;
+use super::random::random;
+use crate::replication::Seeds;
 use crate::replication::wire::{Entry, Meta, Snapshot};
 use crate::replication::{Stored, Write};
 use crate::{Error, checksum, lock};
@@ -341,7 +341,7 @@ where
     let damaged = |what: &str| Damaged(format!("{what} of {group} is invalid"));
     let mut stored = Stored::default();
     if let Some(row) = state.get(0)? {
-        let meta = checksum::decode(Bytes::copy_from_slice(row.value()));
+        let meta = checksum::decode_stored(Bytes::copy_from_slice(row.value()));
         stored.meta = Some(meta.ok_or_else(|| damaged("the vote"))?);
     }
     let mut encoded = Vec::new();
@@ -349,13 +349,13 @@ where
         encoded.extend_from_slice(part?.1.value());
     }
     if !encoded.is_empty() {
-        let snapshot = checksum::decode::<Snapshot>(encoded.into());
+        let snapshot = checksum::decode_stored::<Snapshot>(encoded.into());
         stored.snapshot = Some(snapshot.ok_or_else(|| damaged("the snapshot"))?);
     }
     let first = stored.snapshot.as_ref().map_or(0, |snapshot| snapshot.position.index) + 1;
     for (row, expected) in log.range(first..)?.zip(first..) {
         let (index, entry) = row?;
-        let entry = checksum::decode(Bytes::copy_from_slice(entry.value()));
+        let entry = checksum::decode_stored(Bytes::copy_from_slice(entry.value()));
         let entry = entry.filter(|_| index.value() == expected);
         stored.entries.push(entry.ok_or_else(|| damaged(&format!("entry {expected}")))?);
     }
@@ -410,4 +410,4 @@ fn failed(action: &str, path: &Path, why: &Failure) -> Error {
 }
 
 #[cfg(test)]
-pub(crate) mod tests;
+mod tests;

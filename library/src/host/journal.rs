@@ -28,8 +28,6 @@ use std::io;
 use bytes::{Buf, BufMut, Bytes};
 use redb::StorageBackend;
 
-use crate::planted::{Bug, planted};
-
 const BLOCK: usize = 4096;
 const SECTOR: usize = 512;
 const HEADER: usize = 20;
@@ -43,7 +41,22 @@ pub(super) const CAPACITY: usize = 8 << 20;
 pub(super) const NO_GENERATION: u64 = 0;
 
 /// The payloads that could be read, and the reason if later ones may be missing.
-pub(super) type Recovered = (Vec<Bytes>, Option<String>);
+pub(super) type Recovered = (Vec<Bytes>, Option<Damage>);
+
+/// Why a journal may have lost records. The numbers are offsets and sizes in bytes.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+pub(super) enum Damage {
+    #[error("it is missing")]
+    Missing,
+    #[error("it is older or newer than the database")]
+    OtherGeneration,
+    #[error("it has the wrong size, {0} bytes")]
+    Size(usize),
+    #[error("the sector at byte {0} is damaged")]
+    Sector(usize),
+    #[error("the record at byte {0} is lost")]
+    Record(usize),
+}
 
 #[derive(Debug)]
 pub(super) struct Journal {
@@ -124,10 +137,7 @@ impl Journal {
             sector[..4].copy_from_slice(&sum.to_le_bytes());
         }
         self.file.write(number(start)?.into(), &record)?;
-        if start == 0 || !planted(Bug::JournalIsNotSynced) {
-            self.file.sync_data()?;
-        }
-        Ok(())
+        Ok(self.file.sync_data()?)
     }
 }
 
@@ -162,11 +172,10 @@ fn sector_at(content: &[u8], offset: usize) -> Option<Sector<'_>> {
 }
 
 /// The payload of the record at `start`; `None` if its write has not begun or was torn.
-fn record_at(content: &[u8], start: usize, generation: u64) -> Result<Option<Vec<u8>>, String> {
+fn record_at(content: &[u8], start: usize, generation: u64) -> Result<Option<Vec<u8>>, Damage> {
     let mut payload = Vec::new();
     for offset in (start..content.len()).step_by(SECTOR) {
-        let damaged = || format!("the sector at byte {offset} is damaged");
-        let sector = sector_at(content, offset).ok_or_else(damaged)?;
+        let sector = sector_at(content, offset).ok_or(Damage::Sector(offset))?;
         if sector.generation != generation {
             break;
         }
@@ -185,7 +194,7 @@ pub(super) fn recover(content: &[u8], capacity: usize, generation: u64) -> Recov
     };
     let first = sector_at(content, 0).map(names_it);
     if first == Some(false) {
-        return (Vec::new(), Some("it is older or newer than the database".to_owned()));
+        return (Vec::new(), Some(Damage::OtherGeneration));
     } else if generation == NO_GENERATION {
         return (Vec::new(), None);
     }
@@ -196,16 +205,14 @@ pub(super) fn recover(content: &[u8], capacity: usize, generation: u64) -> Recov
                 end += record_size(payload.len().max(1));
                 payloads.push(payload.into());
             }
-            _ if content.len() != capacity => {
-                break Some(format!("it has {} bytes, and not {capacity}", content.len()));
-            }
+            _ if content.len() != capacity => break Some(Damage::Size(content.len())),
             Err(why) => break Some(why),
-            Ok(None) if first.is_none() => break Some("the first sector is damaged".to_owned()),
+            Ok(None) if first.is_none() => break Some(Damage::Sector(0)),
             Ok(None) => {
                 let mut later =
                     (end..capacity).step_by(BLOCK).flat_map(|at| sector_at(content, at));
                 let has_later = later.any(|it| it.generation == generation && it.start > end);
-                break has_later.then(|| format!("the record at byte {end} is lost"));
+                break has_later.then_some(Damage::Record(end));
             }
         }
     };

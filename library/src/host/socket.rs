@@ -15,7 +15,6 @@ use tokio::net::unix::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::sync::mpsc;
 
 use super::{Event, WHOLE};
-use crate::planted::{Bug, planted};
 use crate::{Member, View, Wait};
 
 /// Size of a read, and the size at which a write takes no further message, bytes.
@@ -175,7 +174,7 @@ async fn next_notice(
 pub(crate) fn event(notice: notice::What) -> Option<Event> {
     if let notice::What::GroupMessage(message) = notice {
         let proto::GroupMessage { node: from, payload, transitional, .. } = message;
-        return Some(if transitional && !planted(Bug::TransitionalIsRegular) {
+        return Some(if transitional {
             Event::Interrupted
         } else {
             // The log keeps the payload. As a slice, it would keep the whole read buffer.

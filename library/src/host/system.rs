@@ -16,7 +16,6 @@ use daemon::shell::start::StartError;
 use daemon::shell::{End, Shell};
 use daemon::split_port;
 use daemon::stack::Arbiter;
-use rustix::rand::{GetRandomFlags, getrandom};
 use tokio::net::UnixStream;
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot, watch};
@@ -30,13 +29,13 @@ use super::gate::Gate;
 use super::local::{Local, TcpPort};
 use super::opening::{Unopened, when_free};
 use super::pipe::{Ends, Pipe};
+pub(crate) use super::random::random;
 use super::socket::{Connection, Failure};
 use super::voters::{VotersFile, VotersWriter};
 use super::{Event, Host, LINK_QUEUE, Link, Storage, Task};
-use crate::backup::seed::Seeds;
 use crate::configuration::{Configuration, InUse, NOT_EMBEDDED, Proposal, check};
-use crate::precedence::Claim;
-use crate::replication::wire::{Snapshot, Ticket};
+use crate::replication::Seeds;
+use crate::replication::wire::{Claim, Snapshot, Ticket};
 use crate::replication::{Stored, Write};
 use crate::view::Publisher;
 use crate::{Error, Member, Wait, lock};
@@ -315,13 +314,6 @@ pub(crate) async fn blocking<T: Send + 'static>(
 /// Unix time.
 pub(crate) fn wall() -> Duration {
     clock::wall()
-}
-
-pub(crate) fn random() -> Result<u64, Error> {
-    let mut bytes = [0; 8];
-    let filled = getrandom(&mut bytes, GetRandomFlags::empty());
-    filled.map_err(|why| Error::Io(format!("cannot get random bytes: {why}")))?;
-    Ok(u64::from_ne_bytes(bytes))
 }
 
 impl Host for System {

@@ -10,8 +10,8 @@ use daemon::settings::KeySource;
 use super::Host;
 use super::local::Local;
 use crate::Error;
-use crate::backup::seed::Seeds;
 use crate::configuration::Configuration;
+use crate::replication::Seeds;
 
 pub(crate) struct System(Infallible);
 

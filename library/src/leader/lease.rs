@@ -16,7 +16,6 @@ use super::announcements::remove_obsolete;
 use super::freshness::Freshness;
 use super::table::{Command, Table, Version};
 use super::{Leader, Patience, Term};
-use crate::planted::{Bug, planted};
 use crate::replication::REQUEST_TIMEOUT;
 use crate::{Error, Replica, Wait, lock};
 
@@ -92,7 +91,7 @@ impl Leases {
     ) -> Result<Leader, Error> {
         let Shared { table, attempt_ended, .. } = &*self.shared;
         let (host, tries) = (&table.host, patience == Patience::Try);
-        if tries && !planted(Bug::TryLeadReadsLocally) {
+        if tries {
             table.read(|_| ()).await?;
         }
         let fresh_since = tries.then(|| self.shared.freshness.on_read(host.now()));
@@ -195,7 +194,7 @@ struct Task {
 impl Task {
     async fn run(self, seen: Version, claim: u64) {
         let (table, name, duration) = (&self.shared.table, self.name.clone(), self.duration);
-        let (host, mut start) = (&table.host, table.host.now());
+        let (host, start) = (&table.host, table.host.now());
         let command = Command::Acquire { name, node: table.node, duration, seen, claim };
         let result = table.submit(command).await;
         if result == Err(Error::OutcomeUnknown)
@@ -206,9 +205,6 @@ impl Task {
         let attempt = lock(&self.shared.attempts).remove(&self.name);
         self.shared.attempt_ended.notify_waiters();
         let (Ok(Some(token)), Some(Attempt { caller, .. })) = (result, attempt) else { return };
-        if planted(Bug::LeaseStartsAtReply) {
-            start = host.now();
-        }
         let (leader, term) = Leader::new(Arc::clone(host), token, Some(start + duration));
         // Without a caller, this drops the leader.
         drop(caller.send((leader, start)));
@@ -248,9 +244,6 @@ impl Task {
             }
             start = host.now();
             match table.submit(Command::Renew { name: self.name.clone(), token }).await {
-                Ok(Some(_)) if planted(Bug::RenewalStartsAtReply) => {
-                    term.extend(host.now() + self.duration);
-                }
                 Ok(Some(_)) if !is_void() => term.extend(start + self.duration),
                 Ok(_) => return term.end(),
                 Err(_) => {}

@@ -29,12 +29,10 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::planted::{Bug, planted};
 use crate::replication::wire::Ballot;
 use crate::{Holder, Machine};
 
-/// The record of a group is a lease under its name, padded beyond the limit for applications. So
-/// release 0.4 applies and stores it, too.
+/// The record of a group is a lease under its name, padded beyond the limit for applications.
 const RECORD_WIDTH: usize = super::MAX_NAME + 1;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -107,9 +105,7 @@ pub(crate) enum Command {
 impl Table {
     pub(crate) fn after_loss(&mut self, epoch: Ballot) {
         (self.loss, self.waited, self.local.since) = (epoch.nonce, Duration::ZERO, None);
-        if !planted(Bug::TokensRestart) {
-            self.last_token = self.last_token.max(epoch.number);
-        }
+        self.last_token = self.last_token.max(epoch.number);
     }
 
     /// Records the time for all changes so far. The clock must be read after they were applied.
@@ -138,7 +134,7 @@ impl Table {
         let is_known = self.has_started() && !self.local.changed.contains(name);
         let (since, version) = (self.local.since.filter(|_| is_known)?, self.version(name));
         let expiry = |since: Duration, duration: Duration| since + duration + duration / 10;
-        let is_settled = self.waited >= duration || planted(Bug::NoWaitAfterLoss);
+        let is_settled = self.waited >= duration;
         let unknown = if is_settled { Duration::ZERO } else { expiry(since, duration) };
         let seen = self.local.versions.get(name).map_or(since, |seen| since.max(*seen));
         let known = version.lease.map_or(Duration::ZERO, |lease| expiry(seen, lease.duration));
@@ -207,10 +203,8 @@ impl Machine for Table {
             }
             Command::Renew { name, token } => {
                 let lease = self.leases.get_mut(&name).filter(|lease| lease.token == token)?;
-                if !planted(Bug::LeaseIgnoresRenewal) {
-                    lease.renewals += 1;
-                    self.local.changed.insert(name);
-                }
+                lease.renewals += 1;
+                self.local.changed.insert(name);
                 Some(token)
             }
             Command::Release { name, token } => {

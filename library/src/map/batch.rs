@@ -7,13 +7,7 @@
 //! It stores the highest token of each name, and refuses lower ones. A [`Guard`] proves that its
 //! token is stored. So the reads of a leader with a guard contain all writes of its predecessors.
 //!
-//! # Release 0.4
-//!
-//! That release ignores unknown fields, and stops at an unknown command or a field of another type.
-//! So a batch is a command of its own, and a snapshot has the tokens inside the field `revision`. A
-//! replica of 0.4 then stops before its state could differ, whether it receives the log or a
-//! snapshot, and continues from its files after the upgrade. `replication::releases` withholds
-//! batches while it knows of such a replica.
+//! A snapshot has the tokens inside the field `revision`.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +15,6 @@ use serde::{Deserialize, Serialize};
 
 use super::kept::Kept;
 use super::{Command, Entries, Map};
-use crate::planted::{Bug, planted};
 use crate::{Data, Error, Guard, Leader};
 
 /// Conditions and writes for [`Map::write`]. All conditions refer to the map before the writes.
@@ -112,7 +105,7 @@ pub(crate) struct Head {
 #[derive(Serialize, Deserialize)]
 #[serde(untagged)]
 enum StoredHead {
-    /// The form of release 0.4.
+    /// A map without guards.
     Plain(u64),
     Guarded(u64, BTreeMap<String, u64>),
 }
@@ -148,10 +141,10 @@ impl<K: Data + Clone + Ord, V: Data + Clone> Entries<K, V> {
         let Transaction { tokens, revisions, removals, puts } = batch;
         let is_outdated =
             |name: &String, token| self.head.tokens.get(name).is_some_and(|it| *it > token);
-        if tokens.iter().any(|it| is_outdated(&it.0, it.1)) && !planted(Bug::BatchIgnoresToken) {
+        if tokens.iter().any(|it| is_outdated(&it.0, it.1)) {
             return Err(Error::Lost);
         }
-        for (key, expected) in revisions.iter().skip(planted(Bug::BatchSkipsCondition).into()) {
+        for (key, expected) in &revisions {
             self.check(key, Some(expected.unwrap_or(0)))?;
         }
         for (name, token) in tokens {
@@ -164,7 +157,7 @@ impl<K: Data + Clone + Ord, V: Data + Clone> Entries<K, V> {
         let removes = removals.iter().any(|key| self.entries.contains_key(key));
         self.head.revision += u64::from(removes || !puts.is_empty());
         removals.iter().for_each(|key| self.remove(key));
-        for (key, value) in puts.into_iter().skip(planted(Bug::BatchSkipsWrite).into()) {
+        for (key, value) in puts {
             self.insert(key, value);
         }
         Ok(())
@@ -175,14 +168,10 @@ impl<K: Data + Clone + Ord, V: Data + Clone> Map<K, V> {
     /// Applies all writes of a batch in one step if all its conditions hold, and otherwise none.
     /// Returns the revision of the map afterwards, which all stored values have.
     ///
-    /// A replica of release 0.4 cannot apply a batch. If one joins later, it stops until it is
-    /// upgraded.
-    ///
     /// # Errors
     /// [`Error::Lost`] for [`Batch::if_leading`], or else [`Error::Conflict`] for
-    /// [`Batch::if_revision`]. [`Wait::Upgrade`](crate::Wait::Upgrade) while a replica has release
-    /// 0.4. Those of [`Replica::submit`](crate::Replica::submit): a batch has at most 512 KiB.
-    /// [`Error::Invalid`] for the guard of another map.
+    /// [`Batch::if_revision`]. Those of [`Replica::submit`](crate::Replica::submit): a batch has at
+    /// most 512 KiB. [`Error::Invalid`] for the guard of another map.
     pub async fn write(&self, batch: Batch<K, V>) -> Result<u64, Error> {
         if batch.guards.iter().any(|guard| guard.group != self.0.group()) {
             let text = "the guard belongs to another map: call guard on this one";
@@ -191,7 +180,7 @@ impl<K: Data + Clone + Ord, V: Data + Clone> Map<K, V> {
         if !batch.guards.iter().all(Guard::is_valid) {
             return Err(Error::Lost);
         }
-        self.0.submit_new(batch.into_command()).await?
+        self.0.submit(batch.into_command()).await?
     }
 
     /// Makes this map refuse the batches of all earlier leaders under the name of this one, also
@@ -204,9 +193,7 @@ impl<K: Data + Clone + Ord, V: Data + Clone> Map<K, V> {
     /// As [`Map::write`].
     pub async fn guard(&self, leader: &Leader) -> Result<Guard, Error> {
         let guard = Guard::of(leader, self.0.group());
-        if !planted(Bug::GuardStoresNothing) {
-            self.write(Batch::new().if_leading(&guard)).await?;
-        }
+        self.write(Batch::new().if_leading(&guard)).await?;
         Ok(guard)
     }
 }

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::ops::Bound;
 
 use super::{Entries, Map, Versioned, Watch};
-use crate::planted::{Bug, planted};
 use crate::{Data, Error};
 
 /// A set of adjacent keys. The function spares all other code the bound `K: AsRef<[u8]>`.
@@ -42,11 +41,7 @@ impl<K: Data + Clone + Ord + AsRef<[u8]>, V: Data + Clone> Map<K, V> {
         prefix: impl Into<K>,
     ) -> Result<BTreeMap<K, Versioned<V>>, Error> {
         let prefix = Prefix::from(prefix.into());
-        let copy = move |map: &Entries<K, V>| map.copy_prefix(&prefix);
-        if planted(Bug::PrefixReadsLocally) {
-            return Ok(self.0.read_local(copy));
-        }
-        self.0.read(copy).await
+        self.0.read(move |map| map.copy_prefix(&prefix)).await
     }
 
     /// Like [`Map::watch`], for the keys that begin with `prefix`. Changes of other keys do not

@@ -25,8 +25,7 @@ use super::{Machine, Place, Replica, Shared, Status};
 use crate::founding::Founder;
 use crate::host::{Event, Link, Task, compute};
 use crate::overview::Summary;
-use crate::precedence::Claim;
-use crate::replication::wire::Position;
+use crate::replication::wire::{Claim, Position};
 use crate::replication::{Action, Core, Outcome, Output};
 use crate::witness::Risks;
 use crate::{Error, Member, Risk, View, Views, Wait, lock};
@@ -51,8 +50,6 @@ pub(super) type Caller<R> = oneshot::Sender<Result<Option<R>, Error>>;
 pub(super) enum Request<R> {
     /// A command, or a read.
     Submit(Option<Bytes>, Caller<R>),
-    /// A command that release 0.4 cannot decode.
-    SubmitNew(Bytes, Caller<R>),
     /// An entry without a command.
     Store(Caller<R>),
     AcceptLoss,
@@ -299,9 +296,6 @@ impl<M: Machine> Driver<M> {
             Request::Submit(None, caller) => drop(self.callers.insert(self.core.read(), caller)),
             Request::Submit(command, caller) => {
                 self.callers.insert(self.core.submit(command), caller);
-            }
-            Request::SubmitNew(command, caller) => {
-                self.callers.insert(self.core.submit_new(command), caller);
             }
             Request::Store(caller) => drop(self.callers.insert(self.core.submit(None), caller)),
             Request::AcceptLoss => {

@@ -137,7 +137,7 @@ impl Relay {
         {
             guest.stage = Stage::Behind;
         }
-        for Call { id: call, command, is_new } in message.calls {
+        for Call { id: call, command } in message.calls {
             if let Some(Err(why)) = command.as_deref().map(self.check)
                 && !planted(Bug::GuestSkipsCheck)
             {
@@ -146,7 +146,7 @@ impl Relay {
                 continue;
             }
             let id = match command {
-                Some(command) => core.submit_in(message.epoch, command, is_new),
+                Some(command) => core.submit_in(message.epoch, command),
                 None => core.read(),
             };
             guest.calls.insert(id, call);
@@ -287,7 +287,7 @@ impl Guest {
             self.stage = Stage::Current;
         }
         while let Some(&(index, ..)) = self.results.front()
-            && (has_all || index <= self.cursor.index || planted(Bug::GuestResultOvertakes))
+            && (has_all || index <= self.cursor.index)
             && let Some((_, id, done)) = self.results.pop_front()
         {
             self.calls.remove(&id);

@@ -23,7 +23,6 @@ use super::wire::{
     Ballot, Body, Chunk, Entries, Entry, Envelope, Fetch, Parcel, Position, Snapshot, Ticket,
 };
 use super::{Core, Job, Limits, Outcome, Output, Role, State, encode};
-use crate::planted::{Bug, planted};
 use crate::{Error, checksum};
 
 /// Maximum size of the recent entries that a replica keeps while it catches up, bytes.
@@ -190,7 +189,7 @@ impl<S: State> Core<S> {
     fn send_part(&mut self, to: u32, body: Body, is_direct: bool) {
         let epoch = self.meta.promised;
         let content = encode(epoch, body);
-        if is_direct && !planted(Bug::TransferOnRing) {
+        if is_direct {
             self.outputs.push_back(Output::Deposit(Part { to, content, epoch }));
         } else {
             self.route(content);
@@ -270,9 +269,8 @@ impl<S: State> Core<S> {
         for entry in reply.entries {
             let previous = progress.cursor.index;
             progress.cursor = Position { epoch: entry.epoch, index: previous + 1 };
-            let has_any = planted(Bug::KeepsConflictingEntries) && previous < self.log.last().index;
             // Equal entries stay, and so do those after them: they may be committed.
-            if !self.log.contains(progress.cursor) && !has_any {
+            if !self.log.contains(progress.cursor) {
                 self.log.truncate(previous);
                 self.log.push(entry);
             }
@@ -301,10 +299,8 @@ impl<S: State> Core<S> {
         progress.cursor = snapshot.position;
         if snapshot.position.index < self.applied.index || !self.log.contains(snapshot.position) {
             self.install(&snapshot)?;
-            if !planted(Bug::ResendsAfterSnapshot) {
-                let abandoned = self.requests.abandon_sent().into_iter();
-                self.outputs.extend(abandoned.map(|id| Output::Done(id, Outcome::Unknown)));
-            }
+            let abandoned = self.requests.abandon_sent().into_iter();
+            self.outputs.extend(abandoned.map(|id| Output::Done(id, Outcome::Unknown)));
             self.requests.resend_before(snapshot.position.epoch);
             self.unsaved = self.is_durable.then_some(snapshot);
         }

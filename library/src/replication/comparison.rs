@@ -2,7 +2,7 @@
 //!
 //! After a change, any replica may send `Compare`. The position is the end of the log at that
 //! message, which no replica has passed yet. Each one sends its hash when it has applied that
-//! entry. The result is only reported. Replicas of release 0.4 ignore both messages.
+//! entry. The result is only reported.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -18,10 +18,10 @@
 //! members of the group are connected, so the ring also decides which nodes take part.
 //! An unlisted member keeps all on the ring until it has reported that the cluster refuses it.
 //!
-//! A replica without an epoch prepares on the ring, as in release 0.4. It marks its first `Prepare`
-//! as tentative. Replicas in a direct ballot ignore that one, because their sequencer is about to
-//! admit the sender. If that does not happen in time, the sender repeats it without the mark, and
-//! all return to the ring. So does each `Prepare` of release 0.4, whose replicas never connect.
+//! A replica without an epoch prepares on the ring, and marks its first `Prepare` as tentative.
+//! Replicas in a direct ballot ignore that one, because their sequencer is about to admit the
+//! sender. If that does not happen in time, the sender repeats it without the mark, and all return
+//! to the ring.
 //!
 //! # Safety
 //!
@@ -140,7 +140,7 @@ impl<S: State> Core<S> {
     /// Whether the next `Prepare` on the ring should spare a direct epoch. One of two voters is
     /// needed in each epoch.
     pub(super) fn is_tentative(&self) -> bool {
-        self.may_connect() && self.roster.voters.len() > 2 && !planted(Bug::JoinsOnTheRing)
+        self.may_connect() && self.roster.voters.len() > 2
     }
 
     pub(super) fn on_ring_prepare(&mut self, from: u32, ballot: Ballot, is_tentative: bool) {
@@ -390,7 +390,7 @@ impl<S: State> Core<S> {
         // The acknowledgement of a lower voter may be on its way. Both would propose a ballot.
         let is_early = self.now < self.direct.handover_until;
         let may_order = |node: &&u32| follows(node) || (is_early && self.members.contains(node));
-        (self.reaches_all() || planted(Bug::LeavesMembersOnTheRing))
+        self.reaches_all()
             && self.roster.voters.iter().find(may_order) == Some(&self.node)
             && is_majority(&self.roster.voters, follows)
             && self.obstacle_to_readiness().is_none()
@@ -429,8 +429,7 @@ impl<S: State> Core<S> {
     pub(super) fn apply_early(&mut self) -> Result<(), Error> {
         let epoch = self.followed().filter(|_| self.followed_sequencer().is_some());
         let Some(epoch) = epoch else { return Ok(()) };
-        let index = if planted(Bug::CountsOwnWriteEarly) { epoch.head } else { self.acknowledged };
-        self.apply(epoch.commit_with(self.node, Ack { id: self.meta.id, index }))
+        self.apply(epoch.commit_with(self.node, Ack { id: self.meta.id, index: self.acknowledged }))
     }
 
     /// The sequencer, if that is another node.

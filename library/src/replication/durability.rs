@@ -11,7 +11,6 @@ use std::time::Duration;
 use super::wire::{Ballot, Entry, Meta, Position, Snapshot};
 use super::{Core, Job, Role, State};
 use crate::Error;
-use crate::planted::{Bug, planted};
 
 /// A donor keeps its log for this time after the last request, unless it grows above
 /// [`MAX_KEPT_LOG`] bytes. Otherwise a slow receiver would need one snapshot after the other.
@@ -46,6 +45,9 @@ pub(crate) struct Write {
     pub(crate) from: u64,
     pub(crate) entries: Vec<Entry>,
 }
+
+/// The first write of each group, for a cluster that starts from a backup.
+pub(crate) type Seeds = Vec<(String, Write)>;
 
 /// The statements that a write makes true.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -122,8 +124,7 @@ impl<S: State> Core<S> {
 
     /// The statements that this replica may send.
     pub(super) fn durable(&self) -> Receipt {
-        let waits = self.is_durable && !planted(Bug::AcksBeforeWrite);
-        if waits { self.written } else { self.receipt() }
+        if self.is_durable { self.written } else { self.receipt() }
     }
 
     /// Shortens the log when it has grown by the size of a snapshot, so that snapshots take a

@@ -37,9 +37,7 @@ pub(super) struct Election {
 impl<S: State> Core<S> {
     /// Leaves the epoch. Messages after this point may not have reached all of its replicas.
     pub(super) fn interrupt(&mut self) {
-        if planted(Bug::TransferRestarts) {
-            self.download = Download::new(self.limits);
-        } else if matches!(self.role, Role::Behind(_)) {
+        if matches!(self.role, Role::Behind(_)) {
             self.download.on_interruption();
         }
         (self.role, self.epoch) = (Role::Idle, None);
@@ -52,6 +50,7 @@ impl<S: State> Core<S> {
     pub(super) fn has_majority(&self) -> bool {
         let is_present = |node: &u32| self.members.contains(node);
         self.roster.is_admitted
+            && self.too_old.is_empty()
             && (is_majority(&self.roster.voters, is_present)
                 || (is_present(&self.node) && self.may_claim()))
     }
@@ -133,7 +132,6 @@ impl<S: State> Core<S> {
     }
 
     pub(super) fn on_promise(&mut self, from: u32, promise: Promise) {
-        self.reports.on_promise(from, &promise, &self.roster.voters);
         let Role::Electing(election) = &mut self.role else { return };
         election.promises.insert(from, promise);
         if let Some((epoch, first)) = Epoch::start(self.meta.promised, &election.promises) {
@@ -269,7 +267,7 @@ impl<S: State> Core<S> {
         {
             return None;
         }
-        let consents = self.accepts_loss || planted(Bug::StartsWithoutConsent);
+        let consents = self.accepts_loss;
         let is_volatile = self.is_volatile() && !self.any_report(|report| !report.is_volatile);
         let obstacle = self.obstacle(election);
         let (is_allowed, consented) = if obstacle == Wait::FirstStart {

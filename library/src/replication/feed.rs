@@ -46,13 +46,12 @@ impl<S: State> Core<S> {
         let has_seat = |node: &u32| own.current.get(node).is_some_and(is_taken);
         history.is_some_and(continues)
             || is_majority(voters, |it| has_seat(it) || own.unseated.contains(it))
-            || planted(Bug::GuestJoinsAnyCluster)
     }
 
     /// Submits the command of a guest. It enters the log in this epoch or never, because the guest
     /// may have continued with another voter by the next one.
-    pub(crate) fn submit_in(&mut self, epoch: Ballot, command: Bytes, is_new: bool) -> u64 {
-        let id = if is_new { self.submit_new(command) } else { self.submit(Some(command)) };
+    pub(crate) fn submit_in(&mut self, epoch: Ballot, command: Bytes) -> u64 {
+        let id = self.submit(Some(command));
         if !planted(Bug::GuestCommandOutlastsEpoch) {
             self.requests.bind(id, epoch);
         }

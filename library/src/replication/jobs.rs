@@ -12,7 +12,6 @@ use super::feed::Share;
 use super::wire::{Body, Position, Request, Requests, Snapshot};
 use super::{Core, State};
 use crate::large::freed_in_background;
-use crate::planted::{Bug, planted};
 use crate::{Error, checksum};
 
 /// Maximum time for which a marker stops the replicas.
@@ -138,7 +137,7 @@ impl<S: State> Core<S> {
     }
 
     /// Appends a marker to the log, unless the epoch ends first. Each replica that applies it has a
-    /// [`Job::Hold`]. Release 0.4 sees a barrier.
+    /// [`Job::Hold`].
     pub(crate) fn send_marker(&mut self, id: u64, hold_millis: u32) {
         let marker = Request { id, hold_millis: Some(hold_millis), ..Request::default() };
         if self.followed().is_some() {
@@ -177,8 +176,8 @@ impl<S: State> Core<S> {
         let size = request.and_then(|it| it.command.as_ref()).map_or(0, Bytes::len);
         self.jobs.applied += 1 + size / COMMAND_UNIT;
         if let Some(&Request { id, hold_millis: Some(millis), .. }) = request {
-            let limit = if planted(Bug::MarkerDoesNotPause) { 0 } else { MAX_HOLD_MILLIS };
-            let time = self.remaining_pause(Duration::from_millis(millis.min(limit).into()));
+            let time =
+                self.remaining_pause(Duration::from_millis(millis.min(MAX_HOLD_MILLIS).into()));
             self.jobs.next = Some(Job::Hold(id, time));
         }
     }

@@ -8,8 +8,8 @@
 //! no later epoch had started before the call, because one of the same replicas would have promised
 //! it. A barrier counts only in its epoch, and is sent again in the next one.
 //!
-//! Release 0.4 confirms nothing. While such a replica takes part, a read is an entry without a
-//! command. So is a read that is not confirmed in time, because the watchdog only sees entries.
+//! A read that is not confirmed in time becomes an entry without a command, because the watchdog
+//! only sees entries.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -49,9 +49,6 @@ impl<S: State> Core<S> {
     pub(crate) fn read(&mut self) -> u64 {
         let id = self.submit(None);
         self.requests.mark_read(id);
-        if planted(Bug::ReadsLocally) {
-            self.finish_reads(id);
-        }
         id
     }
 
@@ -68,8 +65,7 @@ impl<S: State> Core<S> {
 
     /// Queues the open reads as entries, if barriers do not work.
     pub(super) fn log_unconfirmed_reads(&mut self) {
-        let is_late = self.unconfirmed_since().is_some_and(|at| at + CONFIRM_TIMEOUT <= self.now);
-        if is_late || self.reports.has_former() {
+        if self.unconfirmed_since().is_some_and(|at| at + CONFIRM_TIMEOUT <= self.now) {
             self.requests.log_reads();
         }
     }
@@ -81,8 +77,7 @@ impl<S: State> Core<S> {
             self.send(Body::Confirm(Ack { id: self.meta.id, index }));
         }
         while let Some(&barrier) = self.barriers.own.front() {
-            let is_applied = (barrier.index <= self.applied.index && !self.is_restoring())
-                || planted(Bug::ReadsBeforeApply);
+            let is_applied = barrier.index <= self.applied.index && !self.is_restoring();
             let has_expired =
                 self.requests.reads().first().is_none_or(|it| *it > barrier.last_read);
             if !(has_expired || (is_applied && self.is_confirmed(&barrier))) {

@@ -5,13 +5,12 @@
 //! history, in which it is a majority by itself. So each replica first reports its log and its
 //! configuration to all others, and the replicas of a history that must not continue abstain.
 //!
-//! These rules only withhold messages. The conclusions from a message are those of release 0.4,
-//! whose replicas ignore reports and always promise.
+//! These rules only withhold messages, and change no conclusion from a message.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::epoch::is_majority;
-use super::wire::{Promise, Report, Seats};
+use super::wire::{Report, Seats};
 use crate::planted::{Bug, planted};
 
 impl Report {
@@ -38,8 +37,6 @@ pub(super) struct Reports {
     admitted: BTreeMap<u32, Report>,
     /// Nodes that the cluster refuses.
     refused: BTreeSet<u32>,
-    /// Nodes of release 0.4.
-    former: BTreeSet<u32>,
 }
 
 impl Reports {
@@ -49,16 +46,6 @@ impl Reports {
         } else {
             self.admitted.remove(&node);
             self.refused.insert(node);
-        }
-    }
-
-    /// A promise without a report is from release 0.4, and stands for its report.
-    pub(super) fn on_promise(&mut self, node: u32, log: &Promise, voters: &[u32]) {
-        if !self.has_replied(node) {
-            let (log, voters) = (log.clone(), voters.to_vec());
-            let report = Report { log, voters, is_volatile: true, ..Report::default() };
-            self.admitted.insert(node, report);
-            self.former.insert(node);
         }
     }
 
@@ -76,19 +63,9 @@ impl Reports {
         self.admitted.contains_key(&node) || self.refused.contains(&node)
     }
 
-    /// Whether a replica of release 0.4 has promised.
-    pub(super) fn has_former(&self) -> bool {
-        !self.former.is_empty()
-    }
-
-    pub(super) fn is_former(&self, node: u32) -> bool {
-        self.former.contains(&node)
-    }
-
     /// The reports that concern a node: its own, and those of the nodes that list it.
     pub(super) fn about(&self, node: u32) -> impl Iterator<Item = (u32, &Report)> {
-        let reports = self.admitted.iter().map(|(sender, report)| (*sender, report));
-        reports.filter(move |(sender, report)| report.lists(node) || self.is_former(*sender))
+        self.admitted.iter().map(|(sender, it)| (*sender, it)).filter(move |(_, it)| it.lists(node))
     }
 
     /// Whether a majority of these voters has a state, and a report for which `matches` holds.
@@ -139,8 +116,7 @@ impl Reports {
             **sender != node && seats.get(sender) == Some(&report.log.id)
         };
         let mut seated = self.admitted.iter().filter(is_seated).peekable();
-        seated.peek().is_none()
-            || seated.any(|(it, report)| report.lists(node) || self.is_former(*it))
+        seated.peek().is_none() || seated.any(|(_, report)| report.lists(node))
     }
 }
 

@@ -11,7 +11,6 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use super::wire::{Ballot, Request};
-use crate::planted::{Bug, planted};
 
 /// Maximum size of the requests that are sent and have no result, bytes.
 const MAX_IN_FLIGHT: usize = 4 << 20;
@@ -24,8 +23,6 @@ struct Pending {
     command: Option<Bytes>,
     sent_in: Option<Ballot>,
     deadline: Duration,
-    /// Whether release 0.4 cannot decode the command.
-    is_new: bool,
     /// The command of a guest may be sent only in this epoch.
     only_in: Option<Ballot>,
 }
@@ -55,14 +52,10 @@ impl Queue {
     /// Adds a request and returns its id. It does not expire before the earlier ones.
     pub(super) fn push(&mut self, command: Option<Bytes>, deadline: Duration) -> u64 {
         self.last_id += 1;
-        let pending = Pending { command, sent_in: None, deadline, is_new: false, only_in: None };
+        let pending = Pending { command, sent_in: None, deadline, only_in: None };
         self.pending.insert(self.last_id, pending);
         self.unsent.insert(self.last_id);
         self.last_id
-    }
-
-    pub(super) fn mark_as_new(&mut self, id: u64) {
-        self.pending.entry(id).and_modify(|pending| pending.is_new = true);
     }
 
     pub(super) fn bind(&mut self, id: u64, epoch: Ballot) {
@@ -73,12 +66,6 @@ impl Queue {
     pub(super) fn unsent_outside(&self, epoch: Ballot) -> BTreeSet<u64> {
         let only_in = |id: &u64| self.pending.get(id)?.only_in;
         self.unsent.iter().copied().filter(|id| only_in(id).is_some_and(|it| it != epoch)).collect()
-    }
-
-    /// The unsent commands that release 0.4 cannot decode.
-    pub(super) fn unsent_new(&self) -> BTreeSet<u64> {
-        let is_new = |id: &u64| self.pending.get(id).is_some_and(|pending| pending.is_new);
-        self.unsent.iter().copied().filter(is_new).collect()
     }
 
     /// Keeps a new request without a command out of the log.
@@ -192,7 +179,7 @@ impl Queue {
     /// still take effect.
     pub(super) fn next_expired(&mut self, now: Duration) -> Option<(u64, bool)> {
         let (&id, _) = self.pending.first_key_value().filter(|(_, it)| it.deadline <= now)?;
-        Some((id, self.remove(id)? && !planted(Bug::TimeoutMeansRefused)))
+        Some((id, self.remove(id)?))
     }
 }
 

@@ -8,11 +8,10 @@
 use std::collections::BTreeSet;
 
 use super::epoch::Epoch;
-use super::wire::{Ballot, Report, Seat, Voters};
+use super::wire::{Ballot, Claim, Report, Seat, Voters};
 use super::{Core, Role, State};
 use crate::Wait;
 use crate::planted::{Bug, planted};
-use crate::precedence::Claim;
 
 /// The nodes of the cluster, as this node sees them. Both lists ascend.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]

@@ -251,3 +251,18 @@ fn a_new_consent_is_reported_once_and_does_not_end_the_epoch() {
         assert_eq!((replica.accepts_loss(), replica.wait()), (accepts, None));
     }
 }
+
+#[test]
+fn a_replica_takes_no_part_until_a_member_of_an_old_release_has_left() {
+    let mut replica = Replica::ready(1);
+    replica.sent();
+    let prepare = Envelope { epoch: ballot(20), body: Some(Body::Prepare(Default::default())) };
+    replica.on_message(3, prepare.encode_to_vec().into()).unwrap();
+    assert_eq!(replica.meta.promised, ballot(10));
+    replica.start_epoch(report(1, 1, history(7)));
+    assert_eq!((replica.epoch.is_none(), replica.wait()), (true, Some(Wait::Upgrade)));
+    replica.set_members(vec![1, 2]);
+    replica.start_epoch(report(1, 1, history(7)));
+    replica.commit();
+    assert_eq!(replica.wait(), None);
+}

@@ -2,7 +2,7 @@
 //!
 //! All replicas reach the size for a snapshot at the same entry, and each one applies nothing while
 //! it encodes its state. So they queue in the order of their `Turn` messages. Safety does not
-//! depend on that. Release 0.4 ignores these messages.
+//! depend on that.
 
 use super::wire::{Ballot, Body};
 use super::{Core, State};

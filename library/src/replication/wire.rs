@@ -46,18 +46,17 @@ pub(crate) struct Voters {
     /// Nonce of the first epoch; 0 after the application has accepted a loss.
     #[prost(fixed64, tag = "4")]
     pub(crate) origin: u64,
-    /// Time and nonce of the first epoch, also after a loss. Release 0.4 drops this field and the
+    /// Time and nonce of the first epoch, also after a loss. Old logs lack this field and the
     /// next one.
     #[prost(message, required, tag = "5")]
     pub(crate) founded: Ballot,
     /// Time of the last accepted loss. It covers the histories that began until then.
     #[prost(uint64, tag = "6")]
     pub(crate) consented_at: u64,
-    /// Identifies the witness that the two seats use, or is 0. Release 0.4 drops it.
+    /// Identifies the witness that the two seats use, or is 0.
     #[prost(fixed64, tag = "7")]
     pub(crate) witness: u64,
-    /// The nodes that have lost their seat since the last forced epoch, oldest first. Release 0.4
-    /// drops them.
+    /// The nodes that have lost their seat since the last forced epoch, oldest first.
     #[prost(uint32, repeated, tag = "8")]
     pub(crate) unseated: Vec<u32>,
 }
@@ -73,7 +72,7 @@ pub(crate) struct Request {
     /// The encoded command; `None` for a barrier in the log.
     #[prost(bytes = "bytes", optional, tag = "3")]
     pub(crate) command: Option<Bytes>,
-    /// Changes [`Voters::witness`]. Release 0.4 sees a barrier, so it computes the same indexes.
+    /// Changes [`Voters::witness`].
     #[prost(fixed64, optional, tag = "4")]
     pub(crate) witness: Option<u64>,
     /// Makes this the marker of a backup, after which the replicas pause for this time.
@@ -200,7 +199,7 @@ pub(super) enum Body {
 
 #[derive(Clone, Copy, PartialEq, Message)]
 pub(super) struct Prepare {
-    /// Whether the replicas of a direct ballot ignore it. Release 0.4 sends an empty message.
+    /// Whether the replicas of a direct ballot ignore it.
     #[prost(bool, tag = "30")]
     pub(super) is_tentative: bool,
 }
@@ -334,8 +333,8 @@ pub(super) struct Force {
     /// Whether the application accepts a loss. Otherwise this is the first start.
     #[prost(bool, tag = "2")]
     pub(super) consented: bool,
-    /// Unix time of the sender in microseconds; 0 from release 0.4. The number of the ballot is no
-    /// substitute, because it keeps the time of a clock that was once ahead.
+    /// Unix time of the sender in microseconds. The number of the ballot is no substitute, because
+    /// it keeps the time of a clock that was once ahead.
     #[prost(uint64, tag = "3")]
     pub(super) wall: u64,
 }
@@ -447,4 +446,24 @@ pub(super) struct Digest {
     pub(super) position: Position,
     #[prost(message, required, tag = "2")]
     pub(super) hash: StateHash,
+}
+
+/// The history of a lease table.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub(crate) struct Claim {
+    /// The nonce of the first epoch, and its Unix time in microseconds. Both are 0 for a cluster
+    /// that release 0.4 has founded.
+    #[prost(fixed64, tag = "1")]
+    pub(crate) history: u64,
+    #[prost(uint64, tag = "2")]
+    pub(crate) founded_at: u64,
+    /// The nodes with a seat, ascending. An empty table has none.
+    #[prost(uint32, repeated, tag = "3")]
+    pub(crate) seats: Vec<u32>,
+    /// Unix time in microseconds of the last consent to a loss, or 0.
+    #[prost(uint64, tag = "4")]
+    pub(crate) consented_at: u64,
+    /// If `history` is 0: the ids of the replicas with a seat, and that of the last loss.
+    #[prost(fixed64, repeated, tag = "5")]
+    pub(crate) ids: Vec<u64>,
 }

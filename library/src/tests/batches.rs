@@ -150,33 +150,3 @@ fn an_overloaded_link_is_not_taken_for_a_missing_majority() {
         assert_eq!(maps[0].get(&0).await, Err(Error::Unavailable(Wait::Majority)));
     });
 }
-
-mod long {
-    use std::panic::catch_unwind;
-
-    use super::super::{campaign, discovery};
-    use crate::planted::{Bug, PLANTED};
-
-    #[test]
-    #[ignore = "slow"]
-    fn planted_bugs_are_found() {
-        let takeover = super::a_write_in_transit_is_refused_after_the_guard_of_the_next_leader;
-        let cases: [(Bug, fn()); _] = [
-            (Bug::BatchSkipsCondition, campaign::expect_safety),
-            (Bug::BatchSkipsWrite, campaign::expect_safety),
-            (Bug::PrefixReadsLocally, campaign::expect_safety),
-            (Bug::TryLeadReadsLocally, campaign::expect_safety),
-            (Bug::ValueOutlastsLeader, campaign::expect_safety),
-            (Bug::WatchMissesRemovals, campaign::expect_safety),
-            // The random histories miss this bug: it needs a batch that outlasts a takeover.
-            (Bug::BatchIgnoresToken, takeover),
-            (Bug::GuardStoresNothing, takeover),
-            (Bug::TryLeadReadsLocally, discovery::try_lead_fails_without_a_majority),
-        ];
-        let is_missed = |(bug, test): (Bug, fn())| {
-            PLANTED.set(Some(bug));
-            catch_unwind(test).is_ok().then_some(bug)
-        };
-        assert_eq!(cases.into_iter().filter_map(is_missed).collect::<Vec<_>>(), []);
-    }
-}

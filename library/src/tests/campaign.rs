@@ -252,13 +252,6 @@ fn a_seed_repeats_its_history() {
     assert_eq!(format!("{:?}", run(2, false)), format!("{:?}", run(2, false)));
 }
 
-/// Panics if one of the first histories violates safety. A stall does not count.
-pub(super) fn expect_safety() {
-    for why in (0..20).filter_map(|seed| run(seed, false).err()) {
-        assert!(why.starts_with("stalled"), "{why}");
-    }
-}
-
 mod long {
     use super::{check_histories, run};
 

@@ -124,7 +124,7 @@ fn a_lease_outlasts_the_loss_of_the_sequencer_behind_a_daemon() {
 }
 
 #[test]
-pub(super) fn a_distant_follower_delays_no_write_and_returns_without_the_ring() {
+fn a_distant_follower_delays_no_write_and_returns_without_the_ring() {
     Simulation::new(3).failure_timeout(2 * SECOND).run(async |cluster| {
         let [_a, b, c] = open_direct(cluster).await;
         cluster.set_latency(3, 50 * MILLISECOND);
@@ -181,7 +181,7 @@ fn the_log_names_a_connection_that_cannot_be_opened() {
 }
 
 #[test]
-pub(super) fn one_cut_connection_deposes_nobody_and_then_keeps_all_on_the_ring() {
+fn one_cut_connection_deposes_nobody_and_then_keeps_all_on_the_ring() {
     Simulation::new(3).durable().run(async |cluster| {
         let maps = open_direct(cluster).await;
         sleep(SECOND / 4).await;
@@ -210,7 +210,7 @@ fn the_watch_of_an_idle_follower_that_is_cut_off_continues_on_the_ring() {
 }
 
 #[test]
-pub(super) fn a_connection_that_breaks_again_and_again_causes_few_elections() {
+fn a_connection_that_breaks_again_and_again_causes_few_elections() {
     Simulation::new(3).durable().run(async |cluster| {
         let maps = open_direct(cluster).await;
         for _ in 0..50 {
@@ -247,7 +247,7 @@ pub(super) fn no_write_is_lost_or_repeated_when_connections_are_reset() {
 }
 
 #[test]
-pub(super) fn a_follower_counts_its_own_write_when_it_is_stored() {
+fn a_follower_counts_its_own_write_when_it_is_stored() {
     Simulation::new(3).durable().run(async |cluster| {
         let [_a, b, _c] = open_direct(cluster).await;
         sleep(SECOND).await;

@@ -36,7 +36,7 @@ fn try_lead_takes_a_free_name_and_does_not_wait_for_a_holder() {
 }
 
 #[test]
-pub(super) fn try_lead_fails_without_a_majority() {
+fn try_lead_fails_without_a_majority() {
     Simulation::new(3).run(async |cluster| {
         let _leader = try_lead(cluster, 1).await.unwrap().unwrap();
         assert!(try_lead(cluster, 2).await.unwrap().is_none());

@@ -2,13 +2,11 @@
 
 mod faults;
 
-use std::panic::catch_unwind;
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{Numbers, open, open_all, restart, value};
-use crate::planted::{Bug, PLANTED};
 use crate::replication::Limits;
 use crate::testing::{Cluster, Simulation};
 use crate::{Batch, Change, Condition, Error, Node, Risk, Safety, Wait};
@@ -333,19 +331,6 @@ fn a_guest_continues_with_the_voter_that_has_the_witness() {
                 (Ok(2), Some(Risk::Unconfirmed))
             );
         });
-    }
-}
-
-#[test]
-fn planted_bugs_of_guests_are_found() {
-    let cases: [(Bug, fn()); _] = [
-        (Bug::GuestJoinsAnyCluster, a_guest_does_not_use_a_second_cluster),
-        (Bug::GuestResendsCommands, a_command_on_a_lost_connection_is_not_sent_again),
-        (Bug::GuestResultOvertakes, a_read_of_a_guest_that_is_behind_waits_for_the_entries),
-    ];
-    for (bug, test) in cases {
-        PLANTED.set(Some(bug));
-        assert!(catch_unwind(test).is_err(), "{bug:?}");
     }
 }
 

@@ -30,7 +30,7 @@ fn a_leader_without_contact_ends_before_the_next_one_begins() {
 }
 
 #[test]
-pub(super) fn a_leader_stays_while_others_fail() {
+fn a_leader_stays_while_others_fail() {
     Simulation::new(3).run(async |cluster| {
         let leader = lead(cluster, 2).await;
         let faults = async {
@@ -59,7 +59,7 @@ fn a_released_lock_is_free_at_once() {
 }
 
 #[test]
-pub(super) fn tokens_rise_after_all_nodes_have_restarted() {
+fn tokens_rise_after_all_nodes_have_restarted() {
     for simulation in [Simulation::new(3), Simulation::new(3).durable()] {
         simulation.run(async |cluster| {
             let mut last = 0;
@@ -76,7 +76,7 @@ pub(super) fn tokens_rise_after_all_nodes_have_restarted() {
 }
 
 #[test]
-pub(super) fn a_majority_that_has_lost_its_state_waits_for_the_lease() {
+fn a_majority_that_has_lost_its_state_waits_for_the_lease() {
     Simulation::new(3).run(async |cluster| {
         let first = lead(cluster, 1).await;
         cluster.partition(&[1]);
@@ -88,7 +88,7 @@ pub(super) fn a_majority_that_has_lost_its_state_waits_for_the_lease() {
 }
 
 #[test]
-pub(super) fn a_grant_that_arrives_late_is_not_used() {
+fn a_grant_that_arrives_late_is_not_used() {
     Simulation::new(3).durable().run(async |cluster| {
         lead(cluster, 1).await.resign().await;
         (1..=3).for_each(|id| cluster.set_disk_delay(id, Duration::from_millis(200)));
@@ -104,7 +104,7 @@ pub(super) fn a_grant_that_arrives_late_is_not_used() {
 }
 
 #[test]
-pub(super) fn a_renewal_counts_from_its_request() {
+fn a_renewal_counts_from_its_request() {
     Simulation::new(3).durable().run(async |cluster| {
         // The ring delivers the reply to a program that hangs.
         cluster.set_firewall(true);

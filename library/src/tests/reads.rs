@@ -35,7 +35,7 @@ pub(super) fn a_read_needs_a_majority() {
 }
 
 #[test]
-pub(super) fn a_read_follows_the_commands_that_were_sent_before() {
+fn a_read_follows_the_commands_that_were_sent_before() {
     Simulation::new(3).durable().run(async |cluster| {
         let [a, _b, _c] = open_all(cluster).await;
         sleep(SECOND).await;

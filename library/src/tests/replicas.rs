@@ -48,7 +48,7 @@ fn a_watch_gets_every_change_and_starts_again_after_a_snapshot() {
 }
 
 #[test]
-pub(super) fn empty_replicas_do_not_replace_the_only_copy() {
+fn empty_replicas_do_not_replace_the_only_copy() {
     Simulation::new(3).run(async |cluster| {
         let [a, _b, c] = open_all(cluster).await;
         a.put(1, 10).await.unwrap();
@@ -173,7 +173,7 @@ fn ring_traffic_of_a_transfer(log_limit: usize, has_firewall: bool) -> usize {
 }
 
 #[test]
-pub(super) fn only_the_joining_node_receives_the_state() {
+fn only_the_joining_node_receives_the_state() {
     // The donor sends a snapshot, or its whole log.
     for log_limit in [1000, usize::MAX] {
         let bytes = ring_traffic_of_a_transfer(log_limit, false);
@@ -290,7 +290,7 @@ fn a_replica_with_other_types_stops_alone() {
 }
 
 #[test]
-pub(super) fn acknowledged_writes_survive_a_power_failure() {
+fn acknowledged_writes_survive_a_power_failure() {
     Simulation::new(3).durable().run(async |cluster| {
         let [a, _b, _c] = open_all(cluster).await;
         sleep(Duration::from_secs(1)).await;
@@ -303,7 +303,7 @@ pub(super) fn acknowledged_writes_survive_a_power_failure() {
 }
 
 #[test]
-pub(super) fn a_command_that_was_sent_has_an_unknown_outcome() {
+fn a_command_that_was_sent_has_an_unknown_outcome() {
     Simulation::new(3).run(async |cluster| {
         let [a, _b, _c] = open_all(cluster).await;
         (2..=3).for_each(|id| cluster.hang(id));
@@ -315,7 +315,7 @@ pub(super) fn a_command_that_was_sent_has_an_unknown_outcome() {
 }
 
 #[test]
-pub(super) fn uncommitted_entries_give_way_to_committed_ones() {
+fn uncommitted_entries_give_way_to_committed_ones() {
     Simulation::new(3).durable().run(async |cluster| {
         let [a, _b, _c] = open_all(cluster).await;
         (2..=3).for_each(|id| cluster.hang(id));
@@ -333,7 +333,7 @@ pub(super) fn uncommitted_entries_give_way_to_committed_ones() {
 }
 
 #[test]
-pub(super) fn a_snapshot_arrives_over_a_slow_link() {
+fn a_snapshot_arrives_over_a_slow_link() {
     let mut simulation = Simulation::new(3);
     simulation.limits.log = 1000;
     simulation.run(async |cluster| {
@@ -357,7 +357,7 @@ pub(super) fn a_snapshot_arrives_over_a_slow_link() {
 }
 
 #[test]
-pub(super) fn a_command_in_a_snapshot_is_not_sent_again() {
+fn a_command_in_a_snapshot_is_not_sent_again() {
     Simulation::new(3).durable().force_snapshots().run(async |cluster| {
         let open = async |id| cluster.node(id).replicate::<Sum>("sum").await.unwrap();
         let [a, _b, c] = [open(1).await, open(2).await, open(3).await];
@@ -383,7 +383,7 @@ pub(super) fn a_command_in_a_snapshot_is_not_sent_again() {
 /// Nodes 1 and 2 never get the large write of node 3. They deliver the next write after a gap, so
 /// its index in that epoch would differ from the one on node 3.
 #[test]
-pub(super) fn a_message_after_a_gap_gets_no_index() {
+fn a_message_after_a_gap_gets_no_index() {
     Simulation::new(3).run(async |cluster| {
         // Only the ring has transitional configurations.
         cluster.set_firewall(true);

@@ -434,12 +434,6 @@ fn an_added_voter_and_an_empty_one_give_no_second_leader() {
 }
 
 #[test]
-#[expect(clippy::as_conversions, reason = "programs may cast")]
-fn the_reasons_to_wait_can_be_cast_as_in_release_0_4() {
-    assert_eq!([Wait::Connection as u8, Wait::Change as u8, Wait::Outdated as u8], [0, 7, 11]);
-}
-
-#[test]
 fn a_removal_needs_consent_while_a_map_lists_the_other_voter() {
     for (is_outdated, consents) in [(false, false), (false, true), (true, false)] {
         durable().run(async |cluster| {

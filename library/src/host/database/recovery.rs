@@ -6,6 +6,7 @@
 //! can be repeated after a power failure.
 
 use std::collections::BTreeMap;
+use std::fmt::Display;
 use std::io::{self, ErrorKind};
 
 use prost::Message;
@@ -21,8 +22,8 @@ use super::{
     load, store,
 };
 use crate::host::files::Directory;
-use crate::host::journal::{self, Journal, NO_GENERATION};
-use crate::host::system::random;
+use crate::host::journal::{self, Damage, Journal, NO_GENERATION};
+use crate::host::random::random;
 use crate::replication::Write;
 use crate::replication::wire::SnapshotFile;
 
@@ -42,7 +43,7 @@ type Used = BTreeMap<String, SnapshotFile>;
 pub(super) fn open(dir: &impl Directory, capacity: usize) -> Result<Opened, Failure> {
     let (file, used) = match open_database(dir) {
         Err(why) if why.is::<Damaged>() => {
-            report(dir, FILE, &why.to_string());
+            report(dir, FILE, &why);
             snapshots::set_aside(dir)?;
             dir.set_aside(FILE)?;
             dir.set_aside(JOURNAL_FILE)?;
@@ -54,7 +55,7 @@ pub(super) fn open(dir: &impl Directory, capacity: usize) -> Result<Opened, Fail
     let (mut generation, is_0_4) = stored_generation(&transaction)?;
     let content = read_journal(dir).map_err(|why| format!("{JOURNAL_FILE}: {why}"))?;
     let (payloads, damage) = match &content {
-        None => (Vec::new(), (generation != NO_GENERATION).then(|| "it is missing".to_owned())),
+        None => (Vec::new(), (generation != NO_GENERATION).then_some(Damage::Missing)),
         Some(content) if is_0_4 => {
             journal::release_0_4::recover(content, generation, !groups(&transaction)?.is_empty())
         }
@@ -102,7 +103,7 @@ pub(super) fn reopen(
     })
 }
 
-fn report(dir: &impl Directory, name: &str, why: &str) {
+fn report(dir: &impl Directory, name: &str, why: &dyn Display) {
     error!(
         "{} is damaged: {why}. The replicas of this node give up their votes until they are \
          rebuilt from the other nodes. Check the disk",

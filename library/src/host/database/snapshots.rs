@@ -14,7 +14,7 @@ use tracing::warn;
 use super::freeing::Freeing;
 use super::{Damaged, Failure};
 use crate::host::files::Directory;
-use crate::host::system::random;
+use crate::host::random::random;
 use crate::lock;
 use crate::replication::wire::SnapshotFile;
 

@@ -76,7 +76,7 @@ fn files_after(steps: u64) -> (Files, Model) {
 }
 
 #[test]
-pub(crate) fn acknowledged_writes_are_synced() {
+fn acknowledged_writes_are_synced() {
     for steps in [1, 7] {
         let (files, model) = files_after(steps);
         assert!(recover(files) == model, "after {steps} writes");

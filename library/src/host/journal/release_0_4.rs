@@ -11,7 +11,7 @@
 
 use bytes::{Buf, Bytes};
 
-use super::{BLOCK, Recovered, sector_at};
+use super::{BLOCK, Damage, Recovered, sector_at};
 
 const HEADER: usize = 16;
 
@@ -38,12 +38,12 @@ pub(in crate::host) fn recover(content: &[u8], generation: u64, has_replicas: bo
     }
     let mut later = content.chunks(BLOCK).skip(end / BLOCK);
     let damage = if !content.len().is_multiple_of(GROWTH) || (content.is_empty() && has_replicas) {
-        Some(format!("it has only {} bytes", content.len()))
+        Some(Damage::Size(content.len()))
     } else if sector_at(content, 0).is_some() {
-        Some("it is newer than the database".to_owned())
+        Some(Damage::OtherGeneration)
     } else {
         let has_later = later.any(|block| block.starts_with(&generation.to_le_bytes()));
-        has_later.then(|| format!("the record at byte {end} is damaged"))
+        has_later.then_some(Damage::Record(end))
     };
     (payloads, damage)
 }

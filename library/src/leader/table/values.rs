@@ -1,15 +1,13 @@
-//! The values that leaders announce, in a form that release 0.4 applies and stores, too.
+//! The values that leaders announce.
 //!
-//! That release would drop a new field from its snapshots, and stop at a new command. So a value is
-//! a lease like the record of a group. Its name consists of padding, the length and the name of the
-//! leader, the token of the leader, and the value. It counts only while that token holds the name,
-//! so a late announcement cannot be taken for that of the next leader.
+//! A value is stored as a lease, like the record of a group. Its name consists of padding, the
+//! length and the name of the leader, the token of the leader, and the value. It counts only while
+//! that token holds the name, so a late announcement cannot be taken for that of the next leader.
 
 use std::time::Duration;
 
 use super::{Command, Lease, RECORD_WIDTH, Table};
 use crate::LeaderInfo;
-use crate::planted::{Bug, planted};
 
 /// Number of digits of a token in the name of a record.
 const DIGITS: usize = 20;
@@ -28,8 +26,7 @@ impl Table {
     /// The last record of the present holder, and the value in it.
     fn value_record(&self, name: &str) -> Option<(&String, &str)> {
         let start = format!("{}{:0DIGITS$}", prefix(name), self.leases.get(name)?.token);
-        let is_own = |record: &str| record.starts_with(&start) || planted(Bug::ValueOutlastsLeader);
-        let own = self.value_records(name).filter(|(record, _)| is_own(record));
+        let own = self.value_records(name).filter(|(record, _)| record.starts_with(&start));
         let (record, _) = own.max_by_key(|(_, lease)| lease.token)?;
         Some((record, record.get(start.len()..)?))
     }

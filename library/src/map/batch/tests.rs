@@ -1,11 +1,11 @@
-//! The encodings of commands and snapshots, beside those of release 0.4.
+//! The encodings of commands and snapshots, which are on the disks.
 
 use rmp_serde::{from_slice, to_vec_named};
 
 use super::*;
 use crate::{Machine, Versioned};
 
-/// The types of release 0.4.
+/// A map without batches.
 #[derive(Serialize, Deserialize)]
 struct OldEntries {
     entries: BTreeMap<u8, Versioned<()>>,
@@ -29,11 +29,10 @@ fn with_token(token: u64) -> Command<u8, ()> {
 }
 
 #[test]
-fn release_0_4_stops_at_a_batch_and_reads_a_snapshot_without_tokens() {
+fn a_map_without_guards_keeps_its_plain_encoding() {
     let mut map = Entries::default();
     assert_eq!(map.apply(received(&OldCommand::Put(1, (), None))), Ok(1));
     let batch = Batch::new().remove(1_u8).put(2, ()).put(3, ()).into_command();
-    assert!(from_slice::<OldCommand>(&to_vec_named(&batch).unwrap()).is_err());
     assert_eq!(map.apply(received(&batch)), Ok(2));
     assert_eq!(map.apply(received(&OldCommand::Remove(3, Some(2)))), Ok(3));
     let entries = [(2, Versioned { value: (), revision: 2 })].into();
@@ -43,14 +42,13 @@ fn release_0_4_stops_at_a_batch_and_reads_a_snapshot_without_tokens() {
 }
 
 #[test]
-fn a_snapshot_keeps_the_tokens_and_release_0_4_cannot_drop_them() {
+fn a_snapshot_keeps_the_tokens() {
     let mut map = Entries::default();
     let hashes = [5, 7].map(|token| {
         assert_eq!(map.apply(with_token(token)), Ok(0));
         map.hash()
     });
     let snapshot = to_vec_named(&map).unwrap();
-    assert!(from_slice::<OldEntries>(&snapshot).is_err());
     let mut copy: Entries<u8, ()> = from_slice(&snapshot).unwrap();
     assert!(copy.hash() == hashes[1] && hashes[0] != hashes[1]);
     assert_eq!([6, 7].map(|token| copy.apply(with_token(token))), [Err(Error::Lost), Ok(0)]);

@@ -8,7 +8,6 @@ use tokio::time::sleep;
 use super::*;
 use crate::Map;
 use crate::backup::capture::Order;
-use crate::planted::{Bug, PLANTED};
 use crate::testing::{Cluster, Simulation};
 
 #[derive(Deserialize)]
@@ -60,10 +59,4 @@ fn a_backup_has_no_write_without_the_earlier_ones_to_another_map() {
     for (seed, millis) in (0..).zip([0, 30, 60, 150]) {
         assert!(is_consistent(seed, Duration::from_millis(millis)), "{millis} ms");
     }
-}
-
-#[test]
-fn the_planted_bug_is_found() {
-    PLANTED.set(Some(Bug::MarkerDoesNotPause));
-    assert!(!is_consistent(0, Duration::from_millis(150)));
 }

@@ -9,7 +9,6 @@ use tracing::warn;
 
 use crate::guest::wire::{Call, Done, MAX_CALLS, WAITS};
 use crate::host::Host;
-use crate::planted::{Bug, planted};
 use crate::replica::driver::{Caller, MAX_PENDING, Request};
 use crate::replication::REQUEST_TIMEOUT;
 use crate::replication::wire::Ballot;
@@ -71,15 +70,14 @@ impl<R> Queue<R> {
     }
 
     pub(super) fn push(&mut self, request: Request<R>) {
-        let (command, is_new, caller) = match request {
-            Request::Submit(command, caller) => (command, false, caller),
-            Request::SubmitNew(command, caller) => (Some(command), true, caller),
+        let (command, caller) = match request {
+            Request::Submit(command, caller) => (command, caller),
             // Only a change of the voters makes this request, and a guest refuses that earlier.
             Request::Store(_) => return,
             Request::AcceptLoss => return warn!("accept_loss has no effect on a guest"),
         };
         self.last_id += 1;
-        let call = Call { id: self.last_id, command, is_new };
+        let call = Call { id: self.last_id, command };
         let deadline = self.host.now() + REQUEST_TIMEOUT;
         let pending = Pending { call, caller, deadline, reply: None, epoch: Ballot::default() };
         self.unsent.insert(self.last_id, pending);
@@ -159,7 +157,7 @@ impl<R> Queue<R> {
     pub(super) fn on_disconnect(&mut self) {
         self.ended = None;
         for (id, pending) in std::mem::take(&mut self.sent) {
-            if pending.call.command.is_none() || planted(Bug::GuestResendsCommands) {
+            if pending.call.command.is_none() {
                 self.unsent.insert(id, pending);
             } else {
                 self.unsettled = Some(self.epoch);

@@ -11,7 +11,6 @@ use super::super::epoch::is_majority;
 use super::super::wire::{Ballot, Content, Probe, Purpose};
 use super::super::{Core, Role, State};
 use super::peers::Connection;
-use crate::planted::{Bug, planted};
 
 /// Silence of the sequencer before a ping, and again before a `Doubt`. Doubts are repeated at this
 /// interval.
@@ -55,7 +54,7 @@ impl Backoff {
     /// `is_repeated` if another node stays the sequencer. That node has its own backoff, and this
     /// one must remain able to replace it.
     pub(super) fn on_ballot(&mut self, now: Duration, is_repeated: bool) {
-        let delay = match (self.was_stable || planted(Bug::NoBackoff), is_repeated) {
+        let delay = match (self.was_stable, is_repeated) {
             (true, _) => Duration::ZERO,
             (false, true) => self.delay,
             (false, false) => 2 * self.delay,
@@ -206,7 +205,7 @@ impl<S: State> Core<S> {
             let connection = self.direct.peers.connections.get(node);
             *node == self.node || connection.is_some_and(|it| self.now < it.votes_until)
         };
-        is_majority(&self.roster.voters, votes) || planted(Bug::NoPreVote)
+        is_majority(&self.roster.voters, votes)
     }
 
     /// The round-trip time to the nearest majority of the voters.

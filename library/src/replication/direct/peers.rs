@@ -120,6 +120,7 @@ impl<S: State> Core<S> {
     pub(super) fn may_connect(&self) -> bool {
         self.direct.is_enabled
             && self.roster.is_admitted
+            && self.too_old.is_empty()
             && (2..=MAX_MEMBERS).contains(&self.listed_count())
             && self.members.iter().all(|node| self.roster.lists(*node) || self.is_refused(*node))
             && is_majority(&self.roster.voters, |node| self.members.contains(node))
@@ -131,7 +132,7 @@ impl<S: State> Core<S> {
     }
 
     /// Whether a member has reported its refusal, in any ballot. It takes no part until it sends
-    /// another report. Release 0.4 sends none, and so is never refused.
+    /// another report.
     pub(in crate::replication) fn is_refused(&self, node: u32) -> bool {
         self.direct.peers.refused.contains(&node)
     }

@@ -94,7 +94,7 @@ fn a_ballot_has_one_path_and_one_connection() {
 }
 
 #[test]
-fn each_prepare_of_release_0_4_returns_to_the_ring_and_a_tentative_one_does_not() {
+fn a_prepare_returns_to_the_ring_unless_it_is_tentative() {
     for (number, is_tentative, sent) in
         [(30, true, ""), (15, true, ""), (30, false, "Report"), (15, false, "Prepare Report")]
     {
@@ -167,7 +167,6 @@ fn a_group_of_more_than_16_replicas_stays_on_the_ring() {
 #[test]
 fn an_unlisted_member_keeps_all_on_the_ring_unless_it_reports_its_refusal() {
     let admitted = Report { voters: vec![1, 2, 3, 4], ..report(4, 1, history(7)) };
-    // Release 0.4 prepares and promises without a report.
     let (prepare, promise) = (Prepare::default(), admitted.log.clone());
     for body in [Body::Prepare(prepare), Body::Promise(promise), Body::Report(admitted)] {
         let mut replica = connected(&[1, 3]);
@@ -194,22 +193,6 @@ fn a_refused_node_keeps_its_reason_after_a_tentative_prepare() {
     let prepare = Body::Prepare(Prepare { is_tentative: true });
     replica.on_message(1, encode(ballot(30), prepare)).unwrap();
     assert_eq!((replica.sent_kinds().as_str(), replica.wait()), ("Report", Some(Wait::Refused)));
-}
-
-#[test]
-fn a_new_command_waits_for_a_process_that_has_joined_during_a_direct_epoch() {
-    let mut replica = follower();
-    // Its scripted peers have promised without a report, like release 0.4.
-    replica.reports = Default::default();
-    for node in [1, 2, 3] {
-        forward(&mut replica, node, Body::Report(report(node, 1, history(7))));
-    }
-    replica.sent();
-    replica.set_members(vec![1, 2]);
-    replica.set_members(vec![1, 2, 3]);
-    replica.submit_new("new".into());
-    replica.sent();
-    assert!(replica.sequencer().is_some() && replica.requests.can_send());
 }
 
 /// Passes a message to the sequencer, and returns the nodes that get any frame at once.

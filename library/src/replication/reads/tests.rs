@@ -85,20 +85,11 @@ fn a_barrier_is_sent_again_in_the_next_epoch() {
 }
 
 #[test]
-fn a_read_is_an_entry_as_soon_as_a_replica_of_release_0_4_has_promised() {
-    let mut replica = reading();
-    replica.receive(3, Body::Promise(report(3, 1, history(7)).log));
-    assert_eq!(replica.sent_kinds(), "Requests Ack");
-    replica.commit();
-    assert_eq!(returned(&mut replica), 1);
-}
-
-#[test]
 fn a_read_does_not_overtake_the_command_of_a_guest() {
     let mut replica = Replica::ready(1);
     replica.receive_commands(super::super::MAX_UNCOMMITTED.try_into().unwrap());
     let epoch = replica.meta.promised;
-    replica.submit_in(epoch, "given up".into(), false);
+    replica.submit_in(epoch, "given up".into());
     replica.read();
     assert_eq!(replica.sent_kinds(), "Ack");
     replica.commit();

@@ -1,4 +1,4 @@
-//! Which of two histories abstains, and peers of release 0.4.
+//! Which of two histories abstains.
 
 use super::super::tests::{history, report};
 use super::super::wire::Voters;
@@ -40,14 +40,6 @@ fn losses_do_not_separate_volatile_replicas() {
     let [own, rival] = [7, 8].map(|first| report(1, 2, Voters { origin: 0, ..history(first) }));
     assert_eq!(abstaining(&[&own, &rival]), [1, 2]);
     assert_eq!(abstaining(&[&own, &Report { is_volatile: true, ..rival }]), [0; 0]);
-}
-
-#[test]
-fn a_promise_of_release_0_4_stands_for_a_report_that_lists_every_node() {
-    let (mut reports, sent) = (Reports::default(), report(1, 2, history(7)));
-    reports.on_promise(1, &sent.log, &sent.voters);
-    assert_eq!(reports.about(4).collect::<Vec<_>>(), [(1, &Report { is_volatile: true, ..sent })]);
-    assert!(reports.admits(4, &history(7).current));
 }
 
 #[test]

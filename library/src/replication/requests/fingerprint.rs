@@ -15,7 +15,7 @@ impl Queue {
         } = self;
         digest.add((pending.len(), unsent.len()));
         // Each command requests the lease, and none is that of a guest.
-        for Pending { command: _, sent_in, deadline, is_new: _, only_in: _ } in pending.values() {
+        for Pending { command: _, sent_in, deadline, only_in: _ } in pending.values() {
             digest.add((sent_in.is_some(), *deadline <= digest.now));
         }
     }

@@ -140,7 +140,7 @@ impl Digest {
             random: _, now: _, wall: _, prepare_at: _, last_prepared: _,
             // A search has no snapshots, no hashes of the state and no other releases.
             download: _, offer: _, served_at: _, waiting: _, unsaved: _, compaction: _, jobs: _,
-            turns: _, comparison: _, releases: _,
+            turns: _, comparison: _, too_old: _,
             // Reads run on copies of the replicas.
             barriers: _,
             // A write completes at once, and the next one precedes any statement.

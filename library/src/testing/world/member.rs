@@ -23,7 +23,7 @@ use super::CLUSTER;
 use super::adapter::{Datagram, SimulatedAdapter};
 use crate::configuration::{Configuration, Proposal};
 use crate::host::{Event, socket};
-use crate::precedence::Claim;
+use crate::replication::wire::Claim;
 use crate::testing::process::Process;
 use crate::view::Publisher;
 use crate::{Error, Member, View};
