@@ -61,6 +61,7 @@ mod replicas;
 mod services;
 mod shutdown_objections;
 mod status_advice;
+mod stored;
 mod systemd;
 mod takeovers;
 mod tie_breaker;
