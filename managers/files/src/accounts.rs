@@ -8,11 +8,12 @@ use std::collections::BTreeMap;
 
 use nix::unistd::{Gid, Group, Uid, User};
 use runtime::planted;
+use thiserror::Error;
 
 use crate::entry::{Attribute, Entry, Kind};
 
 /// Pseudo attribute with the names for the numbers in the ACLs of an entry, in lines such as
-/// `2 1000 bob`. Release 0.3 stores it like any attribute, so its files stay unchanged for it.
+/// `2 1000 bob`. It is stored and sent like any other attribute.
 pub(crate) const ACL_NAMES: &[u8] = b"user.cluster-files.names";
 
 pub(crate) const ACLS: [&[u8]; 2] = [b"system.posix_acl_access", b"system.posix_acl_default"];
@@ -102,6 +103,19 @@ pub(crate) struct Accounts {
     is_lenient: bool,
 }
 
+/// This host lacks the name of an owner, and has given its number to another account.
+#[derive(Debug, Error)]
+#[error(
+    "this host has no {kind} {name}, and its number {number} belongs to {other}: \
+     create the {kind} here"
+)]
+pub(crate) struct ForeignOwner {
+    kind: &'static str,
+    name: String,
+    number: u32,
+    other: String,
+}
+
 impl Accounts {
     pub(crate) fn new(is_lenient: bool) -> Self {
         Self { is_lenient, ..Self::default() }
@@ -152,7 +166,6 @@ impl Accounts {
             let own = self.name(class, number).to_owned();
             let is_heir = |it: &&(Class, u32, &str)| {
                 own.is_empty()
-                    && !planted!(NamelessOwner)
                     && (it.0, it.1) == (class, number)
                     && self.number(class, it.2).is_none()
             };
@@ -176,7 +189,7 @@ impl Accounts {
     pub(crate) fn inherit(&mut self, entry: &Entry) {
         for (class, number, name) in named(entry) {
             let is_free = self.number(class, name).is_none() && self.name(class, number).is_empty();
-            if is_free && !planted!(NamelessOwner) {
+            if is_free {
                 self.names.insert((class, number), name.to_owned());
             }
         }
@@ -208,22 +221,23 @@ impl Accounts {
         one.is_same(other)
             || (one.kind, one.size, &one.content) == (other.kind, other.size, &other.content)
                 && (one.mode == other.mode || one.kind() == Kind::Symlink)
-                && !planted!(NamelessOwner)
                 && self.resolve(one) == self.resolve(other)
                 && self.check(one).is_ok()
                 && self.check(other).is_ok()
     }
 
     /// Fails if the number of a name that this host lacks belongs to another account here.
-    pub(crate) fn check(&mut self, entry: &Entry) -> Result<(), String> {
+    pub(crate) fn check(&mut self, entry: &Entry) -> Result<(), ForeignOwner> {
         for (class, number, name) in named(entry) {
             if !self.is_lenient && self.number(class, name).is_none() && !planted!(ForeignOwner) {
-                let (word, other) = (class.word(), self.name(class, number));
+                let other = self.name(class, number);
                 if !other.is_empty() {
-                    return Err(format!(
-                        "this host has no {word} {name}, and its number {number} belongs to \
-                         {other}: create the {word} here"
-                    ));
+                    return Err(ForeignOwner {
+                        kind: class.word(),
+                        name: name.to_owned(),
+                        number,
+                        other: other.to_owned(),
+                    });
                 }
             }
         }

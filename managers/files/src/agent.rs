@@ -8,29 +8,30 @@ use std::collections::BTreeMap;
 
 use runtime::planted;
 
-use crate::table::{Change, Refusal, Replaces, Report, Table, Version};
+use crate::table::{Change, Refusal, Replaces, Report, Table};
+use crate::version::Version;
 
 /// State of a group on this node.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Local {
-    pub installed: Version,
+pub(crate) struct Local {
+    pub(crate) installed: Version,
     /// The change that is prepared on disk.
-    pub prepared: Option<Prepared>,
+    pub(crate) prepared: Option<Prepared>,
 }
 
 /// A change that is prepared on disk.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Prepared {
-    pub id: String,
+pub(crate) struct Prepared {
+    pub(crate) id: String,
     /// The version that the change produces.
-    pub version: Version,
+    pub(crate) version: Version,
     /// The installation has begun and must be completed, whatever the cluster has decided since.
-    pub has_begun: bool,
+    pub(crate) has_begun: bool,
 }
 
 /// The next step for a group.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Next {
+pub(crate) enum Next {
     Nothing,
     /// Prepare a change. Edited files are replaced if `replace` is set, and conflicts otherwise.
     Prepare {
@@ -56,7 +57,7 @@ pub enum Next {
 /// Returns the next step of node `me` for a group. The state must be current: this node is in the
 /// quorate partition.
 #[must_use]
-pub fn next(table: &Table, name: &str, me: u32, local: &Local) -> Next {
+pub(crate) fn next(table: &Table, name: &str, me: u32, local: &Local) -> Next {
     let Some(group) = table.group(name) else { return Next::Nothing };
     let change = group.change.as_ref();
     if let Some(Prepared { id, version, has_begun }) = &local.prepared {
@@ -130,7 +131,7 @@ pub(crate) fn awaited(table: &Table, name: &str, me: u32, local: &Local) -> Opti
 ///
 /// The proposer had the agreed version. If no node has it now, a joining node has reported another
 /// one. Nodes that wait for it never prepare the change, and nodes that have prepared the change
-/// never give it up. The proposer refuses too, because nodes of older releases do not.
+/// never give it up. So the proposer and all nodes that it waits for refuse it.
 pub(crate) fn refusal(
     table: &Table,
     name: &str,

@@ -15,7 +15,6 @@ use sha2::{Digest, Sha256};
 use crate::accounts::Access;
 use crate::disk::{self, Unsynced};
 use crate::entry::Entry;
-use crate::manifest::hex;
 use crate::metadata;
 use crate::place::{Place, Stat, optional};
 use crate::rules::TEMPORARY;
@@ -26,20 +25,20 @@ const MAX_NAME: usize = 240;
 
 /// The backup directory of a host.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Backups {
-    pub directory: PathBuf,
+pub(crate) struct Backups {
+    pub(crate) directory: PathBuf,
     /// Number of copies of each file.
-    pub generations: u32,
+    pub(crate) generations: u32,
 }
 
 impl Backups {
     /// The copy of a file, whether it exists or not.
     #[must_use]
-    pub fn path(&self, file: &Path, generation: u32) -> PathBuf {
+    pub(crate) fn path(&self, file: &Path, generation: u32) -> PathBuf {
         let name = file.file_name().unwrap_or(OsStr::new("root")).as_bytes();
         let name = match name.len() {
             ..=MAX_NAME => name.to_vec(),
-            _ => hex(&Sha256::digest(name)).into_bytes(),
+            _ => const_hex::encode(Sha256::digest(name)).into_bytes(),
         };
         let name = [&name[..], format!(".~{generation}~").as_bytes()].concat();
         let parent = file.parent().unwrap_or(Path::new("/"));
@@ -48,7 +47,7 @@ impl Backups {
     }
 
     /// Existing generations of a file, the newest first.
-    pub fn generations_of(&self, file: &Path) -> impl Iterator<Item = (u32, PathBuf)> {
+    pub(crate) fn generations_of(&self, file: &Path) -> impl Iterator<Item = (u32, PathBuf)> {
         let paths = (1..=self.generations).map(|number| (number, self.path(file, number)));
         paths.filter(|(_, path)| fs::symlink_metadata(path).is_ok())
     }
@@ -180,7 +179,7 @@ impl Backups {
     ///
     /// # Errors
     /// The file cannot be replaced.
-    pub fn restore(&self, file: &Path, generation: u32) -> io::Result<()> {
+    pub(crate) fn restore(&self, file: &Path, generation: u32) -> io::Result<()> {
         let copy = Place::of(&self.path(file, generation))?;
         if let Some(parent) = file.parent().filter(|it| fs::symlink_metadata(it).is_err()) {
             match self.generations_of(parent).find(|(_, path)| is_directory(path)) {
@@ -262,7 +261,7 @@ fn is_directory(path: &Path) -> bool {
 fn create_place(path: &Path) -> io::Result<Place> {
     match Place::of(path) {
         Err(why) if why.kind() == ErrorKind::NotFound => {
-            disk::step()?;
+            crate::interruption::step()?;
             fs::DirBuilder::new()
                 .recursive(true)
                 .mode(0o700)

@@ -25,9 +25,9 @@ use runtime::control::Asker;
 use runtime::host_paths::HostPaths;
 
 use self::adopt::AdoptOptions;
+use crate::control::{Reply, Request, Selector};
 use crate::csync2;
 use crate::entry::display;
-use crate::requests::{Reply, Request, Selector};
 
 const EXIT_DIFFERENT: u8 = 1;
 const EXIT_USAGE: u8 = 2;
@@ -294,9 +294,7 @@ impl Session<'_> {
 
     /// Compares one file of all nodes, or all files.
     fn search(&mut self, file: Option<&str>) -> io::Result<Reply> {
-        let reply = self.request(&Request::Search { file: file.map(str::to_owned) })?;
-        // The daemon may have release 0.3.
-        if let Reply::Refused(_) = reply { self.request(&Request::Status) } else { Ok(reply) }
+        self.request(&Request::Search { file: file.map(str::to_owned) })
     }
 
     /// Prints a refusal, and returns the exit status.

@@ -39,18 +39,18 @@ const LOCAL_PATHS: [(&str, &str); 3] = [
 
 /// A configuration of csync2.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Configuration {
-    pub groups: Vec<Group>,
-    pub prefixes: Vec<Prefix>,
-    pub backup_directory: Option<String>,
-    pub backup_generations: Option<String>,
+struct Configuration {
+    groups: Vec<Group>,
+    prefixes: Vec<Prefix>,
+    backup_directory: Option<String>,
+    backup_generations: Option<String>,
     /// Statements with another effect here, for the user.
-    pub notes: Vec<String>,
+    notes: Vec<String>,
 }
 
 /// The result of [`import`].
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
+
 pub struct Import {
     /// The element `files` of `cluster.conf`, with the notes as comments.
     pub xml: String,
@@ -70,19 +70,6 @@ pub fn import(path: &Path) -> io::Result<Import> {
     let (configuration, policies) = translate(path)?;
     let notes = configuration.notes.iter().map(|note| printable(note).into_owned()).collect();
     Ok(Import { xml: write_xml(&configuration, &policies), notes })
-}
-
-/// Like [`import`], but hosts that only receive and `auto` are lost. Notes name them.
-///
-/// # Errors
-/// Those of [`import`].
-pub fn read(path: &Path) -> io::Result<Configuration> {
-    let (mut configuration, policies) = translate(path)?;
-    for (group, policy) in configuration.groups.iter().zip(policies) {
-        let note = |(name, value)| format!("group {} needs {name}={value:?}", group.name);
-        configuration.notes.extend(policy.into_iter().map(note));
-    }
-    Ok(configuration)
 }
 
 fn translate(path: &Path) -> io::Result<(Configuration, Vec<Policy>)> {
@@ -233,11 +220,6 @@ fn actions(source: &Source, group: &parser::Group) -> io::Result<Vec<Action>> {
 }
 
 /// The element `files` of `cluster.conf`.
-#[must_use]
-pub fn to_xml(configuration: &Configuration) -> String {
-    write_xml(configuration, &[])
-}
-
 fn write_xml(configuration: &Configuration, policies: &[Policy]) -> String {
     let Configuration { groups, prefixes, backup_directory, backup_generations, notes } =
         configuration;

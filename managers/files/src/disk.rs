@@ -12,6 +12,8 @@ use std::path::Path;
 use prost::Message;
 use prost::encoding::{WireType, encode_key};
 
+use crate::interruption::step;
+
 /// With more files than this, whole file systems are synced, which takes less time.
 const MAX_SINGLE: usize = 64;
 
@@ -33,7 +35,7 @@ pub(crate) fn replace(path: &Path, content: &[u8]) -> io::Result<()> {
     replace_with(path, |file| file.write_all(content))
 }
 
-/// Like [`replace`], for a content that `write` produces.
+/// Replaces a file atomically by the content that `write` produces.
 pub(crate) fn replace_with(
     path: &Path,
     write: impl FnOnce(&mut BufWriter<File>) -> io::Result<()>,
@@ -209,56 +211,4 @@ pub(crate) fn read_records(
         }
     }
     Ok(true)
-}
-
-/// Called before each change.
-#[cfg(not(test))]
-pub(crate) const fn step() -> io::Result<()> {
-    Ok(())
-}
-
-#[cfg(test)]
-pub(crate) use self::interruption::{call_after, interrupt_after, is_interrupted, step};
-
-#[cfg(test)]
-mod interruption {
-    use std::cell::{Cell, RefCell};
-    use std::io;
-
-    type Hook = Option<(u32, Box<dyn FnOnce()>)>;
-
-    thread_local! {
-        static STEPS_LEFT: Cell<Option<u32>> = const { Cell::new(None) };
-        static HOOK: RefCell<Hook> = const { RefCell::new(None) };
-    }
-
-    /// Lets every change after the next `steps` ones fail, like a crash or a full disk.
-    pub(crate) fn interrupt_after(steps: Option<u32>) {
-        STEPS_LEFT.set(steps);
-    }
-
-    pub(crate) fn is_interrupted() -> bool {
-        STEPS_LEFT.get() == Some(0)
-    }
-
-    /// Calls a function after a number of changes, as another process could act then.
-    pub(crate) fn call_after(hook: Hook) {
-        HOOK.set(hook);
-    }
-
-    pub(crate) fn step() -> io::Result<()> {
-        match HOOK.take() {
-            Some((0, hook)) => hook(),
-            Some((left, hook)) => HOOK.set(Some((left - 1, hook))),
-            None => {}
-        }
-        match STEPS_LEFT.get() {
-            None => Ok(()),
-            Some(0) => Err(io::ErrorKind::StorageFull.into()),
-            Some(left) => {
-                STEPS_LEFT.set(Some(left - 1));
-                Ok(())
-            }
-        }
-    }
 }

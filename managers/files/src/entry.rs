@@ -8,9 +8,6 @@ use std::path::Path;
 use prost::{Enumeration, Message};
 use sha2::{Digest, Sha256};
 
-/// Length of a SHA-256 digest in bytes.
-pub const DIGEST_LEN: usize = 32;
-
 /// Type of an entry.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Enumeration)]
 #[repr(i32)]

@@ -1,7 +1,7 @@
 //! The history of a group on this node: a log for each version, and the contents of its files.
 //!
-//! `NUMBER.log` has a [`VersionLog`] and the previous version of each changed file, so going back from
-//! the installed version gives any older one. `NUMBER.pack` has compressed contents, which are
+//! `NUMBER.log` has a [`VersionLog`] and the previous version of each changed file, so going back
+//! from the installed version gives any older one. `NUMBER.pack` has compressed contents, which are
 //! found by their SHA-256 and stored once. Above the limit, the oldest files are removed.
 //!
 //! A file for each content would take a block and an inode for each small file. A database file
@@ -86,6 +86,11 @@ struct Files {
     packs: BTreeMap<u64, u64>,
     /// Pack and position of each content.
     contents: BTreeMap<u128, (u64, u64)>,
+}
+
+/// The error for a version that the history does not have.
+pub(crate) fn lacks(number: u64) -> io::Error {
+    io::Error::new(ErrorKind::NotFound, format!("the history of this node lacks version {number}"))
 }
 
 fn key(digest: &[u8]) -> u128 {
@@ -226,13 +231,7 @@ impl History {
                 field.decode().map(|it| record = Some(it))
             }
         })?;
-        let missing = || {
-            io::Error::new(
-                ErrorKind::NotFound,
-                format!("the history of this node lacks version {number}"),
-            )
-        };
-        record.filter(|it| it.number == number && it.previous < number).ok_or_else(missing)
+        record.filter(|it| it.number == number && it.previous < number).ok_or_else(|| lacks(number))
     }
 
     /// The whole log of a version, if it can be read.
@@ -251,20 +250,16 @@ impl History {
         mut number: u64,
         manifest: &Manifest,
         wanted: u64,
-    ) -> Result<Manifest, String> {
+    ) -> io::Result<Manifest> {
         let mut manifest = manifest.clone();
         while number > wanted {
             let undo = |item: Item| {
                 manifest.set(item.before);
                 Ok(())
             };
-            number = self.read(number, undo).map_err(|why| why.to_string())?.previous;
+            number = self.read(number, undo)?.previous;
         }
-        if number == wanted {
-            Ok(manifest)
-        } else {
-            Err(format!("the history of this node lacks version {wanted}"))
-        }
+        if number == wanted { Ok(manifest) } else { Err(lacks(wanted)) }
     }
 
     /// Passes a content to `take` in parts. The caller checks its digest.

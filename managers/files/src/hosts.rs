@@ -37,13 +37,13 @@ pub(crate) const INVENTORY_PATH: &[u8] = b"%state%/inventory";
 
 /// Name of the group with the files of a host.
 #[must_use]
-pub fn group_of(host: &str) -> String {
+pub(crate) fn group_of(host: &str) -> String {
     format!("{GROUP}{host}")
 }
 
 /// The host whose files are in a group. `None` for the groups of the configuration.
 #[must_use]
-pub fn host_of(group: &str) -> Option<&str> {
+pub(crate) fn host_of(group: &str) -> Option<&str> {
     group.strip_prefix(GROUP)
 }
 
@@ -54,7 +54,7 @@ pub(crate) fn uses_dpkg() -> bool {
 
 /// The patterns for the files of `host` on the node `me`. `directory` is the state directory.
 #[must_use]
-pub fn rules(files: &Files, host: &str, me: &str, directory: &Path) -> Option<Rules> {
+pub(crate) fn rules(files: &Files, host: &str, me: &str, directory: &Path) -> Option<Rules> {
     let mut patterns = files.host.clone()?;
     if patterns.is_empty() {
         let paths = DEFAULT.split_whitespace();

@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::os::unix::fs::MetadataExt;
+
 use std::path::Path;
 
 use prost::Message;
@@ -14,14 +14,13 @@ use sha2::{Digest, Sha256};
 
 use crate::accounts::Access;
 use crate::disk;
-use crate::entry::{Entry, as_path};
-use crate::place::{NANOSECONDS, Stat, parents};
+use crate::entry::Entry;
+use crate::place::{NANOSECONDS, Stat};
 
 /// Changes within this time, in nanoseconds, may have the same time stamp.
 pub(crate) const TIME_STEP: i64 = NANOSECONDS;
 
-/// Tags of the records. Release 0.3 has written its digests with tag 1, and devices with tag 2.
-const DEVICES: u64 = 2;
+/// Tags of the records. The tags 1 and 2 belong to an earlier format.
 const FINGERPRINTS: u32 = 3;
 const MOUNT: u32 = 4;
 
@@ -50,21 +49,6 @@ struct Mount {
     identity: Identity,
 }
 
-/// The directories that release 0.3 has found on a device.
-#[derive(Clone, PartialEq, Eq, Message)]
-struct Device {
-    #[prost(uint64, tag = "1")]
-    device: u64,
-    #[prost(message, required, tag = "2")]
-    directories: Directories,
-}
-
-#[derive(Clone, PartialEq, Eq, Message)]
-struct Directories {
-    #[prost(bytes = "vec", repeated, tag = "1")]
-    paths: Vec<Vec<u8>>,
-}
-
 impl Index {
     /// Reads the index. Without a readable one, all files are read again.
     #[must_use]
@@ -78,23 +62,10 @@ impl Index {
             } else if tag == u64::from(MOUNT) {
                 let Mount { path, identity } = field.decode()?;
                 index.mounts.insert(path, identity);
-            } else if tag == DEVICES {
-                index.migrate(field.decode()?);
             }
             Ok(())
         });
         index
-    }
-
-    /// Marks the directories that have left their device since the last scan of release 0.3.
-    fn migrate(&mut self, Device { device, directories }: Device) {
-        for path in directories.paths {
-            let present = as_path(&path).ancestors().find_map(|path| path.metadata().ok());
-            let is_covered = parents(&path).any(|parent| self.mounts.contains_key(parent));
-            if !is_covered && present.is_some_and(|it| it.dev() != device) {
-                self.mounts.insert(path, Identity::MAX);
-            }
-        }
     }
 
     /// Writes the index if it has changed.

@@ -7,50 +7,51 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | [`rules`], [`scan`] | which files belong to a group, and their versions on this host |
-//! | [`entry`], [`manifest`] | one version of a file, and of all files of a group |
-//! | [`store`], [`backup`] | installs a version on this host, and keeps what it replaces |
-//! | [`table`], [`agent`] | the replicated state, and the next step of this node |
+//! | [`rules`], `scan` | which files belong to a group, and their versions on this host |
+//! | [`entry`], `manifest` | one version of a file, and of all files of a group |
+//! | `store`, `backup` | installs a version on this host, and keeps what it replaces |
+//! | `version`, `table`, `agent` | the replicated state, and the next step of this node |
 //! | `member`, `selection`, `notes` | the steps, the files of a push, and their results |
 //! | `lineage` | the ancestry of a version, removed files, and the merge of diverged versions |
 //! | `witness` | whether a group may change while nodes are absent |
 //! | `history` | older versions with their authors and contents |
 //! | `place`, `mounts`, `accounts`, `protected` | links, file systems, owners, host files |
-//! | [`hosts`] | copies of files that belong to one host, for its replacement |
-//! | [`transfer`] | lists and contents of files from other nodes |
-//! | [`shell`], [`control`] | the daemon, and its protocol with the command |
+//! | `hosts` | copies of files that belong to one host, for its replacement |
+//! | `transfer` | lists and contents of files from other nodes |
+//! | [`shell`], `control` | the daemon, and its protocol with the command |
 //! | [`commands`], [`csync2`] | the command `cluster-files`, and the import from csync2 |
 
 mod accounts;
-pub mod agent;
-pub mod backup;
+mod agent;
+mod backup;
 pub mod commands;
-pub mod control;
+mod control;
 pub mod csync2;
 mod disk;
 pub mod entry;
 #[doc(hidden)]
 pub mod fuzz;
 mod history;
-pub mod hosts;
+mod hosts;
 pub mod index;
+mod interruption;
 mod lineage;
-pub mod manifest;
+mod manifest;
 mod member;
 mod metadata;
 mod mounts;
 mod notes;
 mod place;
 mod protected;
-mod requests;
 pub mod rules;
-pub mod scan;
+mod scan;
 mod selection;
 pub mod shell;
 #[cfg(test)]
 mod simulation;
-pub mod store;
-pub mod table;
-pub mod transfer;
+mod store;
+mod table;
+mod transfer;
 mod unit_files;
+mod version;
 mod witness;

@@ -19,16 +19,13 @@ use std::sync::Arc;
 use prost::{Enumeration, Message};
 
 use crate::entry::Entry;
-use crate::history::{Item, VersionLog};
+
 use crate::manifest::Manifest;
 
 pub(crate) use self::merge::{Side, Successor};
 
 /// Number of versions whose ancestry and removals are remembered.
 const MAX_VERSIONS: usize = 100_000;
-
-/// Number of lower versions whose logs are tried to tell a gap in a history from its beginning.
-const MAX_GAP: u64 = 16;
 
 /// Identifies a version among all histories. The default is the empty state before the first one.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Message)]
@@ -228,41 +225,17 @@ impl Lineage {
         facts
     }
 
-    /// Derives the lineage of a version from its logs, for a state or a node of an older release.
-    /// It continues this lineage if the logs lead back to it.
-    pub(crate) fn trace(
-        &self,
-        mut number: u64,
-        manifest: &Manifest,
-        mut log: impl FnMut(u64) -> Option<(VersionLog, Vec<Item>)>,
-    ) -> Self {
-        let mut stamp = Stamp::of(number, manifest);
-        let (mut manifest, mut steps) = (manifest.clone(), Vec::new());
-        while number > 0 && stamp != self.head() {
-            let found = log(number).filter(|(record, _)| record.previous < number);
-            let mut lower = (number.saturating_sub(MAX_GAP).max(1)..number).rev();
-            if found.is_none() && lower.any(|it| log(it).is_some()) {
-                // Trimming removes the oldest logs, and a rollback in release 0.4 leaves a gap.
-                // After a rollback, a lower number is no sign of an ancestor.
-                let fields = [Field::Version, Field::Origin, Field::Gap];
-                steps.push(fields.map(|it| Fact::new(it, stamp, b"")).into());
-                number = 0;
-                break;
-            }
-            let (VersionLog { previous, .. }, items) = found.unwrap_or_default();
-            steps.push(Self::step(previous, stamp, items.iter().map(|it| &it.before.path[..])));
-            items.into_iter().for_each(|item| manifest.set(item.before));
-            (number, stamp) = (previous, Stamp::of(previous, &manifest));
-        }
-        let mut lineage = if number == 0 { Self::default() } else { self.clone() };
-        lineage.extend(steps.iter().rev().flatten());
-        lineage
+    /// The facts of a first `version` whose ancestors are unknown.
+    pub(crate) fn gap(version: Stamp) -> Vec<Fact> {
+        [Field::Version, Field::Origin, Field::Gap]
+            .map(|field| Fact::new(field, version, b""))
+            .into()
     }
 
-    /// Selects among the lineages that the logs of several nodes give for one version. A node of
-    /// release 0.4 keeps its own logs when it follows a diverged version, so they may lead to
-    /// versions that never existed. Logs that lead to a version of this lineage are right. Logs do
-    /// not show that a history is provisional, so a lineage that says so knows more.
+    /// Selects among the lineages that several nodes have for one version. One that was derived
+    /// from stored logs may lead to versions that never existed, and is right if it leads to a
+    /// version of this lineage. Logs do not show that a history is provisional, so a lineage with
+    /// that fact has precedence.
     pub(crate) fn closest(&self, traced: impl Iterator<Item = Self>) -> Self {
         let shared = |other: &Self| other.versions.intersection(&self.versions).last().copied();
         traced

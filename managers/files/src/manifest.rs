@@ -5,10 +5,9 @@
 
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Write;
+
 use std::sync::{Arc, OnceLock};
 
-use prost::Message;
 use sha2::{Digest, Sha256};
 
 use crate::entry::{Entry, Kind};
@@ -23,10 +22,10 @@ const SUM: &str = "sum-";
 /// How the digest of a version is computed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) enum Format {
-    /// SHA-256 of all entries. Every release supports it.
+    /// SHA-256 of all entries.
     #[default]
     List,
-    /// The sum of the digests of the entries, since 0.4. A change updates it without the others.
+    /// The sum of the digests of the entries. A change updates it without the others.
     Sum,
 }
 
@@ -43,7 +42,7 @@ impl Format {
 /// Entries by path. Copies share their memory, because a group can have many files, and a change
 /// copies only one chunk.
 #[derive(Clone, Debug, Default)]
-pub struct Manifest {
+pub(crate) struct Manifest {
     /// In the order of the paths. No chunk is empty.
     chunks: Vec<Arc<Vec<Arc<Entry>>>>,
     /// First and further name of each hard link.
@@ -71,7 +70,7 @@ impl Manifest {
 
     /// The version of a path, unless there is no such file.
     #[must_use]
-    pub fn get(&self, path: &[u8]) -> Option<&Entry> {
+    pub(crate) fn get(&self, path: &[u8]) -> Option<&Entry> {
         self.get_shared(path).map(|entry| &**entry)
     }
 
@@ -82,16 +81,16 @@ impl Manifest {
 
     /// The version of a path; a missing one if there is no such file.
     #[must_use]
-    pub fn version(&self, path: &[u8]) -> Entry {
+    pub(crate) fn version(&self, path: &[u8]) -> Entry {
         self.get(path).cloned().unwrap_or_else(|| Entry::missing(path, 0))
     }
 
-    /// Like [`Manifest::version`], without a copy.
+    /// The shared version of a path; a missing one if there is no such file.
     pub(crate) fn version_shared(&self, path: &[u8]) -> Arc<Entry> {
         self.get_shared(path).map_or_else(|| Arc::new(Entry::missing(path, 0)), Arc::clone)
     }
 
-    /// Like [`Manifest::version_shared`], but describes a hard link as a file with its content.
+    /// The version of a path. A hard link is described as a file with its content.
     pub(crate) fn inode(&self, path: &[u8]) -> Arc<Entry> {
         let entry = self.version_shared(path);
         match self.get(&entry.content) {
@@ -107,7 +106,7 @@ impl Manifest {
     }
 
     /// Sets the version of a path.
-    pub fn set(&mut self, entry: Entry) {
+    pub(crate) fn set(&mut self, entry: Entry) {
         self.set_shared(&Arc::new(entry));
     }
 
@@ -151,19 +150,13 @@ impl Manifest {
         }
     }
 
-    #[must_use]
-    pub fn with(mut self, changes: &[Entry]) -> Self {
-        changes.iter().for_each(|change| self.set(change.clone()));
-        self
-    }
-
-    pub(crate) fn with_shared(&self, changes: &[Arc<Entry>]) -> Self {
+    pub(crate) fn with(&self, changes: &[Arc<Entry>]) -> Self {
         let mut result = self.clone();
         changes.iter().for_each(|change| result.set_shared(change));
         result
     }
 
-    pub fn entries(&self) -> impl Iterator<Item = &Entry> {
+    pub(crate) fn entries(&self) -> impl Iterator<Item = &Entry> {
         self.shared().map(|entry| &**entry)
     }
 
@@ -205,23 +198,17 @@ impl Manifest {
     }
 
     #[must_use]
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.chunks.iter().map(|chunk| chunk.len()).sum()
     }
 
     #[must_use]
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.chunks.is_empty()
     }
 
     /// Entries of `other` that differ from this manifest, in the order of their paths. Files that
-    /// `other` does not have are [`Kind::Missing`].
-    #[must_use]
-    pub fn changes_to(&self, other: &Self) -> Vec<Entry> {
-        self.differences(other).into_iter().map(Arc::unwrap_or_clone).collect()
-    }
-
-    /// Like [`Manifest::changes_to`], without copies. Skips shared chunks.
+    /// `other` does not have are [`Kind::Missing`]. Skips shared chunks.
     pub(crate) fn differences(&self, other: &Self) -> Vec<Arc<Entry>> {
         let unshared = |own: &'_ Self, other: &Self| -> Vec<usize> {
             let shared: BTreeSet<_> = other.chunks.iter().map(Arc::as_ptr).collect();
@@ -251,11 +238,11 @@ impl Manifest {
 
     /// Digest of all entries as hexadecimal digits, without their times.
     #[must_use]
-    pub fn digest(&self) -> String {
+    pub(crate) fn digest(&self) -> String {
         let compute = || {
             let mut digest = Sha256::new();
             self.entries().for_each(|entry| entry.hash(&mut digest));
-            hex(&digest.finalize())
+            const_hex::encode(digest.finalize())
         };
         self.list.get_or_init(compute).clone()
     }
@@ -313,62 +300,20 @@ impl FromIterator<Entry> for Manifest {
     }
 }
 
-pub(crate) fn hex(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::new(), |mut text, byte| {
-        // Writing to a string cannot fail.
-        let _ = write!(text, "{byte:02x}");
-        text
-    })
-}
-
-/// The version that a node has installed. Also the format on disk.
-#[derive(Clone, PartialEq, Eq, Message)]
-pub struct Installed {
-    /// Number of the version, 0 before the first.
-    #[prost(uint64, tag = "1")]
-    pub number: u64,
-    /// All entries of the version, in the order of their paths.
-    #[prost(message, repeated, tag = "2")]
-    pub entries: Vec<Entry>,
-    /// Older versions that edits of this node are based on, where newer ones were not installed
-    /// because of the edit.
-    #[prost(message, repeated, tag = "3")]
-    pub kept: Vec<Entry>,
-}
-
-impl Installed {
-    #[must_use]
-    pub fn manifest(&self) -> Manifest {
-        self.entries.iter().cloned().collect()
-    }
-}
-
 /// The installed version, with the origin of local edits.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Base {
-    pub number: u64,
-    pub manifest: Manifest,
-    /// See [`Installed::kept`].
-    pub kept: BTreeMap<Vec<u8>, Entry>,
+pub(crate) struct Base {
+    pub(crate) number: u64,
+    pub(crate) manifest: Manifest,
+    /// Older versions that edits of this node are based on, where newer ones were not installed
+    /// because of the edit.
+    pub(crate) kept: BTreeMap<Vec<u8>, Entry>,
 }
 
 impl Base {
-    #[must_use]
-    pub fn new(installed: Installed) -> Self {
-        let Installed { number, entries, kept } = installed;
-        let kept = kept.into_iter().map(|entry| (entry.path.clone(), entry)).collect();
-        Self { number, manifest: entries.into_iter().collect(), kept }
-    }
-
-    #[must_use]
-    pub fn to_installed(&self) -> Installed {
-        let entries = self.manifest.entries().cloned().collect();
-        Installed { number: self.number, entries, kept: self.kept.values().cloned().collect() }
-    }
-
     /// The version that the file of this node is based on.
     #[must_use]
-    pub fn origin(&self, path: &[u8]) -> Entry {
+    pub(crate) fn origin(&self, path: &[u8]) -> Entry {
         self.kept.get(path).cloned().unwrap_or_else(|| self.manifest.version(path))
     }
 }
@@ -388,9 +333,12 @@ mod tests {
             [file("/a", "1"), file("/b", "1"), file("/c", "1")].into_iter().collect();
         let other: Manifest =
             [file("/a", "1"), file("/b", "2"), file("/d", "1")].into_iter().collect();
-        let changes = one.changes_to(&other);
-        assert_eq!(changes, [file("/b", "2"), Entry::missing(b"/c", 0), file("/d", "1")]);
-        assert_eq!(one.clone().with(&changes), other);
+        let changes = one.differences(&other);
+        assert_eq!(
+            changes,
+            [file("/b", "2"), Entry::missing(b"/c", 0), file("/d", "1")].map(Arc::new)
+        );
+        assert_eq!(one.with(&changes), other);
         assert_ne!(one.digest(), other.digest());
     }
 
@@ -419,18 +367,16 @@ mod tests {
             let fresh: Manifest = model.values().cloned().collect();
             assert!(manifest.entries().eq(model.values()));
             assert_eq!(manifest.digest_as(Format::Sum), fresh.digest_as(Format::Sum));
-            assert_eq!(before.clone().with(&before.changes_to(&manifest)), fresh);
+            assert_eq!(before.with(&before.differences(&manifest)), fresh);
             let below = model.keys().filter(|path| path.starts_with("/3/"));
             assert_eq!(manifest.below(b"/3").count(), below.count());
         }
     }
 
     #[test]
-    fn an_installed_version_is_stored_completely() {
+    fn a_kept_file_is_based_on_its_older_version() {
         let kept = BTreeMap::from([(b"/a".to_vec(), file("/a", "0"))]);
         let base = Base { number: 3, manifest: [file("/a", "1")].into_iter().collect(), kept };
-        let stored = base.to_installed().encode_to_vec();
-        assert_eq!(Base::new(Installed::decode(&stored[..]).unwrap()), base);
         assert_eq!(base.origin(b"/a"), file("/a", "0"));
         assert!(base.origin(b"/b").is_missing());
     }

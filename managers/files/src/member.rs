@@ -3,6 +3,7 @@
 
 pub(crate) mod actions;
 mod automatic;
+mod error;
 mod leftovers;
 mod propose;
 mod revert;
@@ -25,11 +26,13 @@ use crate::manifest::Format;
 use crate::notes::Note;
 use crate::selection::is_named;
 use crate::store::{Changed, Contest, FetchError, Kept, Mode, Refusal, Source, Store, Update};
-use crate::table::{self, Replaces, Table, Version};
-use crate::transfer::client::{Peer, Peers};
+use crate::table::{self, Replaces, Table};
+use crate::transfer::client::{Peer, PeerError, Peers};
 use crate::transfer::export::{Export, Proposal};
 use crate::transfer::{Details, Unreadable};
+use crate::version::Version;
 
+pub(crate) use self::error::MemberError;
 pub(crate) use self::propose::{Plan, Request};
 
 /// Number of ids in [`Export::recent`].
@@ -40,7 +43,7 @@ pub(crate) struct Network<'a> {
     pub(crate) me: u32,
     pub(crate) group: &'a str,
     pub(crate) table: &'a Table,
-    pub(crate) connect: &'a dyn Fn(u32) -> Result<Peer, String>,
+    pub(crate) connect: &'a dyn Fn(u32) -> Result<Peer, PeerError>,
     /// Whether the change with this id has ended.
     pub(crate) has_ended: &'a dyn Fn(&str) -> bool,
 }
@@ -75,10 +78,10 @@ impl Roles {
         applies.then_some(Contest { rule, order })
     }
 
-    fn check_sender(&self, node: u32) -> Result<(), String> {
+    fn check_sender(&self, node: u32) -> Result<(), MemberError> {
         let name = self.name(node);
         if self.policy.receive_only.iter().any(|it| it == name) {
-            return Err(format!("{name} only receives the files of this group (receive_only)"));
+            return Err(MemberError::ReceiveOnly { node: name.to_owned() });
         }
         Ok(())
     }
@@ -139,7 +142,7 @@ impl Member {
             unreadable: Arc::new(unreadable.collect()),
             change: self.proposal.clone(),
             history: Some(Arc::clone(store.history())),
-            lineage: Some(Arc::clone(store.lineage())),
+            lineage: Arc::clone(store.lineage()),
             backups: Some(store.backups().clone()),
         }
     }
@@ -205,10 +208,13 @@ impl Member {
         let result = match next {
             Next::Prepare { change, replace } => {
                 self.failure = None;
-                return self.prepare(change, *replace, network).err().map(Into::into);
+                return self
+                    .prepare(change, *replace, network)
+                    .err()
+                    .map(|why| Refusal::from(why).into());
             }
             Next::Commit => self.commit(),
-            Next::Discard => self.store.discard().map_err(|why| why.to_string()),
+            Next::Discard => self.store.discard().map_err(MemberError::from),
             Next::Update { version, sources } => self.update(version, sources, network),
             Next::Nothing => self.repair(network),
             Next::Confirm(_) | Next::WaitFor(_) => return None,
@@ -217,9 +223,9 @@ impl Member {
         None
     }
 
-    fn commit(&mut self) -> Result<(), String> {
+    fn commit(&mut self) -> Result<(), MemberError> {
         let id = self.store.prepared().map(|it| it.id);
-        self.store.commit().map_err(|why| why.to_string())?;
+        self.store.commit()?;
         let recent = Arc::make_mut(&mut self.recent);
         id.into_iter().for_each(|id| recent.push_front(id));
         recent.truncate(MAX_RECENT);
@@ -241,10 +247,10 @@ impl Member {
         change: &table::Change,
         replace: bool,
         network: &Network<'_>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), MemberError> {
         self.roles.check_sender(change.source)?;
         let own = self.proposal.as_ref().filter(|it| it.details.record.id == change.id);
-        let (entries, mut details) = match own {
+        let (entries, details) = match own {
             Some(own) => (own.entries.clone(), own.details.clone()),
             None => {
                 (network.connect)(change.proposer)?.proposal(&change.id, |it| self.share(it))?
@@ -253,13 +259,9 @@ impl Member {
         let (result, format) = (&change.result, Format::of(&change.result.digest));
         let base = self.store.base();
         if result.number != base.number + 1
-            || base.manifest.with_shared(&entries).digest_as(format) != result.digest
+            || base.manifest.with(&entries).digest_as(format) != result.digest
         {
-            return Err("the nodes disagree on the present version: try again".to_owned().into());
-        }
-        if details.record.id.is_empty() {
-            details.record.node = self.roles.name(change.proposer).to_owned();
-            details.record.time = jiff::Timestamp::now().as_second();
+            return Err(MemberError::WrongBase);
         }
         self.save_edits(change, &entries, network)?;
         let contest = self.roles.contest(&details, change.source, network.me);
@@ -283,7 +285,8 @@ impl Member {
         };
         let peer = if update.is_own { None } else { Some((network.connect)(change.source)?) };
         let mut source = Cancellable { peer, has_ended: &|| (network.has_ended)(&change.id) };
-        self.store.prepare_update(update, &mut source).map(drop)
+        self.store.prepare(update, &mut source)?;
+        Ok(())
     }
 
     /// Copies the edited files that a change replaces on other nodes into the backups of this one.
@@ -293,7 +296,7 @@ impl Member {
         change: &table::Change,
         entries: &[Arc<Entry>],
         network: &Network<'_>,
-    ) -> Result<(), String> {
+    ) -> Result<(), MemberError> {
         let is_replaced = |edit: &Entry| {
             let index = entries.binary_search_by(|it| it.path.cmp(&edit.path));
             edit.kind() == Kind::File && index.is_ok_and(|it| entries[it].content != edit.content)
@@ -311,7 +314,7 @@ impl Member {
                 let mut write = |file: &mut File| {
                     crate::store::fetch(edit, Path::new(""), file, &mut peer).map_err(|why| {
                         has_changed = matches!(why, FetchError::Changed(_));
-                        io::Error::other(why.into_text())
+                        io::Error::other(why)
                     })
                 };
                 if self.store.scope().includes(&path) {
@@ -322,13 +325,11 @@ impl Member {
                         &mut write,
                     );
                     // The node of a newer edit keeps that itself.
-                    saved.or_else(|why| {
-                        if has_changed {
-                            Ok(())
-                        } else {
-                            Err(format!("no backup of {}: {why}", display(&path)))
-                        }
-                    })?;
+                    if let Err(source) = saved
+                        && !has_changed
+                    {
+                        return Err(MemberError::NoBackup { file: display(&path), source });
+                    }
                 }
             }
         }
@@ -336,7 +337,7 @@ impl Member {
     }
 
     /// Installs pending files.
-    fn repair(&mut self, network: &Network<'_>) -> Result<(), String> {
+    fn repair(&mut self, network: &Network<'_>) -> Result<(), MemberError> {
         let pending = self
             .store
             .kept()
@@ -352,7 +353,7 @@ impl Member {
         &mut self,
         files: &[Vec<u8>],
         network: &Network<'_>,
-    ) -> Result<Adopted, String> {
+    ) -> Result<Adopted, MemberError> {
         let (scope, manifest) = (self.store.scope(), &self.store.base().manifest);
         let removed = self.store.lineage().removed(manifest);
         let removed = removed.filter(|path| scope.includes(&scope.local(path)));
@@ -367,22 +368,19 @@ impl Member {
         entries: Vec<Arc<Entry>>,
         mode: Mode,
         network: &Network<'_>,
-    ) -> Result<Adopted, String> {
+    ) -> Result<Adopted, MemberError> {
         if entries.is_empty() {
             return Ok(Adopted::default());
         } else if self.store.prepared().is_some() {
-            return Err("another change is being installed: try again in a minute".to_owned());
+            return Err(MemberError::Busy);
         }
         let Version { number, digest, .. } = self.store.installed();
         let id = format!("again{}", jiff::Timestamp::now().as_nanosecond());
         let update =
             Update::new(VersionLog { id, number, ..VersionLog::default() }, entries, mode, &digest);
-        let unavailable = self
-            .store
-            .prepare_update(update, &mut network.others())
-            .map_err(|refusal| refusal.why)?;
+        let unavailable = self.store.prepare(update, &mut network.others())?;
         let files = self.store.replaced().len();
-        self.store.commit().map_err(|why| why.to_string())?;
+        self.store.commit()?;
         let unavailable =
             unavailable.into_iter().map(|(path, why)| (self.store.display(&path), why));
         Ok(Adopted { files, unavailable: unavailable.collect() })

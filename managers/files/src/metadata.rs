@@ -153,7 +153,7 @@ pub(crate) fn restore_time(file: &File, entry: &Entry) -> io::Result<()> {
 
 /// Creates a symbolic link with its owner and time.
 pub(crate) fn create_link(place: &Place, entry: &Entry, access: &Access) -> io::Result<()> {
-    disk::step()?;
+    crate::interruption::step()?;
     let (directory, name, flags) = (&place.directory, &place.name[..], AtFlags::SYMLINK_NOFOLLOW);
     symlinkat(&entry.content[..], directory, name)?;
     let (user, group) = (Uid::from_raw(access.uid), Gid::from_raw(access.gid));

@@ -126,21 +126,21 @@ impl Place {
 
     /// Creates a file that only its owner can read.
     pub(crate) fn create(&self) -> io::Result<File> {
-        crate::disk::step()?;
+        crate::interruption::step()?;
         let flags = OFlags::RDWR | OFlags::CREATE | OFlags::EXCL | OFlags::CLOEXEC;
         Ok(openat(&self.directory, &self.name[..], flags, Mode::RUSR | Mode::WUSR)?.into())
     }
 
     /// Creates a directory that only its owner can enter.
     pub(crate) fn create_directory(&self) -> io::Result<File> {
-        crate::disk::step()?;
+        crate::interruption::step()?;
         rustix::fs::mkdirat(&self.directory, &self.name[..], Mode::RWXU)?;
         self.open()
     }
 
     /// Removes a file or an empty directory. Succeeds if there is none.
     pub(crate) fn remove(&self) -> io::Result<()> {
-        crate::disk::step()?;
+        crate::interruption::step()?;
         let unlink = |flags| rustix::fs::unlinkat(&self.directory, &self.name[..], flags);
         match unlink(AtFlags::empty()) {
             Err(Errno::ISDIR) => Ok(unlink(AtFlags::REMOVEDIR)?),
@@ -151,13 +151,13 @@ impl Place {
 
     /// Gives this file a further name.
     pub(crate) fn link(&self, to: &Self) -> io::Result<()> {
-        crate::disk::step()?;
+        crate::interruption::step()?;
         let (from, name) = (&self.name[..], &to.name[..]);
         Ok(rustix::fs::linkat(&self.directory, from, &to.directory, name, AtFlags::empty())?)
     }
 
     pub(crate) fn rename(&self, to: &Self, flags: rustix::fs::RenameFlags) -> io::Result<()> {
-        crate::disk::step()?;
+        crate::interruption::step()?;
         let (from, name) = (&self.name[..], &to.name[..]);
         Ok(rustix::fs::renameat_with(&self.directory, from, &to.directory, name, flags)?)
     }

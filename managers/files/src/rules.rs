@@ -19,8 +19,7 @@ use fast_glob::glob_match;
 
 use self::fnmatch::Fnmatch;
 
-/// Marks a pattern with the syntax of csync2. Releases before 0.4 reject it as an unknown prefix,
-/// so no node reads such a pattern in another way.
+/// Marks a pattern with the syntax of csync2.
 pub(crate) const CSYNC2: &str = "%csync2%";
 
 /// Prefix of the names of temporary files, which belong to no group.

@@ -13,9 +13,8 @@ use std::{fs, io};
 
 use runtime::planted;
 
-use crate::accounts::Accounts;
 use crate::entry::{Entry, Kind, as_path};
-use crate::index::{Identity, Index};
+use crate::index::Identity;
 use crate::manifest::{Base, Manifest};
 use crate::mounts::{self, Mounts};
 use crate::place::{Place, Stat, Tree, join, names, optional, parents, split};
@@ -26,20 +25,15 @@ pub(crate) use self::reader::Reader;
 
 /// The files of a group on this host.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Scan {
-    pub manifest: Manifest,
+pub(crate) struct Scan {
+    pub(crate) manifest: Manifest,
     /// Paths that could not be read, with the reason. The state of files below them is unknown.
-    pub unknown: BTreeMap<Vec<u8>, String>,
+    pub(crate) unknown: BTreeMap<Vec<u8>, String>,
 }
 
 impl Scan {
     /// Versions of this host that differ from the installed one. Unknown files do not.
-    #[must_use]
-    pub fn edits(&self, base: &Base, rules: &Rules) -> Vec<Entry> {
-        self.edits_shared(base, rules).into_iter().map(Arc::unwrap_or_clone).collect()
-    }
-
-    pub(crate) fn edits_shared(&self, base: &Base, rules: &Rules) -> Vec<Arc<Entry>> {
+    pub(crate) fn edits(&self, base: &Base, rules: &Rules) -> Vec<Arc<Entry>> {
         let mut edits = base.manifest.differences(&self.manifest);
         edits.retain(|entry| self.reason(&entry.path).is_none());
         for edit in edits.iter_mut().filter(|edit| edit.is_missing()) {
@@ -50,7 +44,7 @@ impl Scan {
 
     /// Why the state of a file is unknown; `None` if it could be read, or is missing.
     #[must_use]
-    pub fn reason(&self, path: &[u8]) -> Option<&str> {
+    pub(crate) fn reason(&self, path: &[u8]) -> Option<&str> {
         self.unknown.first_key_value()?;
         let mut paths = std::iter::once(path).chain(parents(path));
         paths.find_map(|path| self.unknown.get(path)).map(String::as_str)
@@ -61,15 +55,6 @@ impl Scan {
 fn removal_time(path: &[u8]) -> i64 {
     let parent = parents(path).find_map(|parent| fs::metadata(as_path(parent)).ok());
     parent.map_or(0, |parent| parent.mtime())
-}
-
-/// Scans all files of a group. The result shares the entries of unchanged files with `known`.
-#[must_use]
-pub fn scan(rules: &Rules, index: &mut Index, known: &Manifest) -> Scan {
-    let (scope, mut result) = (Scope::new(rules.clone(), Protected::default()), Scan::default());
-    let reader = Reader::new(index, Accounts::default());
-    Scanner::new(&scope, reader, known, &mut result, &mut Found::default()).all(false);
-    result
 }
 
 /// Which files of this host belong to a group.
@@ -186,7 +171,7 @@ impl<'a> Scanner<'a> {
         let changes = self.known.differences(&self.result.manifest);
         // Shared chunks make later comparisons quick.
         if changes.len() < self.known.len() {
-            self.result.manifest = self.known.with_shared(&changes);
+            self.result.manifest = self.known.with(&changes);
         }
         self.check_mounts(is_changing);
         self.check_links();

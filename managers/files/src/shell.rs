@@ -6,6 +6,7 @@ mod affected;
 mod automatic;
 mod config;
 mod context;
+mod error;
 mod history;
 mod inventory;
 mod push;
@@ -42,12 +43,12 @@ use self::save::Save;
 use self::watch::Watch;
 use self::worker::{Done, Finished, Handle, Job, Published};
 use crate::agent::{self, Local, Next};
+use crate::control::{Reply, Request};
 use crate::entry::display;
 use crate::hosts;
 use crate::member::Plan;
-use crate::notes::{Message, Note, Replicated};
-use crate::requests::{Reply, Request};
-use crate::table::{Command, Refusal, Report, Table};
+use crate::notes::Note;
+use crate::table::{Command, Message, Refusal, Report, Table};
 use crate::transfer::export::Provider;
 use crate::witness::Need;
 
@@ -85,9 +86,9 @@ struct Manager {
     server: Server,
     /// State of this node, for the others.
     report: Report,
-    replica: ReplicaHandle<Replicated>,
+    replica: ReplicaHandle<Table>,
     /// The newest state, for the tasks that serve users.
-    states: channel::Sender<State<Replicated>>,
+    states: channel::Sender<State<Table>>,
     /// The groups of this node, for other programs.
     summaries: channel::Sender<Reply>,
     outbox: Outbox<Message>,
@@ -139,9 +140,9 @@ struct Group {
 enum Event {
     Done(Done),
     Proposal(ProposalUpdate),
-    Saved(Result<(), String>),
+    Saved(Result<(), Reply>),
     /// An automatic push of a group has ended.
-    Pushed(String, Result<Box<Plan>, String>),
+    Pushed(String, Result<Box<Plan>, Reply>),
     /// The files of a group have to be scanned.
     Scan(String),
     /// A push of a group begins or ends to wait for the witness.
@@ -206,8 +207,8 @@ impl Manager {
         }
     }
 
-    async fn on_state(&mut self, state: State<Replicated>) -> Result<(), Error> {
-        let has_changed = self.outbox.on_view(state.shared.0.present());
+    async fn on_state(&mut self, state: State<Table>) -> Result<(), Error> {
+        let has_changed = self.outbox.on_view(state.shared.present());
         self.states.send_replace(state);
         if has_changed { self.look().await } else { Ok(()) }
     }
@@ -298,7 +299,7 @@ impl Manager {
             self.witness.request(Vec::new());
             return;
         }
-        let table = &state.shared.0;
+        let table = &state.shared;
         self.summarize(table);
         self.record(table);
         self.step_witness(table);

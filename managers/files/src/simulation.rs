@@ -32,17 +32,17 @@ use self::variants::Variant;
 use crate::accounts::Class;
 use crate::agent::{Next, awaited, next_among, refusal, to_record};
 use crate::backup::Backups;
-use crate::disk::{call_after, interrupt_after, is_interrupted};
 use crate::entry::{Entry, Kind};
-use crate::manifest::hex;
+use crate::interruption::{call_after, interrupt_after, is_interrupted};
 use crate::member::{Member, Network, Plan, Request, Roles};
-use crate::notes::{Message, Replicated};
 use crate::place::Tree;
 use crate::protected::Protected;
 use crate::rules::Rules;
 use crate::store::{Changed, Options, Store};
-use crate::table::{Command, Report, Version};
+use crate::table::{Command, Message, Report, Table};
+use crate::transfer::client::PeerError;
 use crate::transfer::export::{Export, direct};
+use crate::version::Version;
 
 const GROUP: &str = "etc";
 const NODES: u32 = 3;
@@ -65,7 +65,7 @@ fn content_of(entry: &Entry) -> String {
         Kind::Missing => String::new(),
         Kind::Directory => "directory".to_owned(),
         Kind::Symlink => format!("link {}", str::from_utf8(&entry.content).unwrap()),
-        Kind::File | Kind::Hardlink => hex(&entry.content),
+        Kind::File | Kind::Hardlink => const_hex::encode(&entry.content),
     }
 }
 
@@ -87,7 +87,7 @@ struct World {
     nodes: [Node; 3],
     /// Nodes in the quorate partition, and their state.
     members: BTreeSet<u32>,
-    table: Option<Replicated>,
+    table: Option<Table>,
     /// Ids of the changes that may replace edits.
     forced: BTreeSet<String>,
     /// Number of pushes that were checked.
@@ -131,7 +131,7 @@ impl World {
         [Class::User, Class::Group].into_iter().for_each(|it| options.accounts.add(it, &names));
         let (backups, directory) =
             (Backups { directory: host.backups(), generations: 20 }, host.root.join("state/etc"));
-        let mut store = Store::open_with(&directory, rules, backups, options).unwrap();
+        let mut store = Store::open(&directory, rules, backups, options).unwrap();
         store.rescan();
         self.nodes[host.id].may_act = true;
         let nodes = (0..NODES).map(|id| (id, id.to_string())).collect();
@@ -147,7 +147,7 @@ impl World {
         // The state is lost if none of the members has it.
         let has_state = self.members.intersection(&members).next().is_some();
         let mut table = self.table.take().filter(|_| has_state).unwrap_or_default();
-        table.on_view(members.iter().map(|id| (*id, announce(1, Replicated::RULES))));
+        table.on_view(members.iter().map(|id| (*id, announce(1, Table::RULES))));
         let quorum = if self.variant.diverges() { 1 } else { 2 };
         (self.members, self.table) =
             if members.len() < quorum { Default::default() } else { (members, Some(table)) };
@@ -180,8 +180,8 @@ impl World {
         let export = |node: &u32| Some((*node, self.nodes[index(*node)].member.as_ref()?.export()));
         let exports: BTreeMap<u32, Export> = self.members.iter().filter_map(export).collect();
         let connect =
-            |node| exports.get(&node).cloned().map(direct::connect).ok_or("away".to_owned());
-        let table = &self.table.as_ref().unwrap().0;
+            |node| exports.get(&node).cloned().map(direct::connect).ok_or(PeerError::Left);
+        let table = self.table.as_ref().unwrap();
         let network = Network { me, group: GROUP, table, connect: &connect, has_ended: &|_| false };
         work(self.nodes[index(me)].member.as_mut().unwrap(), &network)
     }
@@ -192,7 +192,7 @@ impl World {
             return;
         };
         let (group, installed) = (
-            table.0.group(GROUP),
+            table.group(GROUP),
             self.nodes[index(node)].member.as_ref().unwrap().store.installed(),
         );
         let is_ready =
@@ -235,7 +235,7 @@ impl World {
             return;
         }
         self.send(node, plan.command(GROUP, node, &request));
-        if self.table.as_ref().unwrap().0.group(GROUP).is_some_and(|it| it.change.is_some()) {
+        if self.table.as_ref().unwrap().group(GROUP).is_some_and(|it| it.change.is_some()) {
             self.expect(node, &request, &plan);
         }
     }
@@ -246,7 +246,7 @@ impl World {
             &self.nodes[index(node)].member.as_ref().unwrap().store.base().manifest,
             &plan.proposal.entries,
         );
-        let (result, users) = (base.with_shared(entries), &mut *self.users.borrow_mut());
+        let (result, users) = (base.with(entries), &mut *self.users.borrow_mut());
         let has_files =
             |it: &crate::manifest::Manifest| it.entries().any(|it| it.kind() != Kind::Directory);
         assert!(
@@ -328,17 +328,17 @@ impl World {
         let (local, mut note) = (member.local(), member.note(0));
         let installed = BTreeMap::from([(GROUP.to_owned(), local.installed.clone())]);
         let mut report = Report { installed, agreed: agreed.clone(), ..Report::default() };
-        *agreed = to_record(&table.0, &report);
+        *agreed = to_record(table, &report);
         report.agreed.clone_from(agreed);
         table.on_command(node, Message::Command(Command::Report(report)));
-        note.awaited = awaited(&table.0, GROUP, node, &local);
-        note.ballot = self.witness.as_mut().map(|it| it.step(&table.0, node, &mut self.random));
+        note.awaited = awaited(table, GROUP, node, &local);
+        note.ballot = self.witness.as_mut().map(|it| it.step(table, node, &mut self.random));
         table.on_command(node, Message::Notes([(GROUP.to_owned(), note.clone())].into()));
-        if let Some((id, refusal)) = refusal(&table.0, GROUP, node, &local) {
+        if let Some((id, refusal)) = refusal(table, GROUP, node, &local) {
             let command = Command::Refuse { group: GROUP.to_owned(), id, refusal };
             table.on_command(node, Message::Command(command));
         }
-        match next_among(&[0, 1, 2], &table.0, GROUP, node, &local) {
+        match next_among(&[0, 1, 2], table, GROUP, node, &local) {
             Next::Confirm(id) => self.send(node, Command::Prepared { group: GROUP.to_owned(), id }),
             Next::WaitFor(_) => {}
             Next::Nothing

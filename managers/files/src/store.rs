@@ -15,20 +15,22 @@ mod compare;
 pub(crate) mod fuzz;
 mod hold;
 mod journal;
+pub(crate) mod migrate;
 mod prepare;
 mod stage;
 mod state;
+mod update;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
 use prost::Message;
 use runtime::planted;
 use sha2::{Digest, Sha256};
+use thiserror::Error;
 
 use self::journal::Journal;
 use self::state::State;
@@ -39,16 +41,14 @@ use crate::entry::{Entry, display};
 use crate::history::History;
 use crate::index::Index;
 use crate::lineage::{Lineage, Side};
-use crate::manifest::{Base, hex};
+use crate::manifest::Base;
 use crate::protected::Protected;
 use crate::rules::{Rules, TEMPORARY, is_below};
 use crate::scan::{Found, Reader, Scan, Scanner, Scope};
-use crate::table::Version;
+use crate::version::Version;
 
-pub(crate) use self::compare::Contest;
-pub(crate) use self::prepare::Update;
-pub use self::prepare::{Change, Mode, Refusal};
 pub(crate) use self::stage::fetch;
+pub(crate) use self::update::{Contest, Mode, Refusal, Update};
 
 /// Files in the directory of a group.
 const INDEX: &str = "index";
@@ -58,7 +58,7 @@ const CHANGED: &str = "changed";
 pub(crate) const MAX_PATHS: usize = 1000;
 
 /// Provides the contents of files, for example from another node.
-pub trait Source {
+pub(crate) trait Source {
     /// Writes the content of `entry` to the empty file `target`. `old` is the present file of this
     /// host, which may have most of it. The caller checks the content.
     ///
@@ -84,21 +84,14 @@ pub trait Source {
 }
 
 /// Why a content is not available, for the user.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub enum FetchError {
+#[derive(Clone, PartialEq, Eq, Debug, Error)]
+pub(crate) enum FetchError {
     /// The origin has another version of this file.
+    #[error("{0}")]
     Changed(String),
     /// The connection or a disk has failed, which concerns all files.
+    #[error("{0}")]
     Failed(String),
-}
-
-impl FetchError {
-    #[must_use]
-    pub fn into_text(self) -> String {
-        match self {
-            Self::Changed(why) | Self::Failed(why) => why,
-        }
-    }
 }
 
 impl From<io::Error> for FetchError {
@@ -129,14 +122,12 @@ pub(crate) struct Options {
 
 /// The files of a group on this host.
 #[derive(Debug)]
-pub struct Store {
+pub(crate) struct Store {
     /// Directory for the state of this group.
     directory: PathBuf,
     /// Beginning of the names of the temporary files of this store.
     tag: String,
     scope: Arc<Scope>,
-    /// The rules of the scope. A `const fn` cannot read them through the `Arc`.
-    rules: Rules,
     backups: Backups,
     options: Options,
     state: State,
@@ -144,8 +135,8 @@ pub struct Store {
     index: Index,
     scan: Scan,
     found: Found,
-    /// Duration of the last scan of all files; `None` before the first with these patterns.
-    scan_time: Option<Duration>,
+    /// All files were scanned with the present patterns.
+    is_scanned: bool,
     journal: Option<Journal>,
     changed: Changed,
     /// For files that were kept since the start: the version that they have missed, and why.
@@ -154,18 +145,18 @@ pub struct Store {
 
 /// Files with pending actions, as local paths. Also the format on disk.
 #[derive(Clone, PartialEq, Eq, Message)]
-pub struct Changed {
+pub(crate) struct Changed {
     /// Files that were installed or removed on this host.
     #[prost(bytes = "vec", repeated, tag = "1")]
-    pub installed: Vec<Vec<u8>>,
+    pub(crate) installed: Vec<Vec<u8>>,
     /// Files of this host that were distributed to the others.
     #[prost(bytes = "vec", repeated, tag = "2")]
-    pub distributed: Vec<Vec<u8>>,
+    pub(crate) distributed: Vec<Vec<u8>>,
 }
 
 impl Changed {
     #[must_use]
-    pub const fn is_empty(&self) -> bool {
+    pub(crate) const fn is_empty(&self) -> bool {
         self.installed.is_empty() && self.distributed.is_empty()
     }
 }
@@ -186,11 +177,7 @@ impl Store {
     ///
     /// # Errors
     /// The directory cannot be used, or its state is damaged.
-    pub fn open(directory: &Path, rules: Rules, backups: Backups) -> io::Result<Self> {
-        Self::open_with(directory, rules, backups, Options::default())
-    }
-
-    pub(crate) fn open_with(
+    pub(crate) fn open(
         directory: &Path,
         rules: Rules,
         backups: Backups,
@@ -210,12 +197,11 @@ impl Store {
         };
         let changed = crate::place::optional(fs::read(directory.join(CHANGED)))?;
         let changed = Changed::decode(&changed.unwrap_or_default()[..]);
-        let tag = hex(&Sha256::digest(directory.as_os_str().as_encoded_bytes())[..4]);
+        let tag = const_hex::encode(&Sha256::digest(directory.as_os_str().as_encoded_bytes())[..4]);
         let mut store = Self {
             directory: directory.to_owned(),
             tag: format!("{TEMPORARY}{tag}"),
-            scope: Arc::new(Scope::new(rules.clone(), options.protected.clone())),
-            rules,
+            scope: Arc::new(Scope::new(rules, options.protected.clone())),
             backups,
             state: State::load(directory).map_err(damaged)?,
             history: Arc::new(History::open(directory.join("history"), options.history_size)),
@@ -223,26 +209,20 @@ impl Store {
             index: Index::load(&directory.join(INDEX)),
             scan: Scan::default(),
             found: Found::default(),
-            scan_time: None,
+            is_scanned: false,
             journal: None,
             changed: changed.map_err(|why| damaged(why.into()))?,
             missed: BTreeMap::new(),
         };
-        store.state.trace(&store.history);
-        store.recover().map_err(damaged)?;
+        store.migrate().and_then(|()| store.recover()).map_err(damaged)?;
         Ok(store)
     }
 
     /// Uses other patterns from now on.
-    pub fn set_rules(&mut self, rules: Rules, backups: Backups) {
-        self.configure(rules, backups, self.options.clone());
-    }
-
     pub(crate) fn configure(&mut self, rules: Rules, backups: Backups, options: Options) {
-        self.scope = Arc::new(Scope::new(rules.clone(), options.protected.clone()));
-        self.rules = rules;
+        self.scope = Arc::new(Scope::new(rules, options.protected.clone()));
         self.history.set_limit(options.history_size);
-        (self.backups, self.options, self.scan_time) = (backups, options, None);
+        (self.backups, self.options, self.is_scanned) = (backups, options, false);
     }
 
     fn scanner(&mut self) -> Scanner<'_> {
@@ -252,20 +232,19 @@ impl Store {
     }
 
     /// Searches for changed files.
-    pub fn rescan(&mut self) -> &Scan {
-        let began = Instant::now();
+    pub(crate) fn rescan(&mut self) -> &Scan {
         let is_changing = self.journal.is_some();
         self.scanner().all(is_changing);
         // Without the index, files are read again. An installation needs its mounts, and retries.
         let _ = self.index.store_changes(&self.directory.join(INDEX));
-        self.scan_time = Some(began.elapsed());
+        self.is_scanned = true;
         self.after_scan();
         &self.scan
     }
 
     /// Searches for changed files at and below these local paths.
     pub(crate) fn rescan_paths(&mut self, paths: &[Vec<u8>]) {
-        let is_possible = self.scan_time.is_some() && paths.len() <= MAX_PATHS;
+        let is_possible = self.is_scanned && paths.len() <= MAX_PATHS;
         let mut scanner = self.scanner();
         let mut last: Option<&[u8]> = None;
         let is_done = is_possible
@@ -306,25 +285,14 @@ impl Store {
         self.remove_abandoned();
     }
 
-    /// Duration of the last [`Store::rescan`].
-    #[must_use]
-    pub const fn scan_time(&self) -> Duration {
-        if let Some(time) = self.scan_time { time } else { Duration::ZERO }
-    }
-
     pub(crate) const fn is_scanned(&self) -> bool {
-        self.scan_time.is_some()
+        self.is_scanned
     }
 
     /// The result of the last [`Store::rescan`].
     #[must_use]
-    pub const fn scan(&self) -> &Scan {
+    pub(crate) const fn scan(&self) -> &Scan {
         &self.scan
-    }
-
-    #[must_use]
-    pub const fn rules(&self) -> &Rules {
-        &self.rules
     }
 
     pub(crate) const fn scope(&self) -> &Arc<Scope> {
@@ -370,29 +338,24 @@ impl Store {
 
     /// Where this host keeps replaced files.
     #[must_use]
-    pub const fn backups(&self) -> &Backups {
+    pub(crate) const fn backups(&self) -> &Backups {
         &self.backups
     }
 
     /// The installed version with its files.
     #[must_use]
-    pub const fn base(&self) -> &Base {
+    pub(crate) const fn base(&self) -> &Base {
         &self.state.base
     }
 
     /// Files of this host that differ from the installed version, as of the last scan.
-    #[must_use]
-    pub fn edits(&self) -> Vec<Entry> {
-        self.scan.edits(self.base(), self.rules())
-    }
-
-    /// Like [`Store::edits`], without pending files.
+    /// Pending files are not among them.
     pub(crate) fn user_edits(&self) -> Vec<Arc<Entry>> {
         if !self.is_scanned() {
             return Vec::new();
         }
         let (mut edits, mut accounts) =
-            (self.scan.edits_shared(self.base(), self.rules()), self.accounts());
+            (self.scan.edits(self.base(), &self.scope.rules), self.accounts());
         edits.retain(|edit| {
             let origin = self.base().kept.get(&edit.path);
             origin.is_none_or(|it| !accounts.is_same(it, edit)) || planted!(PendingIsEdit)
@@ -417,18 +380,12 @@ impl Store {
         })
     }
 
-    /// Directories where files of the group are or can be created, as of the last scan.
-    #[must_use]
-    pub fn directories(&self) -> BTreeSet<Vec<u8>> {
-        self.found.directories.clone()
-    }
-
     /// Gives the files of this host precedence: a push from here may replace versions that this
     /// host has never had.
     ///
     /// # Errors
     /// The state cannot be stored.
-    pub fn forget_kept(&mut self) -> io::Result<()> {
+    pub(crate) fn forget_kept(&mut self) -> io::Result<()> {
         self.state.settle(&self.base().kept.keys().cloned().collect::<Vec<_>>())
     }
 
@@ -473,14 +430,14 @@ impl Store {
 
     /// Files that [`Store::commit`] will replace, create or remove.
     #[must_use]
-    pub fn replaced(&self) -> BTreeSet<Vec<u8>> {
+    pub(crate) fn replaced(&self) -> BTreeSet<Vec<u8>> {
         let steps = self.journal.iter().flat_map(|journal| &journal.steps);
         steps.map(|step| step.entry.path.clone()).collect()
     }
 
     /// The change that is prepared here.
     #[must_use]
-    pub fn prepared(&self) -> Option<Prepared> {
+    pub(crate) fn prepared(&self) -> Option<Prepared> {
         let Journal { head, has_begun, .. } = self.journal.as_ref()?;
         let version = Version { number: head.number, digest: head.digest.clone(), term: 0 };
         Some(Prepared { id: head.id.clone(), version, has_begun: *has_begun })
@@ -488,7 +445,7 @@ impl Store {
 
     /// The version that is installed here.
     #[must_use]
-    pub fn installed(&self) -> Version {
+    pub(crate) fn installed(&self) -> Version {
         let State { base, format, .. } = &self.state;
         match base.number {
             0 => Version::default(),

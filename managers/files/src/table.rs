@@ -14,44 +14,25 @@
 //! The present daemons need not be a majority: the quorum is that of the cluster. So the agreed
 //! version is only the one that the nodes have to catch up with, and may be older than that of a
 //! node that joins, or have diverged from it. That node reports its own version in the present term
-//! if it is higher, and merges the two otherwise: see [`agent`](crate::agent). These are ordinary
-//! reports, so nodes of older releases follow.
+//! if it is higher, and merges the two otherwise: see [`agent`](crate::agent).
 //!
 //! The contents and the lists of files are not in this state: nodes get them from each other, see
 //! [`transfer`](crate::transfer).
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use runtime::planted;
 use runtime::replica::Shared;
 use serde::{Deserialize, Serialize};
 
-use crate::notes::Notes;
-
-/// An agreed version of a group.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Default, Serialize, Deserialize)]
-pub struct Version {
-    /// Number of restarts of the whole cluster before this version was agreed on, or confirmed.
-    #[serde(default)]
-    pub term: u64,
-    /// Incremented with every change; 0 before the first.
-    pub number: u64,
-    /// Digest of the list of files.
-    pub digest: String,
-}
-
-impl Version {
-    /// Whether two versions have the same files, whatever their terms.
-    #[must_use]
-    pub fn has_same_files(&self, other: &Self) -> bool {
-        (self.number, &self.digest) == (other.number, &other.digest)
-    }
-}
+use crate::notes::{Note, Notes, Progress};
+use crate::version::Version;
 
 /// The replicated state.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Table {
+pub(crate) struct Table {
     /// Present nodes. `None` until the node has reported.
     nodes: BTreeMap<u32, Option<Report>>,
     groups: BTreeMap<String, Group>,
@@ -59,55 +40,52 @@ pub struct Table {
     term: u64,
     /// Results and problems of the nodes. No decision depends on them.
     pub(crate) notes: BTreeMap<u32, Notes>,
-    /// A present node has release 0.3, which sends no notes.
-    #[serde(skip)]
-    pub(crate) is_mixed: bool,
 }
 
 /// State that a node sends when it joins, and after each change.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-pub struct Report {
+pub(crate) struct Report {
     /// Addresses where the node provides its files, with the port.
-    pub addresses: Vec<String>,
+    pub(crate) addresses: Vec<String>,
     /// Secret for connections to the node.
-    pub token: String,
+    pub(crate) token: String,
     /// Installed versions of the groups that the node belongs to.
-    pub installed: BTreeMap<String, Version>,
+    pub(crate) installed: BTreeMap<String, Version>,
     /// Newest agreed versions that the node has stored, of all groups.
-    pub agreed: BTreeMap<String, Version>,
+    pub(crate) agreed: BTreeMap<String, Version>,
 }
 
 /// A group of files.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Group {
-    pub agreed: Version,
-    pub change: Option<Change>,
+pub(crate) struct Group {
+    pub(crate) agreed: Version,
+    pub(crate) change: Option<Change>,
     /// Result of the last change.
-    pub last: Option<Outcome>,
+    pub(crate) last: Option<Outcome>,
 }
 
 /// A change that is being prepared.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Change {
+pub(crate) struct Change {
     /// Unique id.
-    pub id: String,
+    pub(crate) id: String,
     /// Node that has proposed the change and has its list of files.
-    pub proposer: u32,
+    pub(crate) proposer: u32,
     /// Node that has the new contents.
-    pub source: u32,
+    pub(crate) source: u32,
     /// The version that the change produces.
-    pub result: Version,
+    pub(crate) result: Version,
     /// Nodes where edited files are replaced.
-    pub replaces: Replaces,
+    pub(crate) replaces: Replaces,
     /// Nodes that have not prepared the change yet.
-    pub waiting: BTreeSet<u32>,
+    pub(crate) waiting: BTreeSet<u32>,
 }
 
 /// Nodes where a change replaces edited files.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Replaces {
+pub(crate) enum Replaces {
     /// On none: an edited file is a conflict.
     None,
     /// On the proposer, whose user has chosen the version of another node.
@@ -118,28 +96,37 @@ pub enum Replaces {
 
 /// Result of a change.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Outcome {
-    pub id: String,
+pub(crate) struct Outcome {
+    pub(crate) id: String,
     /// Node that has refused the change, with its reason. `None` after a success.
-    pub refused: Option<(u32, Refusal)>,
+    pub(crate) refused: Option<(u32, Refusal)>,
 }
 
 /// Why a node refuses a change.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-pub struct Refusal {
-    pub why: String,
+pub(crate) struct Refusal {
+    pub(crate) why: String,
     /// Files that were edited on the node, in the form of [`display`](crate::entry::display).
-    pub conflicts: Vec<String>,
+    pub(crate) conflicts: Vec<String>,
     /// Files whose new content is not available, with the reason. Without them, the change is
     /// possible.
     #[serde(default)]
-    pub unavailable: BTreeMap<String, String>,
+    pub(crate) unavailable: BTreeMap<String, String>,
 }
 
 /// A message to all replicas.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Command {
+pub(crate) enum Message {
+    Notes(Notes),
+    #[serde(untagged)]
+    Command(Command),
+}
+
+/// A step of the agreement.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Command {
     /// The state of the sender.
     Report(Report),
     /// Begins a change. Ignored if another one is being made, or if the agreed version is another
@@ -154,38 +141,38 @@ pub enum Command {
 impl Table {
     /// The report of a present node.
     #[must_use]
-    pub fn report(&self, node: u32) -> Option<&Report> {
+    pub(crate) fn report(&self, node: u32) -> Option<&Report> {
         self.nodes.get(&node)?.as_ref()
     }
 
     /// Present nodes that have reported.
-    pub fn reports(&self) -> impl Iterator<Item = (u32, &Report)> {
+    pub(crate) fn reports(&self) -> impl Iterator<Item = (u32, &Report)> {
         self.nodes.iter().filter_map(|(node, report)| Some((*node, report.as_ref()?)))
     }
 
     #[must_use]
-    pub fn group(&self, name: &str) -> Option<&Group> {
+    pub(crate) fn group(&self, name: &str) -> Option<&Group> {
         self.groups.get(name)
     }
 
-    pub fn groups(&self) -> impl Iterator<Item = (&str, &Group)> {
+    pub(crate) fn groups(&self) -> impl Iterator<Item = (&str, &Group)> {
         self.groups.iter().map(|(name, group)| (&name[..], group))
     }
 
     /// All present nodes.
-    pub fn present(&self) -> impl Iterator<Item = u32> {
+    pub(crate) fn present(&self) -> impl Iterator<Item = u32> {
         self.nodes.keys().copied()
     }
 
     /// Present nodes that have not reported yet. No version is installed before they have.
-    pub fn silent(&self) -> impl Iterator<Item = u32> {
+    pub(crate) fn silent(&self) -> impl Iterator<Item = u32> {
         self.nodes.iter().filter(|(_, report)| report.is_none()).map(|(node, _)| *node)
     }
 
     /// Whether all present nodes have stored the number of the agreed version. Only then is it
     /// installed: otherwise a restart of the whole cluster could forget it.
     #[must_use]
-    pub fn is_recorded(&self, group: &str) -> bool {
+    pub(crate) fn is_recorded(&self, group: &str) -> bool {
         let Some(agreed) = self.groups.get(group).map(|group| &group.agreed) else { return false };
         let has_it = |report: &Report| report.agreed.get(group) == Some(agreed);
         self.nodes.values().all(|report| report.as_ref().is_some_and(has_it))
@@ -193,9 +180,57 @@ impl Table {
     }
 
     /// Present nodes that belong to a group.
-    pub fn members<'a>(&'a self, group: &'a str) -> impl Iterator<Item = u32> + 'a {
+    pub(crate) fn members<'a>(&'a self, group: &'a str) -> impl Iterator<Item = u32> + 'a {
         let reports = self.reports().filter(move |(_, it)| it.installed.contains_key(group));
         reports.map(|(node, _)| node)
+    }
+
+    pub(crate) fn note(&self, node: u32, group: &str) -> Option<&Note> {
+        self.notes.get(&node)?.get(group)
+    }
+
+    /// The progress of a node with a version that the node `me` has pushed. A number alone proves
+    /// nothing, because the node may have a diverged version.
+    pub(crate) fn progress(&self, node: u32, group: &str, version: &Version, me: u32) -> Progress {
+        let installed = |node| self.report(node).and_then(|report| report.installed.get(group));
+        let own = installed(me).filter(|it| it.number > version.number);
+        let reached = installed(node)
+            .filter(|it| it.has_same_files(version) || own.is_some_and(|own| own == *it));
+        let number = version.number;
+        // A failed action counts at once, because its next run can succeed for other files.
+        let has_acted = |note: &Note, installed: &Version| {
+            note.done >= installed.number || note.actions.iter().any(|(at, _)| *at >= number)
+        };
+        match self.note(node, group) {
+            Some(note)
+                if reached.is_some_and(|it| has_acted(note, it)) || note.failure.is_some() =>
+            {
+                match note.problems_since(number) {
+                    problems if problems.is_empty() || planted!(SilentFailure) => Progress::Done,
+                    problems => Progress::Failed(problems),
+                }
+            }
+            None | Some(_) => Progress::Working,
+        }
+    }
+
+    pub(crate) fn apply(&mut self, from: u32, command: Command) {
+        match command {
+            Command::Report(report) => self.on_report(from, report),
+            Command::Propose { group, base, change } => self.propose(from, &group, &base, change),
+            Command::Prepared { group, id } => {
+                let Some(group) = self.groups.get_mut(&group) else { return };
+                if let Some(change) = group.change.as_mut().filter(|change| change.id == id) {
+                    change.waiting.remove(&from);
+                    group.settle();
+                }
+            }
+            Command::Refuse { group, id, refusal } => {
+                if let Some(group) = self.groups.get_mut(&group) {
+                    group.refuse(&id, from, refusal);
+                }
+            }
+        }
     }
 
     fn on_report(&mut self, node: u32, report: Report) {
@@ -256,13 +291,16 @@ impl Group {
 }
 
 impl Shared for Table {
-    type Command = Command;
-    const RULES: u32 = 1;
+    type Command = Message;
+    const RULES: u32 = 2;
+    /// A node that is left out catches up, as after a partition.
+    const FLUSH_TIMEOUT: Option<Duration> = Some(Duration::from_secs(10));
 
     fn on_rules(&mut self, _: u32) {}
 
     fn on_view(&mut self, members: impl Iterator<Item = (u32, u32)>) {
         let members: BTreeSet<u32> = members.map(|(node, _)| node).collect();
+        self.notes.clear();
         self.nodes.retain(|node, _| members.contains(node));
         for node in members {
             self.nodes.entry(node).or_default();
@@ -270,22 +308,10 @@ impl Shared for Table {
         self.groups.values_mut().for_each(|group| group.on_view(&self.nodes));
     }
 
-    fn on_command(&mut self, from: u32, command: Command) {
-        match command {
-            Command::Report(report) => self.on_report(from, report),
-            Command::Propose { group, base, change } => self.propose(from, &group, &base, change),
-            Command::Prepared { group, id } => {
-                let Some(group) = self.groups.get_mut(&group) else { return };
-                if let Some(change) = group.change.as_mut().filter(|change| change.id == id) {
-                    change.waiting.remove(&from);
-                    group.settle();
-                }
-            }
-            Command::Refuse { group, id, refusal } => {
-                if let Some(group) = self.groups.get_mut(&group) {
-                    group.refuse(&id, from, refusal);
-                }
-            }
+    fn on_command(&mut self, from: u32, message: Message) {
+        match message {
+            Message::Notes(notes) => drop(self.notes.insert(from, notes)),
+            Message::Command(command) => self.apply(from, command),
         }
     }
 }

@@ -12,9 +12,9 @@
 //! [FastCDC]: https://www.usenix.org/conference/atc16/technical-sessions/presentation/xia
 
 mod blocks;
-pub mod client;
+pub(crate) mod client;
 pub(crate) mod export;
-pub mod server;
+pub(crate) mod server;
 
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::TcpStream;
@@ -30,7 +30,7 @@ use crate::history::{Item, VersionLog};
 use crate::lineage::{Fact, Stamp};
 
 /// Time for each message. A hanging disk or host ends the connection.
-pub const TIMEOUT: Duration = Duration::from_secs(30);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Size of a part of a file in bytes. Compression can add a little.
 const MAX_PART: usize = MAX_MESSAGE / 2;
@@ -75,7 +75,7 @@ enum Query {
     /// A part of a file.
     #[prost(message, tag = "6")]
     Read(Part),
-    /// Search for changes below these paths, or everywhere. This and the following are new in 0.4.
+    /// Search for changes below these paths, or everywhere.
     #[prost(message, tag = "7")]
     Scan(Paths),
     /// Owner and permissions of a directory that leads to files of the group.
@@ -87,7 +87,7 @@ enum Query {
     /// The log of a version.
     #[prost(uint64, tag = "10")]
     Log(u64),
-    /// The lineage of the installed version, which must be this one. New in 0.5, as are the next.
+    /// The lineage of the installed version, which must be this one.
     #[prost(message, tag = "11")]
     Lineage(Stamp),
     /// The content of this entry, from the backups.
@@ -98,16 +98,13 @@ enum Query {
     Leftovers(Empty),
 }
 
-/// The reply of a node to a request that it does not support. The text is part of the protocol.
-const UNSUPPORTED: &str = "the node has an older release";
-
 #[derive(Clone, PartialEq, Eq, Message)]
 struct Paths {
     #[prost(bytes = "vec", repeated, tag = "1")]
     paths: Vec<Vec<u8>>,
 }
 
-/// Properties of a change that release 0.3 does not send.
+/// Properties of a change besides its entries.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub(crate) struct Details {
     #[prost(message, required, tag = "1")]
@@ -157,7 +154,7 @@ pub(crate) struct Reply {
     error: String,
     #[prost(bool, tag = "5")]
     is_last: bool,
-    /// Part of the reply to [`Query::Edits`]. Older releases do not send it.
+    /// Part of the reply to [`Query::Edits`].
     #[prost(message, repeated, tag = "6")]
     unreadable: Vec<Unreadable>,
     /// Part of the reply to [`Query::Change`] and [`Query::Log`].
@@ -171,21 +168,21 @@ pub(crate) struct Reply {
 
 /// A file that a node cannot read.
 #[derive(Clone, PartialEq, Eq, Message)]
-pub struct Unreadable {
+pub(crate) struct Unreadable {
     #[prost(bytes = "vec", tag = "1")]
-    pub path: Vec<u8>,
+    pub(crate) path: Vec<u8>,
     /// The reason, for the user.
     #[prost(string, tag = "2")]
-    pub why: String,
+    pub(crate) why: String,
 }
 
 /// Differences between the files of a node and the installed version.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Differences {
+pub(crate) struct Differences {
     /// Files that were edited there.
-    pub edits: Vec<Entry>,
+    pub(crate) edits: Vec<Entry>,
     /// Files that could not be read there.
-    pub unreadable: Vec<Unreadable>,
+    pub(crate) unreadable: Vec<Unreadable>,
 }
 
 impl Differences {

@@ -57,12 +57,6 @@ pub(crate) struct Topic<'a> {
 }
 
 impl<'a> Topic<'a> {
-    /// Whether a member has release 0.4 or older, and so takes no part.
-    fn has_old_member(&self) -> bool {
-        let is_old = |id| self.table.note(id, self.group).is_some_and(|it| it.ballot.is_none());
-        self.table.is_mixed || self.table.members(self.group).any(|id| id != self.me && is_old(id))
-    }
-
     /// The nodes of the group that are not present.
     pub(crate) fn absent(&self) -> Vec<u32> {
         let is_absent = |id: &u32| !self.table.members(self.group).any(|it| it == *id);
@@ -123,7 +117,7 @@ impl<'a> Topic<'a> {
     /// Whether a push may report success.
     pub(crate) fn verdict(&self) -> Currency {
         let side = self.side();
-        if self.has_old_member() || self.is_complete(&side) || planted!(WitnessIgnored) {
+        if self.is_complete(&side) || planted!(WitnessIgnored) {
             Currency::Granted
         } else if self.table.silent().next().is_some() {
             Currency::Pending

@@ -15,8 +15,8 @@ use runtime::replica::Shared;
 
 use self::host::{FILES, Host, Write};
 use super::*;
-use crate::notes::{Message, Note, Replicated};
-use crate::table::{Command, Refusal};
+use crate::notes::Note;
+use crate::table::{Command, Message, Refusal, Table};
 
 const GROUP: &str = "g";
 
@@ -66,8 +66,8 @@ enum Move {
 #[derive(Clone)]
 struct Hashed<T>(u64, Rc<T>);
 
-impl Hashed<Replicated> {
-    fn new(state: Replicated) -> Self {
+impl Hashed<Table> {
+    fn new(state: Table) -> Self {
         Self(hash(&serde_json::to_vec(&state).unwrap()), Rc::new(state))
     }
 }
@@ -82,7 +82,7 @@ fn hash(value: &impl Hash) -> u64 {
 struct World {
     hosts: Vec<Hashed<Host>>,
     /// The state of the partition of each node that runs, and its members as bits.
-    tables: Vec<Option<(Hashed<Replicated>, u8)>>,
+    tables: Vec<Option<(Hashed<Table>, u8)>>,
     copy: Option<Hashed<Host>>,
     pushes: u8,
     faults: u8,
@@ -92,14 +92,14 @@ struct World {
 /// Results of the code that ships, by their inputs. Many states share them.
 #[derive(Default)]
 struct Cache {
-    views: BTreeMap<(u64, u8), Hashed<Replicated>>,
+    views: BTreeMap<(u64, u8), Hashed<Table>>,
     /// Whether a node has news, and its next step.
     decisions: BTreeMap<(u32, u64, u64), Rc<(bool, Next)>>,
     /// By the view of the node, and the source of an update or 1 for a report.
     steps: BTreeMap<((u32, u64, u64), u64), Outcome>,
 }
 
-type Outcome = Result<(Hashed<Host>, Hashed<Replicated>), Violation>;
+type Outcome = Result<(Hashed<Host>, Hashed<Table>), Violation>;
 
 fn index(node: u32) -> usize {
     usize::try_from(node).unwrap()
@@ -146,7 +146,7 @@ impl World {
     }
 
     fn table(&self, node: u32) -> Option<&Table> {
-        self.tables[index(node)].as_ref().map(|(it, _)| &it.1.0)
+        self.tables[index(node)].as_ref().map(|(it, _)| &*it.1)
     }
 
     fn partition(&self, node: u32) -> u8 {
@@ -159,11 +159,11 @@ impl World {
         (node, table, self.hosts[index(node)].0)
     }
 
-    fn state(&self, node: u32) -> Replicated {
-        Replicated(self.table(node).cloned().unwrap_or_default())
+    fn state(&self, node: u32) -> Table {
+        self.table(node).cloned().unwrap_or_default()
     }
 
-    fn publish(&mut self, state: &Hashed<Replicated>, members: u8) {
+    fn publish(&mut self, state: &Hashed<Table>, members: u8) {
         for node in self.nodes().filter(|node| members & 1 << node != 0) {
             self.tables[index(node)] = Some((state.clone(), members));
         }

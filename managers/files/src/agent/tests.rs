@@ -13,7 +13,7 @@ fn report(table: &mut Table, node: u32, installed: u64, agreed: u64) {
     let versions = |number| BTreeMap::from([("web".to_owned(), version(number))]);
     let report =
         Report { installed: versions(installed), agreed: versions(agreed), ..Report::default() };
-    table.on_command(node, Command::Report(report));
+    table.apply(node, Command::Report(report));
 }
 
 fn table() -> Table {
@@ -61,7 +61,7 @@ fn a_prepared_change_waits_for_its_outcome() {
         let agreed = BTreeMap::from([("web".to_owned(), agreed.clone())]);
         let installed = BTreeMap::from([("web".to_owned(), version(1))]);
         let report = Report { installed, agreed, ..Report::default() };
-        informed.on_command(node, Command::Report(report));
+        informed.apply(node, Command::Report(report));
     }
     assert_eq!(next(&informed, "web", 1, &local), Next::Commit);
 }
@@ -74,19 +74,19 @@ fn the_change_of_a_wiped_node_does_not_discard_an_agreed_version() {
     let (id, group, waiting) = ("b".to_owned(), "web".to_owned(), BTreeSet::new());
     let (result, replaces) = (version(1), Replaces::None);
     let change = Change { id: id.clone(), proposer: 2, source: 2, result, replaces, waiting };
-    table.on_command(2, Command::Propose { group: group.clone(), base: version(0), change });
+    table.apply(2, Command::Propose { group: group.clone(), base: version(0), change });
     Shared::on_view(&mut table, [(1, 1), (2, 1)].into_iter());
     let agreed = BTreeMap::from([(group.clone(), Version { term: 1, ..version(2) })]);
     let installed = BTreeMap::from([(group.clone(), version(1))]);
     let own = Report { installed, agreed, ..Report::default() };
-    table.on_command(1, Command::Report(own.clone()));
-    table.on_command(2, Command::Prepared { group, id });
+    table.apply(1, Command::Report(own.clone()));
+    table.apply(2, Command::Prepared { group, id });
     let prepared = Prepared { id: "a".to_owned(), version: version(2), has_begun: false };
     let local = Local { installed: version(1), prepared: Some(prepared) };
     assert_eq!(next(&table, "web", 1, &local), Next::Nothing);
     assert!(must_report(&table, 1, &own));
-    table.on_command(1, Command::Report(own.clone()));
-    table.on_command(2, Command::Report(Report { agreed: own.agreed, ..Report::default() }));
+    table.apply(1, Command::Report(own.clone()));
+    table.apply(2, Command::Report(Report { agreed: own.agreed, ..Report::default() }));
     assert_eq!(next(&table, "web", 1, &local), Next::Commit);
 }
 
@@ -102,7 +102,7 @@ fn only_the_chosen_nodes_replace_edited_files() {
         let (id, result, waiting) = ("a".to_owned(), version(2), BTreeSet::new());
         let change = Change { id, proposer: 1, source: 2, result, replaces, waiting };
         let (group, base) = ("web".to_owned(), version(1));
-        table.on_command(1, Command::Propose { group, base, change });
+        table.apply(1, Command::Propose { group, base, change });
         let local = Local { installed: version(1), prepared: None };
         let found = [1, 2].map(|node| {
             let next = next(&table, "web", node, &local);

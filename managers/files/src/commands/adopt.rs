@@ -23,10 +23,9 @@ use self::hardware::Hardware;
 use self::packages::Packages;
 use self::plan::Plan;
 use super::{EXIT_DIFFERENT, EXIT_REFUSED, Session, unexpected};
-use crate::control::Adopted;
+use crate::control::{Adopted, Reply, Request};
 use crate::disk;
 use crate::hosts::{ADOPTION, OWN, uses_dpkg};
-use crate::requests::{Reply, Request};
 use crate::shell::DIRECTORY;
 
 /// Files that the installation of packages uses.

@@ -14,8 +14,8 @@ use rustix::fs::{MemfdFlags, memfd_create};
 
 use super::show::problem;
 use super::{EXIT_DIFFERENT, EXIT_REFUSED, Session};
+use crate::control::{Described, Reply, Request, Selector};
 use crate::entry::parse;
-use crate::requests::{Described, Reply, Request, Selector};
 
 /// Maximum number of lines of the difference that a refused push prints.
 const MAX_CONFLICT_LINES: usize = 40;

@@ -6,8 +6,7 @@ use text::printable;
 
 use super::show::time;
 use super::{MAX_PRINTED, Session};
-use crate::control::State;
-use crate::requests::{Logged, Reply, Request, Selector};
+use crate::control::{Logged, Reply, Request, Selector, State};
 
 impl Session<'_> {
     pub(super) fn log(&mut self, scope: Selector, count: usize) -> io::Result<u8> {
@@ -18,11 +17,7 @@ impl Session<'_> {
         }
         let Reply::Log(versions) = reply else { return self.refused(reply) };
         if versions.is_empty() {
-            writeln!(
-                self.out,
-                "The history of this node has no version{subject} yet. It begins with the first \
-                 push of release 0.4 or later."
-            )?;
+            writeln!(self.out, "The history of this node has no version{subject} yet.")?;
         }
         for Logged { group, version, time: at, node, user, message, files, more } in versions {
             let head = format!("{group} version {version}  {}  {node}  {user}", time(at));

@@ -11,10 +11,10 @@ use text::{printable, printable_lines, quote};
 use super::{
     ChangeOptions, EXIT_DIFFERENT, EXIT_REFUSED, MAX_PRINTED, Session, selector, unexpected,
 };
-use crate::control;
+
+use crate::control::{Push, Pushed, Reply, Request};
 use crate::entry::{argument, parse};
 use crate::place::parents;
-use crate::requests::{Push, Pushed, Reply, Request};
 use crate::rules::is_below;
 
 impl Session<'_> {
@@ -28,13 +28,16 @@ impl Session<'_> {
     ) -> io::Result<u8> {
         let ChangeOptions { message, group, allow_removals, allow_renumbering, force, dry_run } =
             change;
-        let base = control::Push { files: selector(None, files)?.files, from, force, dry_run };
+
         let message = message
             .or_else(|| revert.map(|it| format!("revert to version {it}")))
             .unwrap_or_default();
         let max_listed = Some(MAX_PRINTED).filter(|_| !self.json);
         let push = Push {
-            base,
+            files: selector(None, files)?.files,
+            from,
+            force,
+            dry_run,
             group,
             revert,
             allow_removals,
@@ -44,13 +47,6 @@ impl Session<'_> {
             max_listed,
             follow: true,
         };
-        // The daemon of release 0.3 would take a revert for a push.
-        if revert.is_some()
-            && let reply @ Reply::Refused(_) =
-                self.request(&Request::Log { scope: Default::default(), count: 0 })?
-        {
-            return self.refused(reply);
-        }
         let reply = self.request(&Request::Push(push.clone())).map_err(interrupted)?;
         if self.json {
             return self.print_json(&reply);
@@ -73,9 +69,8 @@ impl Session<'_> {
         if push.revert.is_some() {
             return writeln!(self.out, "To replace these edits, add --force. Backups keep them.");
         }
-        self.print_conflict(first, &node, push.base.from.clone())?;
+        self.print_conflict(first, &node, push.from.clone())?;
         let own = push
-            .base
             .from
             .as_ref()
             .map_or("push --force".to_owned(), |it| format!("accept --force {}", quote(it)));
@@ -111,7 +106,7 @@ impl Session<'_> {
     fn print_pushed(&mut self, pushed: &Pushed, push: &Push) -> io::Result<u8> {
         let changed: Vec<_> =
             pushed.files.iter().filter(|it| !pushed.removed.contains(it)).collect();
-        let would = if push.base.dry_run { "would be " } else { "" };
+        let would = if push.dry_run { "would be " } else { "" };
         let is_empty =
             pushed.files.is_empty() && pushed.replaced_count + pushed.excluded_count == 0;
         if is_empty && pushed.stopped.is_none() {
@@ -128,7 +123,6 @@ impl Session<'_> {
             (changed, pushed.changed_count, "distributed"),
             (pushed.removed.iter().collect(), pushed.removed_count, "removed on all nodes"),
         ] {
-            let count = count.max(files.len());
             if count > 0 {
                 let noun = if count == 1 { "file" } else { "files" };
                 writeln!(self.out, "{count} {noun} {would}{done}:")?;
@@ -185,11 +179,11 @@ fn interrupted(why: io::Error) -> io::Error {
 /// The path whose change conflicts with an edit of `file` on another node: the file, or a directory
 /// above it that was removed or replaced here. The file itself may exist on that node only.
 fn own_change(file: &[u8], push: &Push) -> Vec<u8> {
-    let named = &push.base.files;
+    let named = &push.files;
     let is_pushed =
         |path: &[u8]| named.is_empty() || named.iter().any(|it| is_below(path, &parse(it)));
     let is_gone = |path: &&[u8]| !Path::new(OsStr::from_bytes(path)).is_dir() && is_pushed(path);
-    let gone = parents(file).filter(is_gone).filter(|_| push.base.from.is_none());
+    let gone = parents(file).filter(is_gone).filter(|_| push.from.is_none());
     gone.min_by_key(|it| it.len()).unwrap_or(file).to_vec()
 }
 

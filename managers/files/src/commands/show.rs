@@ -1,13 +1,13 @@
 //! Prints the comparison of all nodes as a table.
 
-use std::io;
+use std::io::{self, Write};
 
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
+use tabwriter::TabWriter;
 
 use super::{EXIT_DIFFERENT, Session};
-use crate::control::{Group, Node, State, UnreadableFile};
-use crate::requests::Reply;
+use crate::control::{Group, Node, Reply, State, UnreadableFile};
 
 impl Session<'_> {
     pub(super) fn status(&mut self) -> io::Result<u8> {
@@ -72,14 +72,9 @@ impl Session<'_> {
             let others = if group.unreadable.is_empty() { "" } else { " other" };
             return writeln!(self.out, "  All{others} files are identical.");
         }
-        let width = |column: usize| {
-            rows.iter().filter_map(|row| row.get(column)).map(|it| it.chars().count()).max()
-        };
-        let widths: Vec<usize> = (0..3).map(|column| width(column).unwrap_or_default()).collect();
-        for [path, node, state, since] in &rows {
-            let [first, second, third] = widths[..] else { continue };
-            writeln!(self.out, "  {path:first$}  {node:second$}  {state:third$}  {since}")?;
-        }
+        let mut table = TabWriter::new(&mut self.out).minwidth(0).padding(2);
+        rows.iter().try_for_each(|row| writeln!(table, "  {}", row.join("\t")))?;
+        table.flush()?;
         if group.more > 0 {
             writeln!(self.out, "  and {} more files", group.more)?;
         }

@@ -42,6 +42,10 @@ fn with_file<T>(text: impl AsRef<[u8]>, convert: fn(&Path) -> io::Result<T>) -> 
     convert(&path)
 }
 
+fn read(path: &Path) -> io::Result<Configuration> {
+    translate(path).map(|(configuration, _)| configuration)
+}
+
 pub(super) fn import(text: impl AsRef<[u8]>) -> io::Result<Configuration> {
     with_file(text, read)
 }
@@ -59,7 +63,7 @@ fn cluster_conf(files: &str) -> confdb::load::Configuration {
 
 /// The imported configuration, as the daemons of `node1` to `node4` read it.
 pub(super) fn load(imported: &Configuration) -> Files {
-    let files = cluster_conf(&to_xml(imported)).cluster.files.unwrap();
+    let files = cluster_conf(&write_xml(imported, &[])).cluster.files.unwrap();
     assert_eq!((&files.groups, &files.prefixes), (&imported.groups, &imported.prefixes));
     files
 }
@@ -84,12 +88,12 @@ fn an_imported_configuration_is_valid_and_complete() {
     assert_eq!((&files.backup_directory[..], files.backup_generations), ("/var/backups/csync2", 5));
     let group = read.groups.first().unwrap();
     assert_eq!(group.nodes, ["node1", "node2", "node3", "node4"]);
-    // Only a pattern that needs the marker has it, because release 0.3 rejects it.
+    // Only a pattern that needs the marker has it.
     let paths: Vec<&str> = group.patterns.iter().map(|it| &it.path[..]).collect();
     let plain = ["/etc/apache2", "%home%/bob", "%home%/bob/temp", "*~", ".*"];
     assert_eq!(paths, [&plain[..], &["%csync2%/srv/**.conf"]].concat());
     assert_eq!(group.actions.first().unwrap().command, "apachectl graceful & echo \\done");
-    assert_eq!(read.notes.len(), 3, "{:?}", read.notes);
+    assert_eq!(read.notes.len(), 1, "{:?}", read.notes);
 }
 
 #[test]

@@ -169,7 +169,7 @@ impl Side<'_> {
         let sides = [self.manifest, agreed.manifest];
         loop {
             let entries: Vec<_> = own.iter().map(|it| self.manifest.version_shared(it)).collect();
-            let result = agreed.manifest.with_shared(&entries);
+            let result = agreed.manifest.with(&entries);
             let is_theirs = |path: &[u8]| differing.contains(path) && !own.contains(path);
             let is_misfit = |entry: &&Arc<Entry>| {
                 let (path, parent) = (&entry.path[..], split(&entry.path).0);

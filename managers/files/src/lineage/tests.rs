@@ -4,6 +4,7 @@ use fastrand::Rng;
 
 use super::*;
 use crate::entry::{Entry, Kind};
+use crate::history::{Item, VersionLog};
 use crate::place::split;
 
 /// The versions of one node, with their logs.
@@ -28,8 +29,9 @@ impl Line {
             };
             Entry { kind: kind.into(), content: content.into(), ..Entry::missing(path.as_ref(), 0) }
         };
-        let entries: Vec<Entry> = words.split(' ').map(entry).collect();
-        let item = |it: &Entry| Item { before: self.manifest.version(&it.path), is_removed: false };
+        let entries: Vec<Arc<Entry>> = words.split(' ').map(entry).map(Arc::new).collect();
+        let item =
+            |it: &Arc<Entry>| Item { before: self.manifest.version(&it.path), is_removed: false };
         let record =
             VersionLog { number: self.number + 1, previous: self.number, ..VersionLog::default() };
         self.logs.insert(record.number, (record, entries.iter().map(item).collect()));
@@ -49,7 +51,7 @@ impl Line {
     fn follow(&mut self, agreed: &Self) -> String {
         let Successor { number, manifest, entries, contested, facts } =
             self.side().follow(&agreed.side());
-        assert_eq!(self.manifest.with_shared(&entries), manifest);
+        assert_eq!(self.manifest.with(&entries), manifest);
         (self.number, self.manifest) = (number, manifest);
         self.lineage.extend(&facts);
         String::from_utf8(Vec::from_iter(contested).join(&b' ')).unwrap()

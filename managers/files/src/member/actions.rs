@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use confdb::cluster::files::Action;
-use runtime::planted;
 
 use super::{Member, Roles};
 use crate::store::Changed;
@@ -29,10 +28,7 @@ pub(crate) fn label(index: usize, action: &Action) -> String {
 impl Member {
     /// Returns the files whose actions have to run now. [`Member::acted`] must follow.
     pub(crate) fn begin_actions(&mut self) -> Option<Arc<Changed>> {
-        if (self.acting.is_some() && !planted!(RepeatedActions))
-            || self.store.changed().is_empty()
-            || self.is_installing()
-        {
+        if self.acting.is_some() || self.store.changed().is_empty() || self.is_installing() {
             return None;
         }
         let changed = Arc::new(self.store.changed().clone());

@@ -28,7 +28,7 @@ impl Member {
         let mut held = removals(entries);
         held.retain(|path| request.withheld.contains(split(path).0));
         selection::leave_out(store, entries, held.clone());
-        if selection::large_removal(store, entries, &base.with_shared(entries)).is_some() {
+        if selection::large_removal(store, entries, &base.with(entries)).is_some() {
             held.append(&mut removals(entries));
             selection::leave_out(store, entries, held.clone());
         }

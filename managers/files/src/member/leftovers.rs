@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::{Member, Network, Request};
+use super::{Member, MemberError, Network, Request};
 use crate::entry::{Entry, Kind, argument};
 use crate::place::{parents, split};
 use crate::rules::is_below;
@@ -18,7 +18,7 @@ impl Member {
         request: &Request,
         edits: &mut Vec<Arc<Entry>>,
         network: &Network<'_>,
-    ) -> Result<BTreeSet<Vec<u8>>, String> {
+    ) -> Result<BTreeSet<Vec<u8>>, MemberError> {
         let (store, scope, base) = (&self.store, self.store.scope(), self.store.base());
         let mut skipped: BTreeSet<Vec<u8>> = if request.source == network.me || edits.is_empty() {
             let leftovers = edits.iter().filter(|it| store.is_leftover(it));

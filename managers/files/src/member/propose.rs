@@ -7,17 +7,18 @@ use std::sync::Arc;
 
 use runtime::planted;
 
-use super::{Member, Network};
-use crate::entry::{Entry, Kind, argument, display};
+use super::{Member, MemberError, Network};
+use crate::entry::{Entry, Kind, display};
 use crate::lineage::Stamp;
 use crate::manifest::{Format, Manifest};
 use crate::place::split;
 use crate::rules::is_below;
 use crate::selection::{self, is_named};
 use crate::store::{Contest, Store};
-use crate::table::{Change, Command, Replaces, Version};
-use crate::transfer::export::{MAX_UNREADABLE, Proposal};
+use crate::table::{Change, Command, Replaces};
+use crate::transfer::export::Proposal;
 use crate::transfer::{Details, Unreadable};
+use crate::version::Version;
 
 /// Which files of a group a user wants to distribute.
 #[derive(Clone, Debug, Default)]
@@ -99,7 +100,7 @@ impl Member {
         &mut self,
         request: &Request,
         network: &Network<'_>,
-    ) -> Result<Plan, String> {
+    ) -> Result<Plan, MemberError> {
         if !request.is_scanned || !self.store.is_scanned() {
             if request.files.is_empty() {
                 self.store.rescan();
@@ -121,7 +122,7 @@ impl Member {
         let store = &self.store;
         let withheld = request.settled.as_ref().map(|_| self.withhold(&mut entries, request));
         let withheld = withheld.unwrap_or_default();
-        let result = store.base().manifest.with_shared(&entries);
+        let result = store.base().manifest.with(&entries);
         let large_removal =
             selection::large_removal(store, &entries, &result).filter(|_| !request.allow_removals);
         check_directories(store, &entries, &result)?;
@@ -164,25 +165,27 @@ impl Member {
         request: &Request,
         network: &Network<'_>,
         left_out: &mut BTreeMap<String, String>,
-    ) -> Result<Vec<Arc<Entry>>, String> {
-        let (name, group) = (self.roles.name(request.source), network.group);
+    ) -> Result<Vec<Arc<Entry>>, MemberError> {
+        let (node, group) = (self.roles.name(request.source).to_owned(), network.group);
         let report = network.table.report(request.source);
         let Some(version) = report.and_then(|it| it.installed.get(group)) else {
-            return Err(format!(
-                "{name} has not read the group {group} yet: try again in a minute"
-            ));
+            return Err(MemberError::NotScanned { node, group: group.to_owned() });
         };
         if !version.has_same_files(&self.store.installed()) {
-            return Err("the nodes have different versions: try again in a minute".to_owned());
+            return Err(MemberError::DifferentVersions);
         }
         let found = (network.connect)(request.source)?.differences()?;
         let is_truncated = found.is_truncated();
         for Unreadable { path, why } in found.unreadable {
             let (local, why) = (self.store.scope().local(&path), text::printable(&why));
             if request.files.iter().any(|it| is_below(it, &local)) {
-                return Err(format!("{name} cannot read {}: {why}", display(&local)));
+                return Err(MemberError::Unreadable {
+                    node,
+                    file: display(&local),
+                    why: why.to_string(),
+                });
             } else if is_named(self.store.scope(), &request.files, &path) {
-                left_out.insert(display(&local), format!("{name} cannot read: {why}"));
+                left_out.insert(display(&local), format!("{node} cannot read: {why}"));
             }
         }
         // Without the complete list, only an edit proves that a file was readable.
@@ -192,10 +195,7 @@ impl Member {
         };
         let mut named = request.files.iter().filter(|it| self.store.scope().overlaps(from_ref(it)));
         if is_truncated && (request.files.is_empty() || !named.all(is_read)) {
-            return Err(format!(
-                "{name} cannot read {MAX_UNREADABLE} or more paths of the group {group}: \
-                 repair its file systems first"
-            ));
+            return Err(MemberError::TooManyUnreadable { node, group: group.to_owned() });
         }
         Ok(found.edits.into_iter().map(Arc::new).collect())
     }
@@ -207,7 +207,7 @@ impl Member {
         entries: &mut Vec<Arc<Entry>>,
         request: &Request,
         network: &Network<'_>,
-    ) -> Result<(), String> {
+    ) -> Result<(), MemberError> {
         let (store, scope, base) = (&self.store, self.store.scope(), self.store.base());
         let is_own = request.source == network.me && request.version.is_none();
         let (mut removed, mut staying) = (BTreeSet::new(), BTreeSet::new());
@@ -226,14 +226,12 @@ impl Member {
                 if is_pending && request.force {
                     removed.insert(orphan.path.clone());
                 } else if is_pending {
-                    return Err(outdated_text(network.group, &local));
+                    return Err(MemberError::outdated(network.group, &local));
                 } else if entry.is_missing() {
                     staying.insert(entry.path.clone());
                 } else {
                     let (file, orphan) = (display(&local), store.display(&orphan.path));
-                    return Err(format!(
-                        "{file} replaces a directory, and the state of {orphan} in it is unknown"
-                    ));
+                    return Err(MemberError::UnknownOrphan { file, orphan });
                 }
             }
         }
@@ -251,7 +249,7 @@ impl Member {
         entries: &mut Vec<Arc<Entry>>,
         request: &Request,
         network: &Network<'_>,
-    ) -> Result<(), String> {
+    ) -> Result<(), MemberError> {
         let (store, scope, base) = (&self.store, self.store.scope(), self.store.base());
         let is_own = request.source == network.me && request.version.is_none();
         let (mut removed, mut staying, mut accounts) =
@@ -274,10 +272,10 @@ impl Member {
                 } else if is_pending && request.force {
                     removed.push(Arc::new(Entry::missing(link, 0)));
                 } else if is_pending {
-                    return Err(outdated_text(network.group, &scope.local(&entry.path)));
+                    return Err(MemberError::outdated(network.group, &scope.local(&entry.path)));
                 } else {
                     let (file, link) = (store.display(&entry.path), store.display(link));
-                    return Err(format!("{file} has the hard link {link}, whose state is unknown"));
+                    return Err(MemberError::UnknownLink { file, link });
                 }
             }
         }
@@ -301,7 +299,7 @@ impl Member {
         request: &Request,
         network: &Network<'_>,
         left_out: &mut BTreeMap<String, String>,
-    ) -> Result<Vec<Arc<Entry>>, String> {
+    ) -> Result<Vec<Arc<Entry>>, MemberError> {
         let (store, is_own) = (&self.store, request.source == network.me);
         let edits = if is_own {
             self.with_directories(store.user_edits())
@@ -310,7 +308,7 @@ impl Member {
         } else if self.roles.nodes.iter().any(|(id, _)| *id == request.source) {
             self.edits_of(request, network, left_out)?
         } else if request.files.iter().any(|it| store.scope().includes(it)) {
-            return Err(format!("that node does not belong to the group {}", network.group));
+            return Err(MemberError::NotInGroup { group: network.group.to_owned() });
         } else {
             return Ok(Vec::new());
         };
@@ -336,7 +334,7 @@ impl Member {
             && is_own
             && !request.force
         {
-            return Err(outdated_text(network.group, &store.scope().local(&entry.path)));
+            return Err(MemberError::outdated(network.group, &store.scope().local(&entry.path)));
         }
         let named =
             request.files.iter().flat_map(|file| store.scope().below(&store.base().manifest, file));
@@ -415,31 +413,13 @@ fn check_directories(
     store: &Store,
     entries: &[Arc<Entry>],
     result: &Manifest,
-) -> Result<(), String> {
+) -> Result<(), MemberError> {
     let has_no_directory = |entry: &&Arc<Entry>| {
         let parent = result.get(split(&entry.path).0);
         !entry.is_missing() && parent.is_some_and(|it| it.kind() != Kind::Directory)
     };
     if let Some(entry) = entries.iter().find(has_no_directory) {
-        return Err(format!(
-            "the agreed version has no directory for {}",
-            store.display(&entry.path)
-        ));
+        return Err(MemberError::NoDirectory { file: store.display(&entry.path) });
     }
     Ok(())
-}
-
-fn outdated_text(group: &str, path: &[u8]) -> String {
-    if crate::hosts::host_of(group).is_some() {
-        return "this machine is new, and its predecessor had other files: install them with \
-                cluster files adopt, or keep the present ones with cluster files adopt --keep"
-            .to_owned();
-    }
-    let (file, argument) = (display(path), argument(path));
-    format!(
-        "{file} was changed on other nodes while it was edited here.\n\
-         Compare:             cluster files diff {argument}\n\
-         Use this version:    cluster files push --force {argument}\n\
-         Use that of a node:  cluster files accept NODE {argument}"
-    )
 }

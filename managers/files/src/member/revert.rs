@@ -5,11 +5,10 @@ use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
-use super::{Member, Network, Request};
+use super::{Member, MemberError, Network, Request};
 use crate::disk::{self, Sparse};
 use crate::entry::{Entry, Kind, as_path};
 use crate::lineage::Stamp;
-use crate::manifest::hex;
 use crate::metadata;
 use crate::selection::{self, is_named};
 use crate::store::fetch;
@@ -23,15 +22,15 @@ impl Member {
         version: u64,
         network: &Network<'_>,
         left_out: &mut BTreeMap<String, String>,
-    ) -> Result<Vec<Arc<Entry>>, String> {
+    ) -> Result<Vec<Arc<Entry>>, MemberError> {
         let (store, base) = (&self.store, self.store.base());
         if version == 0 || version > base.number {
-            return Err(format!("there is no version {version}: see cluster files log"));
+            return Err(MemberError::NoSuchVersion(version));
         }
         let old = store.history().version(base.number, &base.manifest, version)?;
         // An interrupted merge may have left logs of both sides.
         if !store.lineage().has(Stamp::of(version, &old)) {
-            return Err(format!("the history of this node lacks version {version}"));
+            return Err(crate::history::lacks(version).into());
         }
         let mut entries = base.manifest.differences(&old);
         for node in network.table.members(network.group) {
@@ -40,7 +39,11 @@ impl Member {
                 store.user_edits()
             } else {
                 let edits = (network.connect)(node).and_then(|mut peer| peer.edits());
-                edits.map_err(|why| format!("{name}: {why}"))?.into_iter().map(Arc::new).collect()
+                edits
+                    .map_err(|source| MemberError::UnknownEdits { node: name.to_owned(), source })?
+                    .into_iter()
+                    .map(Arc::new)
+                    .collect()
             };
             for edit in edits.iter().filter(|it| is_named(store.scope(), &request.files, &it.path))
             {
@@ -62,7 +65,7 @@ impl Member {
         &self,
         entries: &[Arc<Entry>],
         network: &Network<'_>,
-    ) -> Result<(), String> {
+    ) -> Result<(), MemberError> {
         let (store, mut peers) = (&self.store, network.others());
         let files = entries.iter().filter(|it| it.kind() == Kind::File);
         let mut present: BTreeMap<&[u8], Option<&Entry>> =
@@ -70,11 +73,10 @@ impl Member {
         for entry in store.scan().manifest.entries() {
             present.get_mut(&entry.content[..]).into_iter().for_each(|it| *it = Some(entry));
         }
-        fs::create_dir_all(&self.contents)
-            .map_err(|why| disk::explain(&self.contents, &why).to_string())?;
+        fs::create_dir_all(&self.contents).map_err(|why| disk::explain(&self.contents, &why))?;
         for entry in files {
             let Some(copy) = present.remove(&entry.content[..]) else { continue };
-            let path = self.contents.join(hex(&entry.content));
+            let path = self.contents.join(const_hex::encode(&entry.content));
             let attempt = |write: &mut dyn FnMut(&mut fs::File) -> std::io::Result<()>| {
                 let mut file = disk::create(&path)?;
                 write(&mut file)?;
@@ -94,8 +96,7 @@ impl Member {
                 metadata::copy_content(&from, entry.size, file)
             };
             let mut remote = |file: &mut fs::File| {
-                fetch(entry, Path::new(""), file, &mut peers)
-                    .map_err(|it| std::io::Error::other(it.into_text()))
+                fetch(entry, Path::new(""), file, &mut peers).map_err(std::io::Error::other)
             };
             let mut backup = |file: &mut fs::File| {
                 let from =
@@ -104,8 +105,9 @@ impl Member {
             };
             let found = stored.or_else(|_| attempt(&mut local)).or_else(|_| attempt(&mut backup));
             let found = found.or_else(|_| attempt(&mut remote));
-            found.map_err(|why| {
-                format!("{} cannot be restored: {why}", store.display(&entry.path))
+            found.map_err(|source| MemberError::NoContent {
+                file: store.display(&entry.path),
+                source,
             })?;
         }
         Ok(())

@@ -1,4 +1,4 @@
-//! Members with real stores: returning nodes beside those of release 0.4, and actions.
+//! Members with real stores: returning nodes, actions, and the edits of other nodes.
 
 use std::fs;
 
@@ -7,7 +7,7 @@ use runtime::replica::Shared;
 
 use super::*;
 use crate::backup::Backups;
-use crate::history::{History, Item};
+
 use crate::rules::Rules;
 use crate::store::Options;
 use crate::table::{Command, Report};
@@ -36,7 +36,7 @@ impl Node {
         let rules = Rules::new(&group, &[prefix], "node");
         let backups = Backups { directory: backups, generations: 2 };
         let options = Options { history_size: 1 << 20, ..Options::default() };
-        let mut store = Store::open_with(&state, rules, backups, options).unwrap();
+        let mut store = Store::open(&state, rules, backups, options).unwrap();
         store.rescan();
         let nodes = (0..3).map(|id| (id, id.to_string())).collect();
         Self { id, root, member: Member::new(store, Roles { nodes, ..Roles::default() }, &state) }
@@ -50,11 +50,6 @@ impl Node {
         fs::read_to_string(self.path(name)).ok()
     }
 
-    /// The export of release 0.4, which has no lineage.
-    fn old_export(&self) -> Export {
-        Export { lineage: None, ..self.member.export() }
-    }
-
     /// Calls `work` in a cluster whose members have these versions and exports.
     fn with<T>(
         &mut self,
@@ -66,7 +61,7 @@ impl Node {
         Shared::on_view(&mut table, versions.iter().map(|(id, _)| (*id, 1)));
         for (id, version) in versions {
             let installed = [(GROUP.to_owned(), version.clone())].into();
-            table.on_command(*id, Command::Report(Report { installed, ..Report::default() }));
+            table.apply(*id, Command::Report(Report { installed, ..Report::default() }));
         }
         let connect = |id| Ok(direct::connect(exports[usize::try_from(id).unwrap()].clone()));
         let (me, table, connect) = (self.id, &table, &connect);
@@ -127,43 +122,6 @@ fn a_history_stays_provisional_while_a_member_has_not_merged_its_own() {
 }
 
 #[test]
-fn complete_logs_do_not_hide_the_conflicts_that_an_incomplete_lineage_records() {
-    let (mut first, mut older, mut wiped) = (Node::new(1), Node::new(0), wiped());
-    ["1", "real"].into_iter().for_each(|it| first.push("a", it));
-    older.follow(&first, &[Export { history: None, ..first.old_export() }]);
-    older.follow(&wiped, &[wiped.member.export()]);
-    assert!(!older.member.store.lineage().is_complete());
-    wiped.follow(&older, &[older.old_export(), older.member.export()]);
-    let contents = ["a", "junk"].map(|it| wiped.content(it).unwrap_or_default());
-    assert_eq!(contents, ["real", "3"]);
-}
-
-#[test]
-fn the_log_of_a_catch_up_of_release_0_4_does_not_make_a_dropped_version_an_ancestor() {
-    let (mut node, mut agreed) = (Node::new(0), Node::new(1));
-    node.push("a", "0");
-    agreed.follow(&node, &[node.member.export()]);
-    node.push_alone("a", "dropped");
-    ["1", "2"].into_iter().for_each(|it| agreed.push_alone("b", it));
-
-    // The logs of a third node, which has had the version of `node` and has followed `agreed`.
-    let history = History::open(node.root.path().join("third"), 1 << 20);
-    for number in 1..3 {
-        let (record, items) = node.member.store.history().log(number).unwrap();
-        history.import(&record, items).unwrap();
-    }
-    let [before, after] = [&node, &agreed].map(|it| &it.member.store.base().manifest);
-    let item = |it: Arc<Entry>| Item { before: before.version(&it.path), is_removed: false };
-    let record =
-        VersionLog { id: "update3".to_owned(), number: 3, previous: 2, ..VersionLog::default() };
-    history.import(&record, before.differences(after).into_iter().map(item).collect()).unwrap();
-    let third = Export { history: Some(Arc::new(history)), ..agreed.old_export() };
-
-    node.follow(&agreed, &[agreed.old_export(), third]);
-    assert_eq!(["a", "b"].map(|it| node.content(it).unwrap()), ["dropped", "2"]);
-}
-
-#[test]
 fn results_of_actions_follow_a_reload_and_belong_to_one_run() {
     let action = |it: &str| Action { command: it.to_owned(), patterns: Vec::new(), local: true };
     let failed = |command| (action(command), Some("exit status 1".to_owned()));
@@ -200,7 +158,7 @@ fn accept_refuses_a_node_whose_edits_are_unknown() {
         let files = vec![file.as_os_str().as_encoded_bytes().to_vec()];
         let request = Request { source, files, ..Request::default() };
         let plan = node.with(&[], &[], |member, network| member.propose(&request, network));
-        plan.map(|it| it.proposal.entries.len())
+        plan.map(|it| it.proposal.entries.len()).map_err(|why| why.to_string())
     };
     assert!(accept(1, &inside).unwrap_err().contains("1 has not read the group etc"));
     assert!(accept(3, &inside).unwrap_err().contains("does not belong to the group etc"));
@@ -235,7 +193,7 @@ fn a_truncated_list_of_unreadable_paths_is_no_proof_for_other_files() {
         let files = vec![node.path(name).as_os_str().as_encoded_bytes().to_vec()];
         let request = Request { source: 0, files, ..Request::default() };
         let plan = node.with(&versions, &exports, |it, network| it.propose(&request, network));
-        plan.map(|it| it.proposal.entries.len())
+        plan.map(|it| it.proposal.entries.len()).map_err(|why| why.to_string())
     };
     assert!(accept("hidden").unwrap_err().contains("0 cannot read 256 or more paths"));
     assert_eq!(accept("edited"), Ok(1));

@@ -5,21 +5,18 @@ use std::sync::Arc;
 use runtime::planted;
 use tracing::warn;
 
-use super::{Member, Network};
+use super::{Member, MemberError, Network};
 use crate::agent::is_ahead;
 use crate::entry::Entry;
 use crate::history::{Item, VersionLog};
 use crate::lineage::{Lineage, Side, Stamp, Successor};
 use crate::manifest::{Format, Manifest};
 use crate::store::{Mode, Update};
-use crate::table::Version;
 use crate::transfer::client::{Peer, Peers};
+use crate::version::Version;
 
 /// Maximum number of logs that a returning node copies.
 const MAX_IMPORTED: usize = 1000;
-
-/// Beginning of the id of a catch-up. The id of a push is random.
-const CATCH_UP: &str = "update";
 
 impl Member {
     /// Installs the agreed version, which the nodes in `sources` have, or merges it with the own
@@ -29,7 +26,7 @@ impl Member {
         version: &Version,
         sources: &[u32],
         network: &Network<'_>,
-    ) -> Result<(), String> {
+    ) -> Result<(), MemberError> {
         if !is_ahead(version, &self.store.installed()) && !planted!(HighestWins) {
             return Ok(());
         }
@@ -75,16 +72,16 @@ impl Member {
         version: &Version,
         sources: &[u32],
         network: &Network<'_>,
-    ) -> Result<(Manifest, Vec<Peer>), String> {
+    ) -> Result<(Manifest, Vec<Peer>), MemberError> {
         let (mut peers, mut manifest) = (Vec::new(), None);
-        let mut failure = "no node has the agreed version".to_owned();
+        let mut failure = MemberError::NoSource;
         for node in sources {
-            let found = (network.connect)(*node).and_then(|mut peer| {
+            let found = (network.connect)(*node).map_err(MemberError::from).and_then(|mut peer| {
                 if manifest.is_none() {
                     let found: Manifest =
                         peer.version(&version.digest, |it| self.share(it))?.into_iter().collect();
                     if found.digest_as(Format::of(&version.digest)) != version.digest {
-                        return Err("the node has sent another version".to_owned());
+                        return Err(MemberError::WrongVersion);
                     }
                     manifest = Some(found);
                 }
@@ -98,42 +95,27 @@ impl Member {
         Ok((manifest.ok_or(failure)?, peers))
     }
 
-    /// Gets the lineage of a version. The logs give that of a node with an older release. Such logs
-    /// may be wrong or trimmed, also after an upgrade, so all nodes are asked in case of doubt.
+    /// Gets the lineage of a version. A node may have derived its own from logs that were wrong or
+    /// trimmed, so all nodes are asked in case of doubt.
     fn lineage_of(
         &self,
         number: u64,
         manifest: &Manifest,
         peers: &mut [Peer],
-    ) -> Result<Lineage, String> {
+    ) -> Result<Lineage, MemberError> {
         let (own, mut failure) = (self.store.lineage(), None);
-        let (mut closest, mut doubtful) = (None, None);
+        let mut uncertain = Vec::new();
         // Every lineage lists the head of a node without a version.
         let has_version = self.store.base().number > 0;
         let is_certain = |it: &Lineage| it.lists(own.head()) && (has_version || it.is_complete());
         for peer in peers {
-            // Release 0.4 logs a catch-up as a step from its own version, even from a diverged one,
-            // until it has copied the real logs.
-            let mut has_catch_up = false;
-            let lineage = match peer.lineage(Stamp::of(number, manifest)) {
-                Ok(Some(it)) if is_certain(&it) => return Ok(it),
-                Ok(Some(lineage)) => lineage,
-                Ok(None) => own.trace(number, manifest, |it| {
-                    let log = peer.log(it).map_err(|why| failure = Some(why)).ok()??;
-                    has_catch_up |= log.0.id.starts_with(CATCH_UP);
-                    Some(log)
-                }),
-                Err(why) => {
-                    failure = Some(why);
-                    continue;
-                }
-            };
-            let best = if has_catch_up { &mut doubtful } else { &mut closest };
-            *best = Some(own.closest(best.take().into_iter().chain([lineage])));
+            match peer.lineage(Stamp::of(number, manifest)) {
+                Ok(lineage) if is_certain(&lineage) => return Ok(lineage),
+                Ok(lineage) => uncertain.push(lineage),
+                Err(why) => failure = Some(why.into()),
+            }
         }
-        let complete = closest.take_if(|it| it.is_complete());
-        let closest = complete.unwrap_or_else(|| own.closest(doubtful.into_iter().chain(closest)));
-        failure.map_or(Ok(closest), Err)
+        failure.map_or_else(|| Ok(own.closest(uncertain.into_iter())), Err)
     }
 
     fn install(
@@ -141,18 +123,18 @@ impl Member {
         successor: Successor,
         agreed: &Version,
         peers: Vec<Peer>,
-    ) -> Result<Peers, String> {
+    ) -> Result<Peers, MemberError> {
         let Successor { number, manifest, mut entries, contested, facts } = successor;
         drop(manifest);
         let (scope, base) = (self.store.scope(), &self.store.base().manifest);
         let is_change = |entry: &Arc<Entry>| !base.version_shared(&entry.path).is_same(entry);
         entries.retain(|it| is_change(it) || scope.includes(&scope.local(&it.path)));
-        let (id, time) = (format!("{CATCH_UP}{number}"), jiff::Timestamp::now().as_second());
+        let (id, time) = (format!("update{number}"), jiff::Timestamp::now().as_second());
         let record = VersionLog { id, number, time, ..VersionLog::default() };
         let update =
             Update { contested, facts, ..Update::new(record, entries, Mode::Keep, &agreed.digest) };
         let mut peers = Peers::new(peers);
-        self.store.prepare_update(update, &mut peers).map_err(|refusal| refusal.why)?;
+        self.store.prepare(update, &mut peers)?;
         self.commit().map(|()| peers)
     }
 

@@ -4,7 +4,16 @@ use std::path::{Path, PathBuf};
 use confdb::cluster::files::{Group, Pattern};
 
 use super::*;
+use crate::accounts::Accounts;
 use crate::entry::Kind;
+use crate::index::Index;
+
+fn scan(rules: &Rules, index: &mut Index) -> Scan {
+    let (scope, known) = (Scope::new(rules.clone(), Protected::default()), Manifest::default());
+    let (reader, mut result) = (Reader::new(index, Accounts::default()), Scan::default());
+    Scanner::new(&scope, reader, &known, &mut result, &mut Found::default()).all(false);
+    result
+}
 
 struct Tree(PathBuf);
 
@@ -46,7 +55,7 @@ fn files_links_and_directories_have_their_types() {
     let name = Path::new(std::ffi::OsStr::from_bytes(b"\xff\n")).to_owned();
     fs::write(tree.0.join(&name), "").unwrap();
     let _socket = std::os::unix::net::UnixListener::bind(tree.0.join("socket")).unwrap();
-    let scan = scan(&tree.rules(), &mut Index::default(), &Manifest::default());
+    let scan = scan(&tree.rules(), &mut Index::default());
     assert!(scan.unknown.is_empty(), "{:?}", scan.unknown);
     let kinds = ["", "a", "b", "c", "socket"].map(|name| kind(&scan, &tree.path(name)));
     let expected = [Kind::Directory, Kind::File, Kind::Hardlink, Kind::Symlink].map(Some);
@@ -63,9 +72,9 @@ fn a_changed_file_is_read_again_and_an_unchanged_one_is_not() {
     let (rules, mut index) = (tree.rules(), Index::default());
     let file = tree.0.join("a");
     fs::write(&file, "1").unwrap();
-    let first = scan(&rules, &mut index, &Manifest::default());
+    let first = scan(&rules, &mut index);
     // The same size, within the same step of the clock.
     fs::write(&file, "2").unwrap();
-    let second = scan(&rules, &mut index, &Manifest::default());
-    assert!(!first.manifest.changes_to(&second.manifest).is_empty());
+    let second = scan(&rules, &mut index);
+    assert!(!first.manifest.differences(&second.manifest).is_empty());
 }

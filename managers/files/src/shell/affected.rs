@@ -105,10 +105,8 @@ impl Affected {
             Ok((found.edits, is_known))
         };
         let is_source = |node: &u32| *node == request.source && request.version.is_none();
-        let nodes: Vec<u32> = shared.0.members(group).filter(|it| !is_source(it)).collect();
-        // Release 0.3 does not search on request.
-        let is_complete = !nodes.iter().any(|it| shared.0.is_older(*it));
-        let mut affected = Self { edits: Vec::new(), is_complete };
+        let nodes: Vec<u32> = shared.members(group).filter(|it| !is_source(it)).collect();
+        let mut affected = Self { edits: Vec::new(), is_complete: true };
         for (node, found) in query_all(context, group, nodes, query).await {
             affected.is_complete &= found.as_ref().is_ok_and(|(_, is_known)| *is_known);
             affected.edits.extend(found.into_iter().flat_map(|(it, _)| it).map(|it| (node, it)));

@@ -8,10 +8,10 @@ use tracing::{info, warn};
 
 use super::push::push_group;
 use super::{DIRECTORY, Event, Manager};
+use crate::control::{Pushed, Reply};
 use crate::entry::Entry;
 use crate::hosts::{ADOPTION, OWN};
 use crate::member::{Plan, Request};
-use crate::requests::{Pushed, Reply};
 use crate::table::Table;
 use crate::transfer::Details;
 use crate::transfer::export::Provider;
@@ -86,23 +86,26 @@ impl Manager {
                 "automatic push".clone_into(&mut request.details.record.message);
                 let result =
                     push_group(&mut context, &group, request, &mut Pushed::default()).await;
-                let result = result.map(Box::new).map_err(Reply::into_text);
+                let result = result.map(Box::new);
                 // Without a receiver, the daemon is ending.
                 let _ = events.send(Event::Pushed(name, result));
             });
         }
     }
 
-    pub(super) fn on_pushed(&mut self, name: &str, result: Result<Box<Plan>, String>) {
+    pub(super) fn on_pushed(&mut self, name: &str, result: Result<Box<Plan>, Reply>) {
         let Some(state) = self.groups.get_mut(name).map(|it| &mut it.automatic) else { return };
-        let failure = result.map_or_else(Some, |plan| {
-            let count = plan.proposal.entries.len();
-            if count > 0 {
-                info!(group = name, "group {name}: distributed {count} files automatically");
-            }
-            state.withheld = plan.withheld;
-            plan.waiting
-        });
+        let failure = result.map_or_else(
+            |refusal| Some(refusal.into_text()),
+            |plan| {
+                let count = plan.proposal.entries.len();
+                if count > 0 {
+                    info!(group = name, "group {name}: distributed {count} files automatically");
+                }
+                state.withheld = plan.withheld;
+                plan.waiting
+            },
+        );
         if let Some(why) = failure.as_ref().filter(|_| failure != state.failure) {
             warn!(group = name, error = why, "group {name}: no automatic push: {why}");
         }

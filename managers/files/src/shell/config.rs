@@ -28,11 +28,11 @@ use super::worker::{self, Handle, Job, Settings};
 use super::{AGREED, DIRECTORY, GROUP, Manager, SCAN_INTERVAL};
 use crate::accounts::{Accounts, Class};
 use crate::backup::Backups;
+use crate::control::Reply;
 use crate::hosts;
 use crate::member::Roles;
 use crate::place::Tree;
 use crate::protected::Protected;
-use crate::requests::Reply;
 use crate::rules::Rules;
 use crate::store::Options;
 use crate::table::Report;
@@ -231,7 +231,7 @@ impl Server {
         // One socket for both families, unless IPv6 is turned off.
         let listener = TcpListener::bind((Ipv6Addr::UNSPECIFIED, port))
             .or_else(|_| TcpListener::bind((Ipv4Addr::UNSPECIFIED, port)))?;
-        server::start_with(listener, self.token.clone(), Box::new(self.worker.clone()));
+        server::start(listener, self.token.clone(), Box::new(self.worker.clone()));
         self.port = Some(port);
         self.ports.insert(port);
         Ok(())

@@ -11,10 +11,10 @@ use tokio::sync::{Mutex, mpsc, oneshot, watch};
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::Event;
+use super::error::RequestError;
 use super::worker::Handle;
+use crate::control::Reply;
 use crate::entry::{display, parse};
-use crate::notes::Replicated;
-use crate::requests::Reply;
 use crate::table::{Command, Table};
 use crate::transfer::export::{Export, Provider};
 
@@ -39,7 +39,7 @@ pub(super) struct Context {
     /// Their names, with that of the own files of this host.
     pub(super) configured: Vec<String>,
     pub(super) worker: Handle,
-    pub(super) states: watch::Receiver<State<Replicated>>,
+    pub(super) states: watch::Receiver<State<Table>>,
     pub(super) proposals: mpsc::UnboundedSender<ProposalUpdate>,
     /// Locked while files are distributed.
     pub(super) push_lock: Arc<Mutex<()>>,
@@ -56,10 +56,10 @@ impl Context {
     }
 
     /// A node by its name; this one without a name.
-    pub(super) fn node(&self, name: Option<&str>) -> Result<u32, String> {
+    pub(super) fn node(&self, name: Option<&str>) -> Result<u32, RequestError> {
         let Some(name) = name else { return Ok(self.me) };
         let node = self.names.iter().find(|(_, known)| *known == name).map(|(node, _)| *node);
-        node.ok_or_else(|| format!("{name} is no node of the cluster"))
+        node.ok_or_else(|| RequestError::NoSuchNode(name.to_owned()))
     }
 
     /// The configured nodes of a group.
@@ -82,7 +82,7 @@ impl Context {
         files.iter().map(|file| scope.local(&parse(file))).collect()
     }
 
-    pub(super) fn shared(&self) -> Arc<Replicated> {
+    pub(super) fn shared(&self) -> Arc<Table> {
         Arc::clone(&self.states.borrow().shared)
     }
 
@@ -147,7 +147,7 @@ impl Context {
         loop {
             let value = {
                 let state = self.states.borrow_and_update();
-                if state.standing == Standing::Acting { found(&state.shared.0) } else { None }
+                if state.standing == Standing::Acting { found(&state.shared) } else { None }
             };
             if value.is_some() {
                 return value;
@@ -166,12 +166,10 @@ impl Context {
     }
 
     /// Waits until this node has the agreed versions of all its groups.
-    pub(super) async fn catch_up(&mut self) -> Result<(), String> {
+    pub(super) async fn catch_up(&mut self) -> Result<(), RequestError> {
         let (names, me) = (self.configured.clone(), self.me);
         let is_current =
             |table: &Table| names.iter().all(|it| Self::is_current(table, me, it)).then_some(());
-        let why =
-            "this node does not have the newest files of the cluster yet: see cluster files status";
-        self.wait(CATCH_UP_TIMEOUT, is_current).await.ok_or_else(|| why.to_owned())
+        self.wait(CATCH_UP_TIMEOUT, is_current).await.ok_or(RequestError::NotCurrent)
     }
 }

@@ -6,24 +6,23 @@ use confdb::cluster::files::Group;
 use tokio::task::spawn_blocking;
 
 use super::context::Context;
+use super::error::RequestError;
 use super::status::{MAX_FILES, content, encode};
-use crate::control::State;
+use crate::control::{Described, Logged, Reply, Selector, State};
 use crate::entry::{Entry, Kind, display, parse};
 use crate::history::Item;
-use crate::manifest::hex;
-use crate::requests::{Described, Logged, Reply, Selector};
 use crate::rules::is_below;
 use crate::selection::is_named;
 use crate::transfer::client::{Peer, Peers};
 use crate::transfer::export::Export;
 
 /// The group with this name, or all groups of this node.
-pub(super) fn groups(context: &Context, name: Option<&str>) -> Result<Vec<Group>, String> {
+pub(super) fn groups(context: &Context, name: Option<&str>) -> Result<Vec<Group>, RequestError> {
     let groups = context.groups.iter().filter(|it| name.is_none_or(|name| it.name == name));
     match (groups.cloned().collect::<Vec<_>>(), name) {
         (groups, _) if !groups.is_empty() => Ok(groups),
-        (_, Some(name)) => Err(format!("this node does not belong to the group {name}")),
-        (_, None) => Err("this node belongs to no group of files: see docs/files.md".to_owned()),
+        (_, Some(name)) => Err(RequestError::NotInGroup(name.to_owned())),
+        (_, None) => Err(RequestError::NoGroups),
     }
 }
 
@@ -39,15 +38,15 @@ pub(super) fn one_group(
     context: &Context,
     name: Option<&str>,
     files: &[String],
-) -> Result<Group, String> {
+) -> Result<Group, RequestError> {
     let mut groups = groups(context, name)?;
     groups.retain(|group| files.iter().all(|file| contains(context, &group.name, file)));
     let names: Vec<_> =
         groups.iter().map(|it| format!("--group {}", text::quote(&it.name))).collect();
     match groups.pop() {
         Some(group) if groups.is_empty() => Ok(group),
-        Some(_) => Err(format!("each group counts its own versions: add {}", names.join(" or "))),
-        None => Err(format!("{} does not belong to a group of this node", files.join(", "))),
+        Some(_) => Err(RequestError::AmbiguousGroup { options: names.join(" or ") }),
+        None => Err(RequestError::ForeignFile(files.join(", "))),
     }
 }
 
@@ -55,12 +54,12 @@ pub(super) async fn log(
     context: &Context,
     scope: &Selector,
     count: usize,
-) -> Result<Reply, String> {
+) -> Result<Reply, RequestError> {
     let mut all = Vec::new();
     for Group { name, .. } in groups(context, scope.group.as_deref())? {
         let (export, files) = (context.export(&name), context.paths(&name, &scope.files));
         let versions = spawn_blocking(move || versions(&name, &export, &files, count));
-        all.extend(versions.await.map_err(|why| why.to_string())?);
+        all.extend(versions.await?);
     }
     Ok(Reply::Log(all))
 }
@@ -103,14 +102,12 @@ pub(super) async fn compare(
     scope: &Selector,
     from: u64,
     to: Option<u64>,
-) -> Result<Reply, String> {
+) -> Result<Reply, RequestError> {
     let group = one_group(context, scope.group.as_deref(), &scope.files)?.name;
     let (export, files) = (context.export(&group), context.paths(&group, &scope.files));
     let compared = spawn_blocking(move || {
-        let (history, to) = (
-            export.history.as_ref().ok_or("the group has no history")?,
-            to.unwrap_or(export.number),
-        );
+        let (history, to) =
+            (export.history.as_ref().ok_or(RequestError::NoHistory)?, to.unwrap_or(export.number));
         let version = |number| history.version(export.number, &export.installed.1, number);
         let (old, new) = (version(from)?, version(to)?);
         let mut changes = old.differences(&new);
@@ -121,7 +118,7 @@ pub(super) async fn compare(
         let files = changes.iter().take(MAX_FILES).map(pair).collect();
         Ok(Reply::Compared { group, to, files, more: changes.len().saturating_sub(MAX_FILES) })
     });
-    compared.await.map_err(|why| why.to_string())?
+    compared.await?
 }
 
 fn describe(export: &Export, entry: &Entry) -> Described {
@@ -137,8 +134,10 @@ fn describe(export: &Export, entry: &Entry) -> Described {
     if !entry.attributes.is_empty() {
         let bytes: Vec<u8> =
             entry.attributes.iter().flat_map(prost::Message::encode_to_vec).collect();
-        rights +=
-            &format!(", attributes {}", hex(&<sha2::Sha256 as sha2::Digest>::digest(bytes)[..4]));
+        rights += &format!(
+            ", attributes {}",
+            const_hex::encode(&<sha2::Sha256 as sha2::Digest>::digest(bytes)[..4])
+        );
     }
     let summary = match entry.kind() {
         Kind::Missing => "missing".to_owned(),
@@ -147,7 +146,8 @@ fn describe(export: &Export, entry: &Entry) -> Described {
         Kind::Symlink => format!("link to {}, {rights}", display(&entry.content)),
         Kind::Hardlink => format!("hard link to {}", display(&export.scope.local(&entry.content))),
     };
-    let digest = if entry.kind() == Kind::File { hex(&entry.content) } else { String::new() };
+    let digest =
+        if entry.kind() == Kind::File { const_hex::encode(&entry.content) } else { String::new() };
     Described { path: display(&export.scope.local(&entry.path)), summary, digest, size: entry.size }
 }
 
@@ -156,13 +156,8 @@ pub(super) async fn stored(
     context: &Context,
     group: String,
     file: &Described,
-) -> Result<Reply, String> {
-    let bytes = file
-        .digest
-        .as_bytes()
-        .chunks(2)
-        .map(|it| u8::from_str_radix(str::from_utf8(it).ok()?, 16).ok());
-    let digest = bytes.collect::<Option<Vec<u8>>>().ok_or("the digest is not hexadecimal")?;
+) -> Result<Reply, RequestError> {
+    let digest = const_hex::decode(&file.digest).map_err(|_| RequestError::BadDigest)?;
     let path = context.export(&group).scope.common(&parse(&file.path));
     let entry = Entry {
         path,
@@ -173,11 +168,11 @@ pub(super) async fn stored(
     };
     let shared = context.shared();
     let found = spawn_blocking(move || {
-        let members = shared.0.members(&group).filter_map(|node| shared.0.report(node));
+        let members = shared.members(&group).filter_map(|node| shared.report(node));
         let mut peers =
             Peers::new(members.filter_map(|it| Peer::connect(it, &group).ok()).collect());
         content(&mut peers, &entry, true)
     });
-    let content = found.await.map_err(|why| why.to_string())??.map(|bytes| encode(&bytes));
+    let content = found.await??.map(|bytes| encode(&bytes));
     Ok(Reply::File { node: String::new(), content })
 }

@@ -14,15 +14,18 @@ use tracing::info;
 use self::waiting::{Outcome, agree, finish};
 use super::affected::Affected;
 use super::context::Context;
+use super::error::RequestError;
 use super::witness;
 use super::worker::Job;
+use crate::control::{Push, Pushed, Reply};
 use crate::entry::{display, parse};
 use crate::history::VersionLog;
 use crate::member::{Plan, Request};
-use crate::requests::{Push, Pushed, Reply};
-use crate::table::{Refusal, Table, Version};
+use crate::table::{Refusal, Table};
 use crate::transfer::Details;
-use crate::transfer::export::Export;
+use crate::transfer::client::PeerError;
+use crate::transfer::export::{Export, Provider};
+use crate::version::Version;
 use crate::witness::{Need, Selection};
 
 /// Time for this node to become ready for a change, or to see its cancellation.
@@ -57,13 +60,13 @@ pub(super) async fn push(context: &mut Context, push: &Push) -> Result<Pushed, R
     context.report("another push on this node".to_owned());
     let _lock = Arc::clone(&context.push_lock).lock_owned().await;
     if context.has_lost_quorum().await {
-        return Err(Reply::Refused("this node is not in a quorate cluster".to_owned()));
+        return Err(RequestError::NoQuorum.into());
     }
-    let planned = plan(context, push).await.map_err(Reply::Refused)?;
+    let planned = plan(context, push).await?;
     let mut pushed = Pushed::default();
     if let Some(why) = planned.iter().find_map(|it| it.plan.large_removal.as_ref()) {
         let why = format!("{why}. If that is intended, add --allow-removals");
-        if !push.base.dry_run {
+        if !push.dry_run {
             return Err(Reply::Refused(why));
         }
         pushed.large_removal = Some(why);
@@ -97,14 +100,13 @@ async fn carry_out(
     let name = &group.name[..];
     // Another node can make a version while this push waits for an earlier group.
     if !plan.proposal.entries.is_empty() && context.export(name).number > plan.base.number {
-        let refused = |why| Reply::Refused(format!("group {name}: {why}"));
-        plan = propose(context, name, request).await.map_err(refused)?;
+        plan = propose(context, name, request).await.map_err(|why| why.in_group(name))?;
     }
     add_left_out(push, &plan, pushed);
     let affected = Affected::find(context, name, request, &plan).await;
     let (export, max) = (context.export(name), push.max_listed.unwrap_or(usize::MAX));
     let listing = Listing { group: name, export, request, affected, max };
-    if push.base.dry_run {
+    if push.dry_run {
         listing.add(context, &plan, pushed);
         return Ok(());
     } else if listing.affected.is_idle(&listing.export.installed.1, &plan) {
@@ -131,7 +133,7 @@ async fn carry_out(
 /// Adds the files that a plan does not distribute. Those that this node cannot read do not concern
 /// the edits of another one.
 fn add_left_out(push: &Push, plan: &Plan, pushed: &mut Pushed) {
-    if push.base.from.is_none() {
+    if push.from.is_none() {
         pushed.unreadable.extend(plan.unreadable.clone());
     }
     pushed.left_out.extend(plan.left_out.clone());
@@ -155,40 +157,40 @@ async fn finish_idle(
 
 /// What a command needs from the witness for a group that is idle.
 fn need_of(context: &Context, push: &Push, group: &str, idle: &Plan) -> Option<Need> {
-    let files = &push.base.files;
+    let files = &push.files;
     let is_named = push.group.is_some()
         || push.revert.is_some()
         || !idle.proposal.entries.is_empty()
         || files.iter().any(|file| super::history::contains(context, group, file));
     let unnamed = if files.is_empty() { Selection::Implied } else { Selection::Other };
     let is_confirmed = witness::is_confirmed(context, group, &idle.base);
-    Need::of(if is_named { Selection::Named } else { unnamed }, push.base.force, is_confirmed)
+    Need::of(if is_named { Selection::Named } else { unnamed }, push.force, is_confirmed)
 }
 
 /// Finds the files in each group, before anything changes.
-async fn plan(context: &mut Context, push: &Push) -> Result<Vec<Planned>, String> {
-    let source = context.node(push.base.from.as_deref())?;
+async fn plan(context: &mut Context, push: &Push) -> Result<Vec<Planned>, RequestError> {
+    let source = context.node(push.from.as_deref())?;
     check_source(context, source)?;
     if push.message.len() + push.user.len() > MAX_MESSAGE {
-        return Err(format!("the message has more than {MAX_MESSAGE} bytes"));
+        return Err(RequestError::LongMessage(MAX_MESSAGE));
     }
     let groups = match push.revert {
         Some(_) => {
-            vec![super::history::one_group(context, push.group.as_deref(), &push.base.files)?]
+            vec![super::history::one_group(context, push.group.as_deref(), &push.files)?]
         }
         None => super::history::groups(context, push.group.as_deref())?,
     };
     let (mut planned, mut unmatched) = (Vec::new(), None::<BTreeMap<String, String>>);
     for group in groups {
         ready(context, &group).await?;
-        let files = context.paths(&group.name, &push.base.files);
+        let files = context.paths(&group.name, &push.files);
         context.report("the search for changed files".to_owned());
-        let needs_edits = push.base.force || source != context.me || push.revert.is_some();
+        let needs_edits = push.force || source != context.me || push.revert.is_some();
         if needs_edits && context.export(&group.name).scope.overlaps(&files) {
             let mut scans = refresh(context, &group.name, &files).await;
             // Any other node that fails refuses the change, or keeps its edit in its own backups.
             if let Some(Err(why)) = scans.remove(&source) {
-                return Err(format!("the edits of {} are unknown: {why}", context.name(source)));
+                return Err(RequestError::UnknownEdits { node: context.name(source), source: why });
             }
         }
         let record = VersionLog {
@@ -201,7 +203,7 @@ async fn plan(context: &mut Context, push: &Push) -> Result<Vec<Planned>, String
             files,
             source,
             version: push.revert,
-            force: push.base.force,
+            force: push.force,
             allow_removals: push.allow_removals,
             dry_run: true,
             ..Request::default()
@@ -214,22 +216,20 @@ async fn plan(context: &mut Context, push: &Push) -> Result<Vec<Planned>, String
         planned.push(Planned { group, request, plan });
     }
     match unmatched.unwrap_or_default().pop_first() {
-        Some((file, why)) if why.is_empty() => {
-            Err(format!("{file} does not belong to a group of this node"))
-        }
-        Some((file, why)) => Err(format!("{file} {why}")),
+        Some((file, why)) if why.is_empty() => Err(RequestError::ForeignFile(file)),
+        Some((file, why)) => Err(RequestError::UnusableFile { file, why }),
         None => Ok(planned),
     }
 }
 
-fn check_source(context: &Context, source: u32) -> Result<(), String> {
-    if context.shared().0.report(source).is_none() && source != context.me {
-        return Err(format!("cluster-files does not run on {}", context.name(source)));
+fn check_source(context: &Context, source: u32) -> Result<(), RequestError> {
+    if context.shared().report(source).is_none() && source != context.me {
+        return Err(RequestError::NotRunning(context.name(source)));
     }
     Ok(())
 }
 
-async fn propose(context: &Context, group: &str, request: &Request) -> Result<Plan, String> {
+async fn propose(context: &Context, group: &str, request: &Request) -> Result<Plan, RequestError> {
     check_source(context, request.source)?;
     context.worker.call(|to| Job::Propose(group.to_owned(), Box::new(request.clone()), to)).await
 }
@@ -239,10 +239,10 @@ async fn refresh(
     context: &Context,
     group: &str,
     files: &[Vec<u8>],
-) -> BTreeMap<u32, Result<(), String>> {
+) -> BTreeMap<u32, Result<(), PeerError>> {
     let scope = context.export(group).scope;
     let paths: Vec<Vec<u8>> = files.iter().map(|file| scope.common(file)).collect();
-    let others = context.shared().0.members(group).filter(|it| *it != context.me).collect();
+    let others = context.shared().members(group).filter(|it| *it != context.me).collect();
     super::status::search(context, group, others, paths, |_| Ok(())).await
 }
 
@@ -285,7 +285,7 @@ impl Listing<'_> {
 }
 
 /// Waits until this node has the agreed version, and no other change is being made.
-async fn ready(context: &mut Context, settings: &files::Group) -> Result<(), String> {
+async fn ready(context: &mut Context, settings: &files::Group) -> Result<(), RequestError> {
     let (me, group, end) = (context.me, &settings.name[..], Instant::now() + READY_TIMEOUT);
     loop {
         let is_ready = |table: &Table| {
@@ -296,29 +296,27 @@ async fn ready(context: &mut Context, settings: &files::Group) -> Result<(), Str
             return Ok(());
         }
         let shared = context.shared();
-        let why = match (
-            shared.0.silent().next(),
-            shared.0.group(group).and_then(|it| it.change.as_ref()),
-        ) {
-            _ if context.has_lost_quorum().await => {
-                return Err("this node is not in a quorate cluster".to_owned());
-            }
-            (Some(node), _) => {
-                format!("cluster-files on {}, which has not reported", context.name(node))
-            }
-            (None, Some(change)) => {
-                format!("a push of {} in the group {group}", context.name(change.proposer))
-            }
-            (None, None) => format!("the newest version of the group {group}"),
-        };
+        let why =
+            match (shared.silent().next(), shared.group(group).and_then(|it| it.change.as_ref())) {
+                _ if context.has_lost_quorum().await => {
+                    return Err(RequestError::NoQuorum);
+                }
+                (Some(node), _) => {
+                    format!("cluster-files on {}, which has not reported", context.name(node))
+                }
+                (None, Some(change)) => {
+                    format!("a push of {} in the group {group}", context.name(change.proposer))
+                }
+                (None, None) => format!("the newest version of the group {group}"),
+            };
         // The first scan reads all files.
-        let is_scanned = shared.0.note(me, group).is_some();
-        if let Some(failure) = shared.0.note(me, group).and_then(|it| it.failure.as_ref()) {
-            return Err(format!("group {group}: this node {failure}"));
+        let is_scanned = shared.note(me, group).is_some();
+        if let Some(failure) = shared.note(me, group).and_then(|it| it.failure.as_ref()) {
+            return Err(RequestError::OwnProblem(failure.clone()).in_group(group));
         }
         witness::require_version(context, settings)?;
         if context.is_cancelled() || (Instant::now() > end && is_scanned) {
-            return Err(format!("this node still waits for {why}: try again later"));
+            return Err(RequestError::NotReady(why));
         }
         context.report(why);
     }
@@ -334,21 +332,21 @@ pub(super) async fn push_group(
     pushed: &mut Pushed,
 ) -> Result<Plan, Reply> {
     let (name, problems) = (&group.name[..], pushed.problems.len());
-    let refused = |why: String| Reply::Refused(format!("group {name}: {why}"));
+    let refused = |why: RequestError| Reply::from(why.in_group(name));
     let (mut last, need) = (None, Need::of(Selection::Named, request.force, false));
     for _ in 0..MAX_ATTEMPTS {
-        ready(context, group).await.map_err(Reply::Refused)?;
+        ready(context, group).await?;
         let (shared, export) = (context.shared(), context.export(name));
-        let is_new = |node: &u32| shared.0.report(*node).is_some() && !shared.0.is_mixed;
+        let is_present = |node: &u32| shared.report(*node).is_some();
         let size = export.installed.1.len() + export.edits.len();
-        request.may_sum = size > MIN_FOR_SUM && context.nodes(group).iter().all(is_new);
+        request.may_sum = size > MIN_FOR_SUM && context.nodes(group).iter().all(is_present);
         drop(export);
         let record = &mut request.details.record;
-        record.id = Token::random().map_err(|why| refused(why.to_string()))?.to_string();
+        record.id = Token::random().map_err(|why| refused(why.into()))?.to_string();
         (record.node, record.time) = (context.name(context.me), jiff::Timestamp::now().as_second());
         let plan = propose(context, name, &request).await.map_err(refused)?;
         if let Some(why) = plan.large_removal {
-            return Err(refused(why));
+            return Err(refused(RequestError::LargeRemoval(why)));
         } else if plan.proposal.entries.is_empty() {
             if last.is_none() && pushed.problems.len() > problems {
                 // The superseded attempt has left nothing to push, usually because of a merge.
@@ -358,8 +356,7 @@ pub(super) async fn push_group(
             return last.map_or(Ok(plan), Err);
         }
         let obstacle = witness::admit(context, group, need).await.err();
-        let cancelled =
-            context.is_cancelled().then(|| "the user has cancelled the push".to_owned());
+        let cancelled = context.is_cancelled().then_some(RequestError::Cancelled);
         if let Some(why) = obstacle.or(cancelled) {
             context.worker.give(Job::EndProposal(name.to_owned()));
             return Err(refused(why));
@@ -383,7 +380,7 @@ pub(super) async fn push_group(
             Outcome::Overtaken => continue,
             Outcome::Unknown(why) => {
                 pushed.problems.push((context.name(context.me), UNKNOWN.to_owned()));
-                return Err(refused(why));
+                return Err(refused(RequestError::UnknownResult(why.into())));
             }
             Outcome::Refused(node, refusal) => (context.name(node), refusal),
         };
@@ -392,7 +389,7 @@ pub(super) async fn push_group(
         }
         last = Some(Reply::Refused(refusal.why));
     }
-    Err(last.unwrap_or_else(|| refused("other changes were faster: try again".to_owned())))
+    Err(last.unwrap_or_else(|| refused(RequestError::Overtaken)))
 }
 
 /// Leaves the files of a refusal out of `request`, if the push can do without them. Returns whether
@@ -417,7 +414,7 @@ fn leave_out(
 
 /// Whether the version of a joining node has replaced an agreed one before its installation.
 fn is_superseded(context: &Context, group: &str, plan: &Plan) -> bool {
-    let agreed = context.shared().0.group(group).map(|it| it.agreed.clone()).unwrap_or_default();
+    let agreed = context.shared().group(group).map(|it| it.agreed.clone()).unwrap_or_default();
     !agreed.has_same_files(&plan.result)
-        && context.export(group).lineage.is_some_and(|it| !it.has(plan.stamp))
+        && context.worker.export(group).is_some_and(|export| !export.lineage.has(plan.stamp))
 }

@@ -5,11 +5,12 @@ use std::sync::Arc;
 use runtime::control::PendingRequest;
 
 use super::context::Context;
+use super::error::RequestError;
 use super::worker::Job;
 use super::{Manager, history, push, save, status};
+use crate::control::{Reply, Request};
 use crate::entry::parse;
 use crate::hosts;
-use crate::requests::{Reply, Request};
 
 impl Manager {
     /// Replies are dropped if the user has given up.
@@ -19,16 +20,16 @@ impl Manager {
         tokio::spawn(async move {
             let reply = match request {
                 Request::Follow => Ok(Reply::Follow(summaries)),
-                _ if !trusted => Err("only root may do this".to_owned()),
+                _ if !trusted => Err(RequestError::NotRoot),
                 Request::Status => Ok(status::compare(&context, None).await),
                 Request::Search { file } => {
                     let work = async |it: &mut Context| status::compare(it, file.as_deref()).await;
                     return context.follow(answer, work).await;
                 }
-                Request::Inventory => Ok(save::inventory(&mut context).await),
+                Request::Inventory => save::inventory(&mut context).await,
                 Request::Adopt { keep, files } => save::adopt(&mut context, keep, &files).await,
                 Request::Show { file, node } => {
-                    Ok(status::show(&context, &file, node.as_deref()).await)
+                    status::show(&context, &file, node.as_deref()).await
                 }
                 Request::Log { scope, count } => history::log(&context, &scope, count).await,
                 Request::Compare { scope, from, to } => {
@@ -40,18 +41,15 @@ impl Manager {
                     .call(|to| Job::Refill(parse(&file), to))
                     .await
                     .map(|()| Reply::Done),
-                Request::Push(push) if push.follow => {
+                Request::Push(push) => {
                     let work = async |it: &mut Context| {
                         let result = push::push(it, &push).await;
                         result.map_or_else(|it| it, |it| Reply::Pushed(Box::new(it)))
                     };
                     return context.follow(answer, work).await;
                 }
-                Request::Push(push) => Ok(push::push(&mut context, &push)
-                    .await
-                    .map_or_else(|it| it, |it| it.into_plain())),
             };
-            drop(answer.send(reply.unwrap_or_else(Reply::Refused)));
+            drop(answer.send(reply.unwrap_or_else(Reply::from)));
         });
     }
 

@@ -11,15 +11,16 @@ use tokio::task::spawn_blocking;
 use tracing::{info, warn};
 
 use super::context::Context;
+use super::error::RequestError;
 use super::inventory::Inventory;
 use super::push::push_group;
 use super::status::{content, encode};
 use super::worker::Job;
 use super::{DIRECTORY, Event, Manager};
+use crate::control::{Pushed, Reply};
 use crate::entry::parse;
 use crate::hosts::{INVENTORY_PATH, OWN, group_of};
 use crate::member::Request;
-use crate::requests::{Pushed, Reply};
 use crate::transfer::client::Peer;
 
 /// Time between two copies of changed files.
@@ -82,7 +83,7 @@ impl Manager {
                 }
             });
         }
-        let table = &Arc::clone(&self.states.borrow().shared).0;
+        let table = &Arc::clone(&self.states.borrow().shared);
         // Without a version, this may be a new machine, and absent nodes may have the real files.
         let is_known =
             group.local.installed.number > 0 || 2 * table.members(&name).count() > self.names.len();
@@ -103,15 +104,15 @@ impl Manager {
             let request =
                 Request { source: context.me, allow_removals: true, ..Request::default() };
             let result = push_group(&mut context, &group, request, &mut Pushed::default()).await;
-            let result = result.map(drop).map_err(Reply::into_text);
+
             // Without a receiver, the daemon is ending.
-            let _ = saved.send(Event::Saved(result));
+            let _ = saved.send(Event::Saved(result.map(drop)));
         });
     }
 
-    pub(super) fn on_saved(&mut self, result: Result<(), String>) {
+    pub(super) fn on_saved(&mut self, result: Result<(), Reply>) {
         self.save.is_busy = false;
-        let failure = result.err();
+        let failure = result.err().map(Reply::into_text);
         match &failure {
             None if self.save.failure.is_some() => {
                 info!("the other nodes have the files of this host");
@@ -126,34 +127,30 @@ impl Manager {
 }
 
 /// Returns the inventory that this host had, from another node.
-pub(super) async fn inventory(context: &mut Context) -> Reply {
-    if let Err(why) = context.catch_up().await {
-        return Reply::Refused(why);
-    }
+pub(super) async fn inventory(context: &mut Context) -> Result<Reply, RequestError> {
+    context.catch_up().await?;
     let group = group_of(&context.name(context.me));
     let installed = context.export(&group).installed.1;
     let entry = installed.version(INVENTORY_PATH);
     if installed.is_empty() {
-        let why = "no other node has files of this host: add <host/> to the element files";
-        return Reply::Refused(why.to_owned());
+        return Err(RequestError::NoCopies);
     } else if entry.is_missing() {
         // The host was lost before its first inventory.
-        return Reply::File { node: context.name(context.me), content: Some(String::new()) };
+        return Ok(Reply::File { node: context.name(context.me), content: Some(String::new()) });
     }
-    let table = &context.shared().0;
+    let table = &context.shared();
     let others = table.reports().filter(|(node, _)| *node != context.me);
     let others: Vec<_> = others.map(|(node, report)| (node, report.clone())).collect();
     for (node, report) in others {
         let (group, entry) = (group.clone(), entry.clone());
-        let found = spawn_blocking(move || {
-            Peer::connect(&report, &group).and_then(|mut peer| content(&mut peer, &entry, false))
-        });
+        let found =
+            spawn_blocking(move || content(&mut Peer::connect(&report, &group)?, &entry, false));
         if let Ok(Ok(Some(bytes))) = found.await {
             let (node, content) = (context.name(node), Some(encode(&bytes)));
-            return Reply::File { node, content };
+            return Ok(Reply::File { node, content });
         }
     }
-    Reply::Refused("no other node with the files of this host can be reached".to_owned())
+    Err(RequestError::CopiesUnreachable)
 }
 
 /// Replaces the files of this host by those of the cluster.
@@ -161,7 +158,7 @@ pub(super) async fn adopt(
     context: &mut Context,
     keep: bool,
     files: &[String],
-) -> Result<Reply, String> {
+) -> Result<Reply, RequestError> {
     context.catch_up().await?;
     let _lock = context.push_lock.lock().await;
     let files = files.iter().map(|file| parse(file)).collect();

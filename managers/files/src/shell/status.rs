@@ -12,14 +12,14 @@ use rustix::fs::{MemfdFlags, memfd_create};
 use tokio::task::{JoinSet, spawn_blocking};
 
 use super::context::Context;
-use crate::control::{File, FileVersion, Group, Node, State, Status, UnreadableFile};
+use super::error::RequestError;
+use crate::control::{File, FileVersion, Group, Node, Reply, State, Status, UnreadableFile};
 use crate::entry::{Entry, Kind, display, parse};
 use crate::manifest::Manifest;
-use crate::requests::Reply;
 use crate::rules::is_below;
-use crate::store::{FetchError, Source, fetch};
+use crate::store::{Source, fetch};
 use crate::table::Table;
-use crate::transfer::client::Peer;
+use crate::transfer::client::{Peer, PeerError};
 use crate::transfer::{Differences, Unreadable};
 
 /// Maximum number of files in the list of a group.
@@ -29,7 +29,7 @@ pub(super) const MAX_FILES: usize = 1000;
 const MAX_SHOWN: u64 = 1 << 20;
 
 /// Files that each node has edited, or why they are unknown.
-type Edits = BTreeMap<u32, Result<Differences, String>>;
+type Edits = BTreeMap<u32, Result<Differences, PeerError>>;
 
 /// Lets nodes search for changes below these common paths, or everywhere, and then queries them.
 pub(super) async fn search<T: Send + 'static>(
@@ -37,8 +37,8 @@ pub(super) async fn search<T: Send + 'static>(
     group: &str,
     nodes: Vec<u32>,
     paths: Vec<Vec<u8>>,
-    query: fn(&mut Peer) -> Result<T, String>,
-) -> BTreeMap<u32, Result<T, String>> {
+    query: fn(&mut Peer) -> Result<T, PeerError>,
+) -> BTreeMap<u32, Result<T, PeerError>> {
     query_all(context, group, nodes, move |peer| peer.scan(&paths).and_then(|()| query(peer))).await
 }
 
@@ -47,10 +47,10 @@ pub(super) async fn query_all<T: Send + 'static>(
     context: &Context,
     group: &str,
     mut nodes: Vec<u32>,
-    query: impl Fn(&mut Peer) -> Result<T, String> + Clone + Send + 'static,
-) -> BTreeMap<u32, Result<T, String>> {
+    query: impl Fn(&mut Peer) -> Result<T, PeerError> + Clone + Send + 'static,
+) -> BTreeMap<u32, Result<T, PeerError>> {
     let (shared, mut requests, mut found) = (context.shared(), JoinSet::new(), BTreeMap::new());
-    for (node, report) in shared.0.reports().filter(|(node, _)| nodes.contains(node)) {
+    for (node, report) in shared.reports().filter(|(node, _)| nodes.contains(node)) {
         let (report, group, query) = (report.clone(), group.to_owned(), query.clone());
         requests.spawn_blocking(move || {
             let peer = Peer::connect(&report, &group);
@@ -67,7 +67,7 @@ pub(super) async fn query_all<T: Send + 'static>(
 
 /// Compares all nodes. With a `file`, only that one is compared.
 pub(super) async fn compare(context: &Context, file: Option<&str>) -> Reply {
-    let (table, mut groups) = (&context.shared().0, Vec::new());
+    let (table, mut groups) = (&context.shared(), Vec::new());
     for group in &context.groups {
         let scope = context.export(&group.name).scope;
         let local = file.map(|file| scope.local(&parse(file)));
@@ -82,7 +82,7 @@ pub(super) async fn compare(context: &Context, file: Option<&str>) -> Reply {
             found.limit_to(path);
         }
         // The searches may have changed the notes.
-        groups.push(describe(context, &context.shared().0, group, &edits, file.is_some()));
+        groups.push(describe(context, &context.shared(), group, &edits, file.is_some()));
     }
     Reply::Status(Box::new(Status { groups }))
 }
@@ -104,7 +104,8 @@ fn describe(
         let installed = report.and_then(|it| it.installed.get(&group.name));
         let is_starting = report.is_some() && installed.is_none();
         let starting = is_starting.then(|| "is reading its files for the first time".to_owned());
-        let failure = edits.get(node).and_then(|edits| edits.as_ref().err().cloned());
+        let failure =
+            edits.get(node).and_then(|edits| edits.as_ref().err().map(ToString::to_string));
         // A file that cannot be read has a line of its own.
         let problems = table.note(*node, &group.name).map(|it| it.problems_since(since).join("; "));
         let has_diverged =
@@ -187,14 +188,15 @@ fn differences(context: &Context, agreed: &Manifest, edits: &Edits) -> Vec<File>
 }
 
 /// Returns the file of a node.
-pub(super) async fn show(context: &Context, file: &str, node: Option<&str>) -> Reply {
-    let id = match context.node(node) {
-        Ok(id) => id,
-        Err(why) => return Reply::Refused(why),
-    };
+pub(super) async fn show(
+    context: &Context,
+    file: &str,
+    node: Option<&str>,
+) -> Result<Reply, RequestError> {
+    let id = context.node(node)?;
     let (name, shared, path) = (context.name(id), context.shared(), parse(file));
-    let Some(report) = shared.0.report(id).cloned() else {
-        return Reply::Refused(format!("cluster-files does not run on {name}"));
+    let Some(report) = shared.report(id).cloned() else {
+        return Err(RequestError::NotRunning(name));
     };
     let group = context.groups.iter().map(|group| &group.name).find_map(|group| {
         let scope = context.export(group).scope;
@@ -202,7 +204,7 @@ pub(super) async fn show(context: &Context, file: &str, node: Option<&str>) -> R
         scope.includes(&path).then(|| (group.clone(), scope.common(&path)))
     });
     let Some((group, path)) = group else {
-        return Reply::Refused(format!("{file} does not belong to a group of this node"));
+        return Err(RequestError::ForeignFile(file.to_owned()));
     };
     let agreed = context.export(&group).installed.1;
     let content = spawn_blocking(move || {
@@ -217,13 +219,11 @@ pub(super) async fn show(context: &Context, file: &str, node: Option<&str>) -> R
         let is_link = entry.kind() == Kind::Hardlink;
         content(&mut peer, &if is_link { version(&entry.content) } else { entry }, false)
     });
-    match content.await {
-        Ok(Ok(content)) => {
-            let content = content.map(|bytes| encode(&bytes));
-            Reply::File { node: name, content }
+    match content.await? {
+        Ok(content) => Ok(Reply::File { node: name, content: content.map(|bytes| encode(&bytes)) }),
+        Err(why) => {
+            Err(RequestError::InFile { file: file.to_owned(), node: name, source: why.into() })
         }
-        Ok(Err(why)) => Reply::Refused(format!("{file} on {name}: {why}")),
-        Err(why) => Reply::Refused(why.to_string()),
     }
 }
 
@@ -238,27 +238,26 @@ pub(super) fn content(
     source: &mut dyn Source,
     entry: &Entry,
     is_exact: bool,
-) -> Result<Option<Vec<u8>>, String> {
+) -> Result<Option<Vec<u8>>, RequestError> {
     match entry.kind() {
         Kind::Missing => return Ok(None),
         Kind::Symlink | Kind::Hardlink => return Ok(Some(entry.content.clone())),
-        Kind::Directory => return Err("it is a directory".to_owned()),
+        Kind::Directory => return Err(RequestError::Directory),
         Kind::File if entry.size > MAX_SHOWN => {
-            return Err(format!("it has {} bytes, at most {MAX_SHOWN} can be shown", entry.size));
+            return Err(RequestError::TooLarge { size: entry.size, limit: MAX_SHOWN });
         }
         Kind::File => {}
     }
-    let text = |why: std::io::Error| why.to_string();
-    let memory = memfd_create("file", MemfdFlags::CLOEXEC).map_err(|why| why.to_string())?;
+
+    let memory = memfd_create("file", MemfdFlags::CLOEXEC).map_err(std::io::Error::from)?;
     let (mut file, mut content) = (OpenFile::from(memory), Vec::new());
     let old = Path::new("");
-    let fetched = if is_exact {
-        fetch(entry, old, &mut file, source)
+    if is_exact {
+        fetch(entry, old, &mut file, source)?;
     } else {
-        source.fetch(entry, old, &mut file)
-    };
-    fetched.map_err(FetchError::into_text)?;
-    file.rewind().map_err(text)?;
-    file.read_to_end(&mut content).map_err(text)?;
+        source.fetch(entry, old, &mut file)?;
+    }
+    file.rewind()?;
+    file.read_to_end(&mut content)?;
     Ok(Some(content))
 }

@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 
 use runtime::copies::Ballot;
+use runtime::files::GroupSummary;
 
 use super::Manager;
+use crate::control::Reply;
 use crate::notes::{Note, Notes};
-use crate::requests::{GroupSummary, Reply};
 use crate::table::Table;
 use crate::{agent, hosts};
 

@@ -7,11 +7,12 @@ use confdb::cluster::files;
 use os::channel::Token;
 use runtime::copies::Currency;
 use runtime::witness::Request;
-use text::quote;
 
 use super::context::Context;
+use super::error::{Doubt, RequestError};
 use super::{DIRECTORY, Event, Manager};
-use crate::table::{Table, Version};
+use crate::table::Table;
+use crate::version::Version;
 use crate::witness::{Need, Topic};
 use crate::{disk, hosts};
 
@@ -87,7 +88,7 @@ pub(super) async fn confirm(
     context: &mut Context,
     group: &files::Group,
     need: Option<Need>,
-) -> Result<(), String> {
+) -> Result<(), RequestError> {
     let (name, nodes, me) = (&group.name[..], context.nodes(group), context.me);
     let force = need == Some(Need::Override);
     if need.is_none() || !context.has_witness || hosts::host_of(name).is_some() {
@@ -111,7 +112,7 @@ pub(super) async fn confirm(
     context.report("the witness".to_owned());
     let found = context.wait(REPLY_TIMEOUT, |it| Some(verdict(it)).filter(|it| it.0)).await;
     let _ = context.events.send(Event::Need(name.to_owned(), None));
-    let (is_final, verdict, mut absent) = found.unwrap_or_else(|| verdict(&context.shared().0));
+    let (is_final, verdict, mut absent) = found.unwrap_or_else(|| verdict(&context.shared()));
     if let Currency::Outdated(listed) = &verdict
         && absent.iter().any(|it| listed.contains(it))
     {
@@ -119,47 +120,33 @@ pub(super) async fn confirm(
     }
     let cause = match verdict {
         Currency::Granted if is_final && context.is_quorate() => return Ok(()),
-        Currency::Outdated(_) if !force && !absent.is_empty() => "this node has missed a version",
-        Currency::Missing if !force && !absent.is_empty() => {
-            "the witness has no record of the group"
-        }
+        Currency::Outdated(_) if !force && !absent.is_empty() => Doubt::Outdated,
+        Currency::Missing if !force && !absent.is_empty() => Doubt::NoRecord,
         Currency::Granted | Currency::Pending | Currency::Outdated(_) | Currency::Missing => {
-            return Err("the witness has not recorded which nodes have the newest version: see \
-                        cluster status"
-                .to_owned());
+            return Err(RequestError::NotRecorded);
         }
     };
-    Err(format!(
-        "{cause}, and waits for cluster-files on {}.\n\
-         Accept the loss of newer versions:  cluster files push --force --group {}",
-        context.list(&absent),
-        quote(name)
-    ))
+    Err(RequestError::NeedsConsent { cause, absent: context.list(&absent), group: name.to_owned() })
 }
 
 /// Refuses a push while only absent nodes can have the agreed version. No consent changes that.
-pub(super) fn require_version(context: &Context, group: &files::Group) -> Result<(), String> {
+pub(super) fn require_version(context: &Context, group: &files::Group) -> Result<(), RequestError> {
     let (shared, nodes) = (context.shared(), context.nodes(group));
-    let topic = Topic { table: &shared.0, group: &group.name, nodes: &nodes, me: context.me };
+    let topic = Topic { table: &shared, group: &group.name, nodes: &nodes, me: context.me };
     let absent = topic.absent();
     if !context.has_witness || absent.is_empty() || !topic.lacks_version() {
         return Ok(());
     }
-    Err(format!(
-        "group {}: no present node has the newest version. Start cluster-files on {}. If a host \
-         is lost for good, replace it or remove it from the group",
-        group.name,
-        context.list(&absent)
-    ))
+    Err(RequestError::VersionAbsent { absent: context.list(&absent) }.in_group(&group.name))
 }
 
-/// Like [`confirm`], before a change. If all nodes are present, they will all get it.
+/// Consults the witness before a change, unless all nodes are present and so will get it.
 pub(super) async fn admit(
     context: &mut Context,
     group: &files::Group,
     need: Option<Need>,
-) -> Result<(), String> {
+) -> Result<(), RequestError> {
     let (shared, nodes) = (context.shared(), context.nodes(group));
-    let topic = Topic { table: &shared.0, group: &group.name, nodes: &nodes, me: context.me };
+    let topic = Topic { table: &shared, group: &group.name, nodes: &nodes, me: context.me };
     if topic.absent().is_empty() { Ok(()) } else { confirm(context, group, need).await }
 }

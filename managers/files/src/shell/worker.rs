@@ -11,18 +11,19 @@ use runtime::replica::State;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::{oneshot, watch};
 
+use super::error::RequestError;
 use crate::agent::{Local, Next};
 use crate::backup::Backups;
 use crate::control::Adopted;
 use crate::entry::as_path;
 use crate::hosts;
-use crate::member::{Member, Network, Plan, Request, Roles, actions};
-use crate::notes::{Note, Replicated};
+use crate::member::{Member, MemberError, Network, Plan, Request, Roles, actions};
+use crate::notes::Note;
 use crate::rules::Rules;
-use crate::store::{Changed, Options, Store};
-use crate::table::Refusal;
-use crate::transfer::client::Peer;
-use crate::transfer::export::{Export, Provider};
+use crate::store::{Changed, Options, Store, migrate};
+use crate::table::{Refusal, Table};
+use crate::transfer::client::{Peer, PeerError};
+use crate::transfer::export::{Busy, Export, Provider};
 
 /// Time for a scan that another node has requested. Its connection ends after 30 s.
 const SCAN_TIMEOUT: Duration = Duration::from_secs(25);
@@ -45,16 +46,16 @@ pub(super) enum Job {
     /// Carry out the next step of a group. [`Next::Nothing`] installs pending files.
     Step(String, Next),
     /// Find the files that a user wants to distribute, and offer them to the other nodes.
-    Propose(String, Box<Request>, oneshot::Sender<Result<Plan, String>>),
+    Propose(String, Box<Request>, oneshot::Sender<Result<Plan, RequestError>>),
     EndProposal(String),
     /// Replace the files of this host below these local paths by the agreed ones. With `keep`,
     /// files that belong to this host alone stay, and replace their copies on the other nodes.
     Adopt {
         keep: bool,
         files: Vec<Vec<u8>>,
-        answer: oneshot::Sender<Result<Adopted, String>>,
+        answer: oneshot::Sender<Result<Adopted, RequestError>>,
     },
-    Refill(Vec<u8>, oneshot::Sender<Result<(), String>>),
+    Refill(Vec<u8>, oneshot::Sender<Result<(), RequestError>>),
     /// The actions of a group have ended, see [`Member::acted`].
     Acted(String, Arc<Changed>, actions::Results),
 }
@@ -114,11 +115,11 @@ impl Handle {
 
     pub(super) async fn call<T>(
         &self,
-        job: impl FnOnce(oneshot::Sender<Result<T, String>>) -> Job,
-    ) -> Result<T, String> {
+        job: impl FnOnce(oneshot::Sender<Result<T, RequestError>>) -> Job,
+    ) -> Result<T, RequestError> {
         let (to, answer) = oneshot::channel();
         self.give(job(to));
-        answer.await.map_err(|_| "cluster-files is ending")?
+        answer.await.map_err(|_| RequestError::Ending)?
     }
 }
 
@@ -127,11 +128,10 @@ impl Provider for Handle {
         self.exports.lock().unwrap_or_else(PoisonError::into_inner).get(group).cloned()
     }
 
-    fn scan(&self, group: &str, paths: Vec<Vec<u8>>) -> Result<(), String> {
+    fn scan(&self, group: &str, paths: Vec<Vec<u8>>) -> Result<(), Busy> {
         let (to, done) = mpsc::sync_channel(1);
         self.give(Job::Refresh(group.to_owned(), paths, Instant::now() + SCAN_TIMEOUT, to));
-        done.recv_timeout(SCAN_TIMEOUT)
-            .map_err(|_| "is busy with a large scan or transfer".to_owned())
+        done.recv_timeout(SCAN_TIMEOUT).map_err(|_| Busy)
     }
 }
 
@@ -141,7 +141,7 @@ pub(super) fn start(
     directory: PathBuf,
     me: u32,
     host: String,
-    states: watch::Receiver<State<Replicated>>,
+    states: watch::Receiver<State<Table>>,
 ) -> (Handle, UnboundedReceiver<Done>) {
     let ((jobs, queue), (to, done)) = (mpsc::channel(), unbounded_channel());
     let handle = Handle { jobs, exports: Arc::default() };
@@ -157,7 +157,7 @@ struct Worker {
     me: u32,
     host: String,
     exports: Arc<Mutex<BTreeMap<String, Export>>>,
-    states: watch::Receiver<State<Replicated>>,
+    states: watch::Receiver<State<Table>>,
     to: UnboundedSender<Done>,
     members: BTreeMap<String, Member>,
     /// When old backups were last deleted.
@@ -221,35 +221,26 @@ impl Worker {
     fn with<T>(
         &mut self,
         group: &str,
-        work: impl FnOnce(&mut Member, &Network<'_>) -> Result<T, String>,
-    ) -> Result<T, String> {
+        work: impl FnOnce(&mut Member, &Network<'_>) -> Result<T, MemberError>,
+    ) -> Result<T, RequestError> {
         let member = self
             .members
             .get_mut(group)
-            .ok_or_else(|| format!("this node does not belong to the group {group}"))?;
+            .ok_or_else(|| RequestError::NotInGroup(group.to_owned()))?;
         let shared = Arc::clone(&self.states.borrow().shared);
-        let connect = |node| {
-            Peer::connect(shared.0.report(node).ok_or("the node has left the cluster")?, group)
-        };
+        let connect = |node| Peer::connect(shared.report(node).ok_or(PeerError::Left)?, group);
         let has_ended = |id: &str| {
             let state = self.states.borrow();
-            state
-                .shared
-                .0
-                .group(group)
-                .and_then(|it| it.change.as_ref())
-                .is_none_or(|it| it.id != id)
+            state.shared.group(group).and_then(|it| it.change.as_ref()).is_none_or(|it| it.id != id)
         };
-        work(
-            member,
-            &Network {
-                me: self.me,
-                group,
-                table: &shared.0,
-                connect: &connect,
-                has_ended: &has_ended,
-            },
-        )
+        let network = Network {
+            me: self.me,
+            group,
+            table: &shared,
+            connect: &connect,
+            has_ended: &has_ended,
+        };
+        Ok(work(member, &network)?)
     }
 
     fn configure(&mut self, groups: Vec<Settings>) {
@@ -260,7 +251,7 @@ impl Worker {
                 member.store.configure(rules, backups, options);
                 member.set_roles(roles);
             } else {
-                match Store::open_with(&directory, rules, backups, options) {
+                match Store::open(&directory, rules, backups, options) {
                     Ok(store) => drop(
                         self.members.insert(name.clone(), Member::new(store, roles, &directory)),
                     ),
@@ -300,17 +291,14 @@ impl Worker {
         let _ = self.to.send(Done::State(Box::new(published)));
     }
 
-    fn adopt(&mut self, keep: bool, files: &[Vec<u8>]) -> Result<Adopted, String> {
+    fn adopt(&mut self, keep: bool, files: &[Vec<u8>]) -> Result<Adopted, RequestError> {
         let mut all = Adopted::default();
         for name in self.members.keys().cloned().collect::<Vec<_>>() {
             let is_kept = keep && hosts::host_of(&name) == Some(&self.host);
             let adopted = self.with(&name, |member, network| {
                 if is_kept {
-                    return member
-                        .store
-                        .forget_kept()
-                        .map(|()| Adopted::default())
-                        .map_err(|why| why.to_string());
+                    member.store.forget_kept()?;
+                    return Ok(Adopted::default());
                 }
                 member.adopt(files, network)
             });
@@ -322,13 +310,11 @@ impl Worker {
         Ok(all)
     }
 
-    fn refill(&mut self, path: &[u8]) -> Result<(), String> {
-        let mut result =
-            Err("no group has recorded another file system there: see cluster files status"
-                .to_owned());
+    fn refill(&mut self, path: &[u8]) -> Result<(), RequestError> {
+        let mut result = Err(RequestError::NothingToRefill);
         for name in self.members.keys().cloned().collect::<Vec<_>>() {
             let refilled = self.with(&name, |member, network| {
-                if !member.store.refill(path).map_err(|why| why.to_string())? {
+                if !member.store.refill(path)? {
                     return Ok(None);
                 }
                 member.step(&Next::Nothing, network);
@@ -337,7 +323,7 @@ impl Worker {
             });
             self.publish(&name, Finished::Other);
             match refilled? {
-                Some(Some(why)) => return Err(format!("this node {why}")),
+                Some(Some(why)) => return Err(RequestError::OwnProblem(why)),
                 Some(None) => result = Ok(()),
                 None => {}
             }
@@ -352,10 +338,7 @@ impl Worker {
         }
         self.expired = Some(Instant::now());
         let before = jiff::Timestamp::now().as_second() - MAX_BACKUP_DAYS * 24 * 3600;
-        // The backups of release 0.3 get the same time after the upgrade.
-        let marker = self.directory.join("expiry");
-        let _ = std::fs::File::create_new(&marker);
-        if !marker.metadata().is_ok_and(|it| std::os::unix::fs::MetadataExt::mtime(&it) < before) {
+        if !migrate::may_expire_backups(&self.directory, before) {
             return;
         }
         for Member { store, .. } in self.members.values().filter(|it| it.store.base().number > 0) {

@@ -109,7 +109,7 @@ impl World {
     pub(super) fn check_push(&mut self) {
         let users = &mut *self.users.borrow_mut();
         let (Some(table), Some(push)) = (&self.table, &mut users.running) else { return };
-        let table = &table.0;
+
         let last = table.group(GROUP).and_then(|it| it.last.as_ref()).filter(|it| it.id == push.id);
         push.is_agreed |= last.is_some_and(|it| it.refused.is_none());
         let agreed = table.group(GROUP).map(|it| &it.agreed);
@@ -155,7 +155,7 @@ impl World {
         let agreed = self
             .table
             .as_ref()
-            .and_then(|it| it.0.group(GROUP))
+            .and_then(|it| it.group(GROUP))
             .map(|it| it.agreed.clone())
             .unwrap_or_default();
         let users = &mut *self.users.borrow_mut();

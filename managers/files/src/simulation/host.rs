@@ -234,7 +234,7 @@ impl Host {
         let content = match (fs::read_link(path), metadata.is_dir()) {
             (Ok(target), _) => format!("link {}", target.display()),
             (_, true) => "directory".to_owned(),
-            (_, false) => crate::manifest::hex(&Sha256::digest(fs::read(path).unwrap())),
+            (_, false) => const_hex::encode(Sha256::digest(fs::read(path).unwrap())),
         };
         [content, format!("{:o} {owner:?} {granted:?}", metadata.mode())]
     }

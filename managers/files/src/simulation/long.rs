@@ -6,14 +6,13 @@ use super::variants::Variant;
 use super::{private_mounts, run};
 
 /// Bugs that the simulation must find, with the first seed that does.
-const BUGS: [(&str, u64); 23] = [
+const BUGS: [(&str, u64); 21] = [
     ("DanglingLink", 1863),
     ("EarlyExit", 422),
     ("FollowLink", 260),
     ("ForeignOwner", 21),
     ("HalfInstallation", 0),
     ("LostActions", 385),
-    ("NamelessOwner", 12),
     ("NoBackup", 0),
     ("NoRemovalGuard", 2),
     ("NumericAcl", 21),
@@ -23,7 +22,6 @@ const BUGS: [(&str, u64); 23] = [
     ("OverwriteLateEdit", 0),
     ("OwnState", 3),
     ("PendingIsEdit", 15),
-    ("RepeatedActions", 0),
     ("SilentFailure", 2),
     ("StaleLinks", 477),
     ("StuckOnObstacle", 9),

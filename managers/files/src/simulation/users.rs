@@ -8,7 +8,7 @@ use fastrand::Rng;
 use super::host::{Content, Edit, Host, Mix, PATHS, Snapshot};
 use super::index;
 use crate::manifest::Manifest;
-use crate::table::Version;
+use crate::version::Version;
 
 /// A file of a push, as it is on the sender.
 #[derive(Debug)]

@@ -87,7 +87,7 @@ impl World {
 
     fn is_granted(&self, node: u32) -> bool {
         let table = self.table.as_ref().filter(|_| self.members.contains(&node));
-        table.is_some_and(|it| topic(&it.0, node).verdict() == Currency::Granted)
+        table.is_some_and(|it| topic(it, node).verdict() == Currency::Granted)
     }
 
     /// Waits for the witness like a push. Only ballots are exchanged in that time.
@@ -95,8 +95,8 @@ impl World {
         let (Some(model), Some(table)) = (&mut self.witness, &mut self.table) else { return false };
         model.needs.insert(node, need);
         for member in (0..ROUNDS).flat_map(|_| &self.members) {
-            let ballot = model.step(&table.0, *member, &mut self.random);
-            let note = table.0.notes.get_mut(member).and_then(|it| it.get_mut(GROUP));
+            let ballot = model.step(table, *member, &mut self.random);
+            let note = table.notes.get_mut(member).and_then(|it| it.get_mut(GROUP));
             note.into_iter().for_each(|it| it.ballot = Some(ballot.clone()));
         }
         model.needs.remove(&node);
@@ -108,7 +108,7 @@ impl World {
         let Some(table) = self.table.as_ref().filter(|_| self.witness.is_some()) else {
             return true;
         };
-        if topic(&table.0, node).absent().is_empty() {
+        if topic(table, node).absent().is_empty() {
             return true;
         }
         let is_admitted = self.confirm(node, if force { Need::Override } else { Need::Grant });
@@ -124,9 +124,9 @@ impl World {
     /// Notes the installed version of a node, if a push could report its success now.
     pub(super) fn acknowledge(&mut self, node: u32) {
         let (Some(_), Some(table)) = (&self.witness, &self.table) else { return };
-        let own = table.0.report(node).and_then(|it| it.installed.get(GROUP));
+        let own = table.report(node).and_then(|it| it.installed.get(GROUP));
         let installed = self.nodes[index(node)].member.as_ref().map(|it| it.store.installed());
-        let agreed = table.0.group(GROUP).map(|it| &it.agreed);
+        let agreed = table.group(GROUP).map(|it| &it.agreed);
         let is_holder = [own, installed.as_ref()]
             .iter()
             .all(|it| it.zip(agreed).is_some_and(|(it, agreed)| it.has_same_files(agreed)));

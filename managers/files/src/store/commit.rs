@@ -41,7 +41,7 @@ impl Store {
     ///
     /// # Errors
     /// The state cannot be stored. The version stays prepared.
-    pub fn commit(&mut self) -> io::Result<()> {
+    pub(crate) fn commit(&mut self) -> io::Result<()> {
         let Some(mut journal) = self.journal.take() else { return Ok(()) };
         if let Err(why) = self.install(&mut journal) {
             self.journal = Some(journal);
@@ -75,7 +75,7 @@ impl Store {
             let installer = Installer {
                 store: self,
                 journal,
-                agreed: self.base().manifest.with_shared(&journal.entries),
+                agreed: self.base().manifest.with(&journal.entries),
                 reader: Reader::new(&mut index, self.accounts()),
                 is_resumed,
                 stayed: BTreeSet::new(),
@@ -105,7 +105,7 @@ impl Store {
             self.add_changed(&done, if is_local { &journal.entries } else { &[] })?;
         }
         kept.extend(journal.held.iter().map(|held| (held.path.clone(), held.why.clone())));
-        let agreed = self.base().manifest.with_shared(&journal.entries);
+        let agreed = self.base().manifest.with(&journal.entries);
         let mut origins: BTreeMap<_, _> =
             kept.keys().map(|path| (path, self.base().origin(path))).collect();
         // With its own version as the origin, a contested file would be pending, and be replaced.
@@ -155,7 +155,7 @@ impl Store {
 
     /// Files with pending actions, also from before a restart.
     #[must_use]
-    pub const fn changed(&self) -> &Changed {
+    pub(crate) const fn changed(&self) -> &Changed {
         &self.changed
     }
 
@@ -163,7 +163,7 @@ impl Store {
     ///
     /// # Errors
     /// The state cannot be stored.
-    pub fn clear_changed(&mut self, done: &Changed) -> io::Result<()> {
+    pub(crate) fn clear_changed(&mut self, done: &Changed) -> io::Result<()> {
         for (list, done) in [
             (&mut self.changed.installed, &done.installed),
             (&mut self.changed.distributed, &done.distributed),
@@ -334,7 +334,7 @@ impl Installer<'_> {
     }
 
     fn adjust(&mut self, step: &Step, target: &Place, stat: Option<Stat>) -> io::Result<()> {
-        disk::step()?;
+        crate::interruption::step()?;
         let file = target.open()?;
         let now = Stat::of(&file)?;
         if stat.is_none_or(|it| it.inode != now.inode || (it != now && now.is_file()))
@@ -364,7 +364,7 @@ impl Installer<'_> {
             saved.map_err(|why| io::Error::other(format!("no backup: {why}")))?;
         }
         if stat.is_directory() {
-            disk::step()?;
+            crate::interruption::step()?;
             let flags = rustix::fs::AtFlags::REMOVEDIR;
             return match rustix::fs::unlinkat(&target.directory, &target.name[..], flags) {
                 // It has files that do not belong to the group, or that were kept.

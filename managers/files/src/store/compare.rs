@@ -1,46 +1,18 @@
 //! Compares a new version with the files of this host: which files are replaced, which stay, and
 //! which are conflicts. It changes nothing.
 
-use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use confdb::cluster::files::Conflicts;
 use runtime::planted;
 
+use super::Store;
 use super::hold::Hold;
-use super::prepare::Update;
-use super::{Mode, Refusal, Store};
+use super::update::{Mode, Refusal, Update};
 use crate::accounts::Accounts;
 use crate::entry::{Entry, Kind};
 use crate::manifest::Manifest;
 use crate::place::split;
-
-/// Decides between two edits of a file.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub(crate) struct Contest {
-    pub(crate) rule: Conflicts,
-    /// Position of the node of the pushed edit in the group, compared with the other node. `None`
-    /// if the other edit was pushed before.
-    pub(crate) order: Option<Ordering>,
-}
-
-impl Contest {
-    /// Whether the pushed edit replaces the other one. Neither wins a tie.
-    pub(crate) fn wins(self, pushed: &Entry, other: &Entry) -> bool {
-        let are_files = pushed.kind() == Kind::File && other.kind() == Kind::File;
-        match self.rule {
-            Conflicts::Stop => false,
-            Conflicts::First => self.order.is_some(),
-            Conflicts::Left => self.order == Some(Ordering::Less),
-            Conflicts::Right => self.order == Some(Ordering::Greater),
-            Conflicts::Younger => are_files && pushed.modified > other.modified,
-            Conflicts::Older => are_files && pushed.modified < other.modified,
-            Conflicts::Bigger => are_files && pushed.size > other.size,
-            Conflicts::Smaller => are_files && pushed.size < other.size,
-        }
-    }
-}
 
 /// Result of the comparison.
 pub(super) struct Compared {
@@ -200,7 +172,7 @@ impl Comparison<'_> {
             return;
         }
         for inner in scope.below(&self.future, &scope.local(&entry.path)) {
-            // Release 0.3 can agree on a file without its directory.
+            // A stored version can have a file without its directory.
             let (is_agreed, missing) =
                 (self.agreed.get(&inner.path).is_some(), Entry::missing(&inner.path, 0));
             if inner.path != entry.path && (is_agreed || !self.decide(&Arc::new(missing))) {

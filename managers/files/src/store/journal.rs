@@ -3,7 +3,6 @@
 //! The name of the file shows the state: [`STAGING`] lists only the hidden directories,
 //! [`PREPARED`] is complete, and after [`BEGUN`] the installation has to be completed.
 
-use std::fs;
 use std::io::{self, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -12,7 +11,7 @@ use prost::{Enumeration, Message};
 
 use super::Store;
 use crate::disk;
-use crate::entry::{Entry, as_path};
+use crate::entry::Entry;
 use crate::lineage::Fact;
 use crate::place::{Place, Stat, names, optional, split};
 
@@ -115,33 +114,6 @@ struct StoredStep {
     needs_backup: bool,
 }
 
-/// The journal of release 0.3.
-#[derive(Clone, PartialEq, Eq, Message)]
-struct Legacy {
-    #[prost(string, tag = "1")]
-    change: String,
-    #[prost(uint64, tag = "2")]
-    number: u64,
-    #[prost(message, repeated, tag = "3")]
-    entries: Vec<Entry>,
-    #[prost(message, repeated, tag = "4")]
-    steps: Vec<LegacyStep>,
-    #[prost(message, repeated, tag = "5")]
-    kept: Vec<Entry>,
-    #[prost(bool, tag = "6")]
-    is_own: bool,
-    #[prost(bool, tag = "7")]
-    has_begun: bool,
-}
-
-#[derive(Clone, PartialEq, Eq, Message)]
-struct LegacyStep {
-    #[prost(message, required, tag = "1")]
-    entry: Entry,
-    #[prost(bytes = "vec", tag = "2")]
-    temporary: Vec<u8>,
-}
-
 impl Journal {
     pub(super) fn write(&self, path: &Path) -> io::Result<()> {
         disk::replace_with(path, |file| {
@@ -200,7 +172,6 @@ impl Journal {
 impl Store {
     /// Reads the journal, and removes a preparation that the end of the program has interrupted.
     pub(super) fn recover(&mut self) -> io::Result<()> {
-        self.migrate()?;
         let begun = Journal::read(&self.directory.join(BEGUN))?;
         let begun = begun.map(|journal| Journal { has_begun: true, ..journal });
         self.journal = begun.or(Journal::read(&self.directory.join(PREPARED))?);
@@ -209,39 +180,6 @@ impl Store {
             Ok(Some(staging)) if self.journal.is_none() => self.clean(&staging.head),
             _ => Ok(()),
         }
-    }
-
-    /// Converts a journal of release 0.3. The files that it has not replaced yet become pending.
-    fn migrate(&mut self) -> io::Result<()> {
-        for name in ["incomplete", "journal"] {
-            let path = self.directory.join(name);
-            let Some(bytes) = optional(fs::read(&path))? else { continue };
-            let Legacy { change, number, entries, steps, kept, is_own, has_begun } =
-                Legacy::decode(&bytes[..])?;
-            for step in steps.iter().filter(|step| !step.temporary.is_empty()) {
-                optional(disk::remove(as_path(&step.temporary)))?;
-            }
-            if has_begun {
-                self.changed
-                    .installed
-                    .extend(steps.iter().map(|it| self.scope.local(&it.entry.path)));
-                self.store_changed()?;
-            }
-            if name == "journal" {
-                let entries: Vec<_> = entries.into_iter().map(Arc::new).collect();
-                let digest = self.base().manifest.with_shared(&entries).digest();
-                let held = steps.into_iter().map(|step| step.entry).chain(kept);
-                let why = "an upgrade has interrupted the installation";
-                let held =
-                    held.map(|it| Held { path: it.path, why: why.into(), is_contested: false });
-                let held = held.collect();
-                let head = Head { id: change, number, digest, is_own, anchors: Vec::new() };
-                let journal = Journal { head, entries, held, ..Journal::default() };
-                journal.write(&self.directory.join(if has_begun { BEGUN } else { PREPARED }))?;
-            }
-            disk::remove(&path)?;
-        }
-        Ok(())
     }
 
     /// Lists the hidden directories before they are created.
@@ -295,7 +233,7 @@ impl Store {
     ///
     /// # Errors
     /// The journal cannot be removed.
-    pub fn discard(&mut self) -> io::Result<()> {
+    pub(crate) fn discard(&mut self) -> io::Result<()> {
         let Some(journal) = &self.journal else { return Ok(()) };
         // After a crash, the version must not look like a prepared one.
         let name = if journal.has_begun { BEGUN } else { PREPARED };

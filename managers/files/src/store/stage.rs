@@ -12,8 +12,8 @@ use runtime::planted;
 
 use super::hold::Hold;
 use super::journal::{Action, Head, Step, open_staging, remove_staging};
-use super::prepare::Update;
-use super::{FetchError, Refusal, Source, Store};
+use super::update::{Refusal, Update};
+use super::{FetchError, Source, Store};
 use crate::accounts::{Accounts, parse_list, renumbering};
 use crate::disk::Unsynced;
 use crate::entry::{Entry, Kind, as_path, display};
@@ -260,7 +260,7 @@ impl<'a> Stage<'a> {
             let (uid, gid) =
                 (rustix::process::geteuid().as_raw(), rustix::process::getegid().as_raw());
             let entry = original.unwrap_or(Entry { mode: 0o755, uid, gid, ..Entry::default() });
-            self.accounts.check(&entry).or_else(obstacle)?;
+            self.accounts.check(&entry).or_else(|why| obstacle(why.to_string()))?;
             let entry = Entry { path: common, kind: Kind::Directory.into(), ..entry };
             self.push(Arc::new(entry), None, Action::Parent, anchor.0);
             anchor
@@ -374,7 +374,7 @@ impl<'a> Stage<'a> {
     ) -> Result<(), Failure> {
         let (store, entry) = (self.store, &*step.entry);
         if !entry.is_missing() {
-            self.accounts.check(entry).or_else(obstacle)?;
+            self.accounts.check(entry).or_else(|why| obstacle(why.to_string()))?;
         }
         if step.action == Action::Adjust || matches!(entry.kind(), Kind::Missing | Kind::Hardlink) {
             return Ok(());

@@ -1,5 +1,5 @@
-//! The installed version on disk: a list of all entries, as release 0.3 has written it, and the
-//! changes that were appended since. So a small change takes the same time in every group.
+//! The installed version on disk: a list of all entries, and the changes that were appended since.
+//! So a small change takes the same time in every group.
 
 use std::collections::BTreeMap;
 use std::fs::OpenOptions;
@@ -13,14 +13,14 @@ use sha2::{Digest, Sha256};
 use super::journal::Journal;
 use crate::disk::{self, Field};
 use crate::entry::Entry;
-use crate::history::History;
+
 use crate::lineage::{Fact, Lineage, Stamp};
-use crate::manifest::{Base, Format, Installed};
+use crate::manifest::{Base, Format};
 
 const INSTALLED: &str = "installed";
 
-/// Tags of the records. The first three are those of [`Installed`].
-const NUMBER: u64 = 1;
+/// Tags of the records.
+const NUMBER: u32 = 1;
 const ENTRY: u32 = 2;
 const KEPT: u32 = 3;
 const DELTA: u32 = 4;
@@ -29,6 +29,14 @@ const LEFTOVER: u32 = 6;
 
 /// The list is written again after changes of this many entries, and a quarter of its length.
 const MAX_APPENDED: usize = 1000;
+
+/// The first record, with the tag [`NUMBER`].
+#[derive(Clone, Copy, PartialEq, Eq, Message)]
+struct Header {
+    /// Number of the version, 0 before the first.
+    #[prost(uint64, tag = "1")]
+    number: u64,
+}
 
 /// A change of the state. An empty one ends the list.
 #[derive(Clone, PartialEq, Eq, Message)]
@@ -92,7 +100,7 @@ impl State {
         let mut entries: Vec<Arc<Entry>> = Vec::new();
         let read = disk::read_records(&state.path.clone(), |tag, field| {
             match (u32::try_from(tag), field) {
-                (_, Field::Number(number)) if tag == NUMBER => state.base.number = number,
+                (Ok(NUMBER), Field::Number(number)) => state.base.number = number,
                 (Ok(ENTRY), _) => entries.push(Arc::new(field.decode()?)),
                 (Ok(KEPT), _) => {
                     let entry: Entry = field.decode()?;
@@ -132,14 +140,9 @@ impl State {
         Ok(state)
     }
 
-    /// Completes the lineage from the history if an older release has installed the version. The
-    /// next change stores it.
-    pub(super) fn trace(&mut self, history: &History) {
-        let Base { number, manifest, .. } = &self.base;
-        if self.lineage.head() != Stamp::of(*number, manifest) {
-            self.lineage = Arc::new(self.lineage.trace(*number, manifest, |it| history.log(it)));
-            self.appended = None;
-        }
+    /// Replaces the lineage. The next change stores it.
+    pub(super) fn set_lineage(&mut self, lineage: Lineage) {
+        (self.lineage, self.appended) = (Arc::new(lineage), None);
     }
 
     fn apply(&mut self, delta: &Delta, entries: &[Arc<Entry>]) {
@@ -195,7 +198,7 @@ impl State {
             // A push of named files also lists those that it does not change.
             let base = &self.base.manifest;
             let changes = entries.iter().filter(|it| !base.version_shared(&it.path).is_same(it));
-            let stamp = Stamp::of(number, &base.with_shared(entries));
+            let stamp = Stamp::of(number, &base.with(entries));
             facts.extend(Lineage::step(self.base.number, stamp, changes.map(|it| &it.path[..])));
             facts.extend(excluded.iter().map(|path| Fact::excluded(stamp, path)));
         }
@@ -211,7 +214,7 @@ impl State {
         let limit = MAX_APPENDED + self.base.manifest.len() / 4;
         if self.appended.take().is_some() && next.appended.is_some_and(|size| size <= limit) {
             delta.entries = entries.iter().map(|entry| Entry::clone(entry)).collect();
-            disk::step()?;
+            crate::interruption::step()?;
             let mut file = OpenOptions::new().append(true).open(&self.path)?;
             let appended = put_delta(&mut file, &delta).and_then(|()| file.sync_data());
             appended.map_err(|why| disk::explain(&self.path, &why))?;
@@ -219,9 +222,7 @@ impl State {
             disk::replace_with(&self.path, |file| {
                 let Base { number, manifest, kept } = &next.base;
                 Arc::make_mut(&mut next.lineage).trim(manifest);
-                file.write_all(
-                    &Installed { number: *number, ..Installed::default() }.encode_to_vec(),
-                )?;
+                file.write_all(&Header { number: *number }.encode_to_vec())?;
                 manifest.entries().try_for_each(|entry| disk::put(file, ENTRY, entry))?;
                 kept.values().try_for_each(|entry| disk::put(file, KEPT, entry))?;
                 next.lineage.facts().try_for_each(|fact| disk::put(file, FACT, &fact))?;

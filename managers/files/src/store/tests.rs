@@ -5,8 +5,9 @@ use confdb::cluster::files::{Group, Pattern, Prefix};
 use nix::mount::{MsFlags, mount, umount};
 
 use super::*;
-use crate::disk::interrupt_after;
 use crate::entry::{Kind, as_path};
+use crate::history::VersionLog;
+use crate::interruption::interrupt_after;
 use crate::manifest::Manifest;
 use crate::simulation::private_mounts;
 
@@ -27,7 +28,8 @@ impl Host {
         let group = Group { patterns: vec![pattern], ..Group::default() };
         let backups = Backups { directory: root.join("backups"), generations: 2 };
         let rules = Rules::new(&group, &[prefix], "node");
-        let mut store = Store::open(&root.join("state"), rules, backups).unwrap();
+        let mut store =
+            Store::open(&root.join("state"), rules, backups, Options::default()).unwrap();
         store.rescan();
         Self { root, store }
     }
@@ -39,10 +41,11 @@ impl Host {
     /// Installs the files of another host.
     fn take(&mut self, other: &mut Self, mode: Mode) -> Result<(), Refusal> {
         other.store.rescan();
-        let entries = self.store.base().manifest.changes_to(&other.store.scan().manifest);
+        let entries = self.store.base().manifest.differences(&other.store.scan().manifest);
         let number = self.store.base().number + 1;
-        let change = Change { id: "test".to_owned(), number, entries, is_own: false };
-        let _ = self.store.prepare(change, mode, &mut Copier(other.store.rules().clone()))?;
+        let change = update("test", number, entries, mode);
+        self.store.rescan();
+        let _ = self.store.prepare(change, &mut Copier(other.store.scope().rules.clone()))?;
         self.store.commit()?;
         self.store.rescan();
         Ok(())
@@ -53,6 +56,15 @@ impl Drop for Host {
     fn drop(&mut self) {
         let _ = fs::remove_dir_all(&self.root);
     }
+}
+
+fn update(id: &str, number: u64, entries: Vec<Arc<Entry>>, mode: Mode) -> Update {
+    Update::new(
+        VersionLog { id: id.to_owned(), number, ..VersionLog::default() },
+        entries,
+        mode,
+        "",
+    )
 }
 
 struct Copier(Rules);
@@ -76,7 +88,7 @@ fn a_version_is_installed_with_types_links_permissions_and_times() {
     fs::write(other.file("deep"), "a file").unwrap();
     fs::create_dir(other.file("link")).unwrap();
     other.take(&mut one, Mode::Replace).unwrap();
-    assert!(other.store.edits().is_empty(), "{:?}", other.store.edits());
+    assert!(other.store.user_edits().is_empty(), "{:?}", other.store.user_edits());
     let (file, name) = (other.file("deep/er/file"), other.file("name"));
     let metadata = fs::metadata(&file).unwrap();
     assert_eq!(metadata.mode() & 0o7777, 0o4750);
@@ -107,7 +119,11 @@ fn a_linked_file_has_its_new_content_under_all_names() {
     assert!(is_linked(&other));
     fs::write(one.file("a-link"), "2").unwrap();
     other.take(&mut one, Mode::Refuse).unwrap();
-    assert!(is_linked(&other) && other.store.edits().is_empty(), "{:?}", other.store.edits());
+    assert!(
+        is_linked(&other) && other.store.user_edits().is_empty(),
+        "{:?}",
+        other.store.user_edits()
+    );
     assert_eq!(fs::read_to_string(other.file("a/file")).unwrap(), "2");
 
     // The user of the other host has removed the first name.
@@ -188,17 +204,16 @@ fn an_incomplete_preparation_is_never_installed() {
     for name in ["a", "b", "c"] {
         fs::write(one.file(name), "1").unwrap();
     }
-    let entries = Manifest::default().changes_to(&one.store.rescan().manifest);
+    let entries = Manifest::default().differences(&one.store.rescan().manifest);
     let state = other.root.join("state");
     for steps in 0.. {
-        let (id, number, entries) = ("part".to_owned(), 1, entries.clone());
-        let change = Change { id, number, entries, is_own: false };
+        let change = update("part", 1, entries.clone(), Mode::Refuse);
         interrupt_after(Some(steps));
-        let mut source = Copier(one.store.rules().clone());
-        let prepared = other.store.prepare(change, Mode::Refuse, &mut source);
+        let mut source = Copier(one.store.scope().rules.clone());
+        let prepared = other.store.prepare(change, &mut source);
         interrupt_after(None);
-        let (rules, backups) = (other.store.rules().clone(), other.store.backups.clone());
-        other.store = Store::open(&state, rules, backups).unwrap();
+        let (rules, backups) = (other.store.scope().rules.clone(), other.store.backups.clone());
+        other.store = Store::open(&state, rules, backups, Options::default()).unwrap();
         other.store.commit().unwrap();
         let installed = ["a", "b", "c"].map(|name| other.file(name).exists());
         let number = other.store.installed().number;
@@ -240,13 +255,15 @@ fn a_damaged_state_is_reported_and_can_be_removed() {
     other.take(&mut one, Mode::Refuse).unwrap();
     let state = other.root.join("state");
     fs::write(state.join("installed"), b"\xff\xff\xff").unwrap();
-    let (rules, backups) = (other.store.rules().clone(), other.store.backups.clone());
-    let error = Store::open(&state, rules.clone(), backups.clone()).unwrap_err().to_string();
+    let (rules, backups) = (other.store.scope().rules.clone(), other.store.backups.clone());
+    let error = Store::open(&state, rules.clone(), backups.clone(), Options::default())
+        .unwrap_err()
+        .to_string();
     assert!(error.contains("remove its directory and restart cluster-files"), "{error}");
     fs::remove_dir_all(&state).unwrap();
-    other.store = Store::open(&state, rules, backups).unwrap();
+    other.store = Store::open(&state, rules, backups, Options::default()).unwrap();
     other.store.rescan();
-    assert_eq!(other.store.edits().len(), 2, "the directory and the file");
+    assert_eq!(other.store.user_edits().len(), 2, "the directory and the file");
     other.take(&mut one, Mode::Refuse).unwrap();
     assert_eq!(fs::read_to_string(other.file("a")).unwrap(), "1");
 }
@@ -259,13 +276,15 @@ fn the_state_and_an_interrupted_installation_of_release_0_3_are_migrated() {
     other.take(&mut one, Mode::Refuse).unwrap();
     let (base, state) = (other.store.base().clone(), other.root.join("state"));
     ["a", "b"].iter().for_each(|name| fs::write(one.file(name), "2").unwrap());
-    let entries = base.manifest.changes_to(&one.store.rescan().manifest);
+    let entries = base.manifest.differences(&one.store.rescan().manifest);
     fs::remove_dir_all(&state).unwrap();
     fs::create_dir(&state).unwrap();
-    fs::write(state.join("installed"), base.to_installed().encode_to_vec()).unwrap();
+    let mut installed = vec![0x08, 1];
+    base.manifest.entries().for_each(|entry| crate::disk::put(&mut installed, 2, entry).unwrap());
+    fs::write(state.join("installed"), installed).unwrap();
     // Number 2, and the installation has begun: `a` is replaced, and `b` is still temporary.
     let mut journal = vec![0x0a, 1, b'c', 0x10, 2, 0x38, 1];
-    for entry in &entries {
+    for entry in entries.iter().map(Arc::as_ref) {
         let (mut step, temporary) = (Vec::new(), other.file(".cluster-files-c-1"));
         crate::disk::put(&mut step, 1, entry).unwrap();
         prost::encoding::string::encode(2, &temporary.to_str().unwrap().to_owned(), &mut step);
@@ -274,8 +293,8 @@ fn the_state_and_an_interrupted_installation_of_release_0_3_are_migrated() {
     }
     fs::write(state.join("journal"), journal).unwrap();
     ["a", ".cluster-files-c-1"].iter().for_each(|name| fs::write(other.file(name), "2").unwrap());
-    let (rules, backups) = (other.store.rules().clone(), other.store.backups.clone());
-    let mut store = Store::open(&state, rules, backups).unwrap();
+    let (rules, backups) = (other.store.scope().rules.clone(), other.store.backups.clone());
+    let mut store = Store::open(&state, rules, backups, Options::default()).unwrap();
     assert_eq!(store.base(), &base);
     store.commit().unwrap();
     assert_eq!(store.installed().digest, one.store.scan().manifest.digest());
@@ -286,8 +305,8 @@ fn the_state_and_an_interrupted_installation_of_release_0_3_are_migrated() {
 }
 
 fn reopen(host: &mut Host, options: Options) {
-    let (rules, backups) = (host.store.rules().clone(), host.store.backups.clone());
-    host.store = Store::open_with(&host.root.join("state"), rules, backups, options).unwrap();
+    let (rules, backups) = (host.store.scope().rules.clone(), host.store.backups.clone());
+    host.store = Store::open(&host.root.join("state"), rules, backups, options).unwrap();
 }
 
 #[test]
@@ -325,11 +344,11 @@ fn a_rename_or_chmod_needs_no_content_and_the_history_keeps_its_limit() {
     other.take(&mut one, Mode::Refuse).unwrap();
     fs::rename(one.file("a"), one.file("c")).unwrap();
     fs::set_permissions(one.file("b"), PermissionsExt::from_mode(0o600)).unwrap();
-    let entries = other.store.base().manifest.changes_to(&one.store.rescan().manifest);
-    let change = Change { id: "move".to_owned(), number: 2, entries, is_own: false };
-    other.store.prepare(change, Mode::Refuse, &mut Nothing).unwrap();
+    let entries = other.store.base().manifest.differences(&one.store.rescan().manifest);
+    let change = update("move", 2, entries, Mode::Refuse);
+    other.store.prepare(change, &mut Nothing).unwrap();
     other.store.commit().unwrap();
-    assert!(other.store.edits().is_empty() && fs::read(other.file("c")).unwrap() == content);
+    assert!(other.store.user_edits().is_empty() && fs::read(other.file("c")).unwrap() == content);
     assert!((50_000..55_000).contains(&size(&history)) && !other.root.join("backups").exists());
     for _ in 0..10 {
         fs::write(

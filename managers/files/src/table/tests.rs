@@ -14,7 +14,7 @@ fn report(number: u64) -> Report {
 fn table(nodes: &[u32]) -> Table {
     let mut table = Table::default();
     Shared::on_view(&mut table, nodes.iter().map(|node| (*node, 1)));
-    nodes.iter().for_each(|node| table.on_command(*node, Command::Report(report(1))));
+    nodes.iter().for_each(|node| table.apply(*node, Command::Report(report(1))));
     table
 }
 
@@ -41,12 +41,12 @@ fn prepared(id: &str) -> Command {
 #[test]
 fn a_version_is_agreed_when_all_nodes_have_prepared_it() {
     let mut table = table(&[1, 2]);
-    table.on_command(1, propose(1, "a"));
+    table.apply(1, propose(1, "a"));
     // Another user was slower.
-    table.on_command(2, propose(2, "b"));
-    table.on_command(1, prepared("a"));
+    table.apply(2, propose(2, "b"));
+    table.apply(1, prepared("a"));
     assert_eq!(agreed(&table), 1);
-    table.on_command(2, prepared("a"));
+    table.apply(2, prepared("a"));
     let group = table.group(GROUP).unwrap().clone();
     assert_eq!((group.agreed.number, group.change), (2, None));
     assert_eq!(group.last, Some(Outcome { id: "a".to_owned(), refused: None }));
@@ -54,7 +54,7 @@ fn a_version_is_agreed_when_all_nodes_have_prepared_it() {
     let recorded =
         Report { agreed: BTreeMap::from([(GROUP.to_owned(), group.agreed)]), ..report(1) };
     for node in [1, 2] {
-        table.on_command(node, Command::Report(recorded.clone()));
+        table.apply(node, Command::Report(recorded.clone()));
     }
     assert!(table.is_recorded(GROUP));
 }
@@ -62,12 +62,12 @@ fn a_version_is_agreed_when_all_nodes_have_prepared_it() {
 #[test]
 fn one_refusal_or_the_loss_of_the_source_ends_a_change() {
     let mut table = table(&[1, 2, 3]);
-    table.on_command(1, propose(1, "a"));
+    table.apply(1, propose(1, "a"));
     let refusal = Refusal { why: "full".to_owned(), ..Refusal::default() };
     let refuse = Command::Refuse { group: GROUP.to_owned(), id: "a".to_owned(), refusal };
-    table.on_command(2, refuse);
+    table.apply(2, refuse);
     assert_eq!(table.group(GROUP).unwrap().last.clone().unwrap().refused.unwrap().0, 2);
-    table.on_command(1, propose(1, "b"));
+    table.apply(1, propose(1, "b"));
     Shared::on_view(&mut table, [(2, 1), (3, 1)].into_iter());
     assert_eq!(table.group(GROUP).unwrap().last.clone().unwrap().refused.unwrap().0, 1);
 }
@@ -75,8 +75,8 @@ fn one_refusal_or_the_loss_of_the_source_ends_a_change() {
 #[test]
 fn a_lost_node_does_not_hold_up_a_change_and_a_silent_one_does() {
     let mut table = table(&[1, 2, 3]);
-    table.on_command(1, propose(1, "a"));
-    [1, 2].into_iter().for_each(|node| table.on_command(node, prepared("a")));
+    table.apply(1, propose(1, "a"));
+    [1, 2].into_iter().for_each(|node| table.apply(node, prepared("a")));
     Shared::on_view(&mut table, [(1, 1), (2, 1)].into_iter());
     assert_eq!(agreed(&table), 2);
     // A joining node may have a newer version.
@@ -85,7 +85,7 @@ fn a_lost_node_does_not_hold_up_a_change_and_a_silent_one_does() {
     if let Command::Propose { base, change, .. } = &mut next {
         (*base, change.result) = (version(2), version(3));
     }
-    table.on_command(1, next);
+    table.apply(1, next);
     assert_eq!(table.group(GROUP).unwrap().change, None);
 }
 
@@ -96,21 +96,38 @@ fn a_version_that_was_never_installed_loses_after_a_restart() {
     let stored =
         |table: &Table| BTreeMap::from([(GROUP.to_owned(), table.groups[GROUP].agreed.clone())]);
     let first = Report { agreed: stored(&table), ..report(1) };
-    table.on_command(1, propose(1, "a"));
-    [1, 2].into_iter().for_each(|node| table.on_command(node, prepared("a")));
+    table.apply(1, propose(1, "a"));
+    [1, 2].into_iter().for_each(|node| table.apply(node, prepared("a")));
     let second = Report { agreed: stored(&table), ..report(1) };
     // The majority without that node confirms version 1.
     let mut next = Table::default();
     Shared::on_view(&mut next, [(1, 1), (3, 1)].into_iter());
-    [1, 3].into_iter().for_each(|node| next.on_command(node, Command::Report(first.clone())));
+    [1, 3].into_iter().for_each(|node| next.apply(node, Command::Report(first.clone())));
     assert_eq!(agreed(&next), 1);
     Shared::on_view(&mut next, [(1, 1), (2, 1), (3, 1)].into_iter());
-    next.on_command(2, Command::Report(second.clone()));
+    next.apply(2, Command::Report(second.clone()));
     assert_eq!(agreed(&next), 1);
     // With that node, the majority continues with version 2.
     let mut next = Table::default();
     Shared::on_view(&mut next, [(1, 1), (2, 1)].into_iter());
-    next.on_command(1, Command::Report(first));
-    next.on_command(2, Command::Report(second));
+    next.apply(1, Command::Report(first));
+    next.apply(2, Command::Report(second));
     assert_eq!(agreed(&next), 2);
+}
+
+#[test]
+fn a_failed_action_of_the_version_ends_the_wait_for_further_actions() {
+    let version = Version { number: 2, ..Version::default() };
+    let progress_after_failure_at = |number| {
+        let mut table = Table::default();
+        table.on_view([(1, 1)].into_iter());
+        let installed = [("etc".to_owned(), version.clone())].into();
+        table.apply(1, Command::Report(Report { installed, ..Report::default() }));
+        let actions = vec![(number, "failed".to_owned())];
+        let note = Note { done: 1, actions, ..Note::default() };
+        table.on_command(1, Message::Notes([("etc".to_owned(), note)].into()));
+        table.progress(1, "etc", &version, 1)
+    };
+    assert_eq!(progress_after_failure_at(1), Progress::Working);
+    assert_eq!(progress_after_failure_at(2), Progress::Failed(vec!["failed".to_owned()]));
 }

@@ -11,10 +11,11 @@ use std::time::{Duration, Instant};
 
 use os::channel::{self, Keys, Token};
 use prost::Message;
+use thiserror::Error;
 
 use super::{
     Block, Details, Differences, Empty, MAX_PART, Part, Paths, Query, Reply, Request, TIMEOUT,
-    UNSUPPORTED, blocks, configure, receive, send,
+    blocks, configure, receive, send,
 };
 use crate::disk::Sparse;
 use crate::entry::Entry;
@@ -84,7 +85,7 @@ impl Link for Connection {
 
 /// A connection to another node, for one group.
 #[derive(Debug)]
-pub struct Peer {
+pub(crate) struct Peer {
     link: Box<dyn Link>,
     group: String,
     /// Bytes of file contents that were received, before decompression.
@@ -94,32 +95,34 @@ pub struct Peer {
 }
 
 /// Why a request has failed.
-enum RequestError {
-    /// The node has an older release, which lacks this request.
-    Unsupported,
-    Other(FetchError),
+#[derive(Debug, Error)]
+pub(crate) enum PeerError {
+    #[error("the node has left the cluster")]
+    Left,
+    #[error("the node has no address for cluster-files")]
+    NoAddress,
+    #[error("the node has reported no valid secret")]
+    NoSecret,
+    #[error("no connection to {address}: {source}; cluster-files needs this TCP port")]
+    Unreachable { address: String, source: io::Error },
+    #[error("the connection has failed: {0}")]
+    Lost(io::Error),
+    /// The node has replied with this reason.
+    #[error("{0}")]
+    Refused(String),
+    /// This node cannot decode or store the reply.
+    #[error(transparent)]
+    Local(io::Error),
 }
 
-impl RequestError {
-    /// Converts the error of a reply. Released nodes send only its text.
-    fn decode(text: String) -> Self {
-        if text == UNSUPPORTED { Self::Unsupported } else { Self::Other(FetchError::Changed(text)) }
-    }
-
-    fn into_text(self) -> String {
-        self.into_fetch_error().into_text()
-    }
-
-    fn into_fetch_error(self) -> FetchError {
-        match self {
-            Self::Unsupported => FetchError::Changed(UNSUPPORTED.to_owned()),
-            Self::Other(why) => why,
+impl From<PeerError> for FetchError {
+    fn from(error: PeerError) -> Self {
+        if let PeerError::Refused(why) = error {
+            Self::Changed(why)
+        } else {
+            Self::Failed(error.to_string())
         }
     }
-}
-
-fn lost(why: &io::Error) -> RequestError {
-    RequestError::Other(FetchError::Failed(format!("the connection has failed: {why}")))
 }
 
 impl Peer {
@@ -127,17 +130,15 @@ impl Peer {
     ///
     /// # Errors
     /// No address can be reached.
-    pub fn connect(report: &Report, group: &str) -> Result<Self, String> {
-        let token: Token = report.token.parse().map_err(str::to_owned)?;
-        let mut failure = "the node has no address for cluster-files".to_owned();
+    pub(crate) fn connect(report: &Report, group: &str) -> Result<Self, PeerError> {
+        let token: Token = report.token.parse().map_err(|_| PeerError::NoSecret)?;
+        let mut failure = PeerError::NoAddress;
         for address in &report.addresses {
             let parsed = address.parse().map_err(io::Error::other);
             match parsed.and_then(|address| Connection::open(address, token.clone())) {
                 Ok(connection) => return Ok(Self::new(Box::new(connection), group)),
-                Err(why) => {
-                    failure = format!(
-                        "no connection to {address}: {why}; cluster-files needs this TCP port"
-                    );
+                Err(source) => {
+                    failure = PeerError::Unreachable { address: address.clone(), source }
                 }
             }
         }
@@ -148,46 +149,31 @@ impl Peer {
         Self { link, group: group.to_owned(), received: 0, prefetched: VecDeque::new() }
     }
 
-    /// The entries of a change that the node has proposed.
-    ///
-    /// # Errors
-    /// The change has ended, or the connection.
-    pub fn change(&mut self, id: &str) -> Result<Vec<Entry>, String> {
-        let result = self.entries(Query::Change(id.to_owned()), |entry| entry);
-        result.map(|(entries, _)| entries).map_err(RequestError::into_text)
-    }
-
-    /// Like [`Peer::change`]. `share` may replace each entry by one that is in memory already.
+    /// The entries of a change that the node has proposed. `share` may replace each entry by one
+    /// that is in memory already.
     pub(crate) fn proposal(
         &mut self,
         id: &str,
         share: impl Fn(Entry) -> Arc<Entry>,
-    ) -> Result<(Vec<Arc<Entry>>, Details), String> {
-        self.entries(Query::Change(id.to_owned()), share).map_err(RequestError::into_text)
+    ) -> Result<(Vec<Arc<Entry>>, Details), PeerError> {
+        self.entries(Query::Change(id.to_owned()), share)
     }
 
-    /// All entries of the installed version.
-    ///
-    /// # Errors
-    /// The node has another version, or the connection has ended.
-    pub fn installed(&mut self, digest: &str) -> Result<Vec<Entry>, String> {
-        self.version(digest, |entry| entry)
-    }
-
+    /// All entries of the installed version, which must have this digest.
     pub(crate) fn version<T>(
         &mut self,
         digest: &str,
         share: impl Fn(Entry) -> T,
-    ) -> Result<Vec<T>, String> {
+    ) -> Result<Vec<T>, PeerError> {
         let result = self.entries(Query::Installed(digest.to_owned()), share);
-        result.map(|(entries, _)| entries).map_err(RequestError::into_text)
+        result.map(|(entries, _)| entries)
     }
 
     /// Files that were edited on the node.
     ///
     /// # Errors
     /// The connection has ended.
-    pub fn edits(&mut self) -> Result<Vec<Entry>, String> {
+    pub(crate) fn edits(&mut self) -> Result<Vec<Entry>, PeerError> {
         self.differences().map(|differences| differences.edits)
     }
 
@@ -195,69 +181,61 @@ impl Peer {
     ///
     /// # Errors
     /// The connection has ended.
-    pub fn differences(&mut self) -> Result<Differences, String> {
+    pub(crate) fn differences(&mut self) -> Result<Differences, PeerError> {
         self.differences_where(|_| true)
     }
 
-    /// Like [`Peer::differences`], without the edits that are not wanted. A node may have many.
+    /// The differences with only the wanted edits. A node may have many.
     pub(crate) fn differences_where(
         &mut self,
         is_wanted: impl Fn(&Entry) -> bool,
-    ) -> Result<Differences, String> {
+    ) -> Result<Differences, PeerError> {
         let mut found = Differences::default();
         let result = self.request(Query::Edits(Empty {}), |reply| {
             found.edits.extend(reply.entries.into_iter().filter(&is_wanted));
             found.unreadable.extend(reply.unreadable);
             Ok(())
         });
-        result.map(|()| found).map_err(RequestError::into_text)
+        result.map(|()| found)
     }
 
-    /// The paths of the node's edits that are leftovers. A node of an older release has none.
-    pub(crate) fn leftovers(&mut self) -> Result<BTreeSet<Vec<u8>>, String> {
-        match self.entries(Query::Leftovers(Empty {}), |entry| entry.path) {
-            Ok((paths, _)) => Ok(paths.into_iter().collect()),
-            Err(RequestError::Unsupported) => Ok(BTreeSet::new()),
-            Err(RequestError::Other(why)) => Err(why.into_text()),
-        }
+    /// The paths of the node's edits that are leftovers.
+    pub(crate) fn leftovers(&mut self) -> Result<BTreeSet<Vec<u8>>, PeerError> {
+        let (paths, _) = self.entries(Query::Leftovers(Empty {}), |entry| entry.path)?;
+        Ok(paths.into_iter().collect())
     }
 
-    /// Waits until the node has searched for changes below these common paths, or everywhere. A
-    /// node of release 0.3 does not search.
-    pub(crate) fn scan(&mut self, paths: &[Vec<u8>]) -> Result<(), String> {
+    /// Waits until the node has searched for changes below these common paths, or everywhere.
+    pub(crate) fn scan(&mut self, paths: &[Vec<u8>]) -> Result<(), PeerError> {
         let paths = Some(Paths { paths: paths.to_vec() }).filter(|it| it.encoded_len() < MAX_PART);
-        match self.request(Query::Scan(paths.unwrap_or_default()), |_| Ok(())) {
-            Ok(()) | Err(RequestError::Unsupported) => Ok(()),
-            Err(RequestError::Other(why)) => Err(why.into_text()),
-        }
+        self.request(Query::Scan(paths.unwrap_or_default()), |_| Ok(()))
     }
 
-    /// The lineage of the installed `version`; `None` if the node has an older release.
-    pub(crate) fn lineage(&mut self, version: Stamp) -> Result<Option<Lineage>, String> {
+    /// The lineage of the installed `version`.
+    pub(crate) fn lineage(&mut self, version: Stamp) -> Result<Lineage, PeerError> {
         let mut lineage = Lineage::default();
-        let result = self.request(Query::Lineage(version), |reply| {
+        self.request(Query::Lineage(version), |reply| {
             lineage.extend(&reply.facts);
             Ok(())
-        });
-        match result {
-            Ok(()) => Ok(Some(lineage)),
-            Err(RequestError::Unsupported) => Ok(None),
-            Err(RequestError::Other(why)) => Err(why.into_text()),
-        }
+        })?;
+        Ok(lineage)
     }
 
     /// The log of a version; `None` if the node does not have it.
-    pub(crate) fn log(&mut self, number: u64) -> Result<Option<(VersionLog, Vec<Item>)>, String> {
+    pub(crate) fn log(
+        &mut self,
+        number: u64,
+    ) -> Result<Option<(VersionLog, Vec<Item>)>, PeerError> {
         let (mut details, mut items) = (None, Vec::new());
         let result = self.request(Query::Log(number), |reply| {
             items.extend(reply.items);
             details = reply.details.or(details.take());
             Ok(())
         });
-        match result.map_err(RequestError::into_fetch_error) {
+        match result {
             Ok(()) => Ok(details.map(|it| (it.record, items))),
-            Err(FetchError::Changed(_)) => Ok(None),
-            Err(FetchError::Failed(why)) => Err(why),
+            Err(PeerError::Refused(_)) => Ok(None),
+            Err(why) => Err(why),
         }
     }
 
@@ -276,8 +254,8 @@ impl Peer {
     }
 
     /// Bytes of file contents that were received so far.
-    #[must_use]
-    pub const fn received(&self) -> u64 {
+    #[cfg(test)]
+    pub(crate) const fn received(&self) -> u64 {
         self.received
     }
 
@@ -285,7 +263,7 @@ impl Peer {
         &mut self,
         query: Query,
         convert: impl Fn(Entry) -> T,
-    ) -> Result<(Vec<T>, Details), RequestError> {
+    ) -> Result<(Vec<T>, Details), PeerError> {
         let (mut entries, mut details) = (Vec::new(), None);
         let result = self.request(query, |reply| {
             entries.extend(reply.entries.into_iter().map(&convert));
@@ -300,28 +278,25 @@ impl Peer {
         &mut self,
         query: Query,
         take: impl FnMut(Reply) -> io::Result<()>,
-    ) -> Result<(), RequestError> {
+    ) -> Result<(), PeerError> {
         let request = Request { group: self.group.clone(), query: Some(query) };
-        self.link.send(&[request]).map_err(|why| lost(&why))?;
+        self.link.send(&[request]).map_err(PeerError::Lost)?;
         self.replies(take)
     }
 
     /// Reads the whole reply, also after an error of `take`, so that the next one can follow.
-    fn replies(
-        &mut self,
-        mut take: impl FnMut(Reply) -> io::Result<()>,
-    ) -> Result<(), RequestError> {
+    fn replies(&mut self, mut take: impl FnMut(Reply) -> io::Result<()>) -> Result<(), PeerError> {
         let mut taken = Ok(());
         loop {
-            let reply = self.link.receive().map_err(|why| lost(&why))?;
+            let reply = self.link.receive().map_err(PeerError::Lost)?;
             if !reply.error.is_empty() {
-                return Err(RequestError::decode(reply.error));
+                return Err(PeerError::Refused(reply.error));
             }
             let is_last = reply.is_last;
             self.received += u64::try_from(reply.data.len()).unwrap_or_default();
             taken = taken.and_then(|()| take(reply));
             if is_last {
-                return taken.map_err(|why| RequestError::Other(why.into()));
+                return taken.map_err(PeerError::Local);
             }
         }
     }
@@ -330,7 +305,7 @@ impl Peer {
         self.request(query, |reply| {
             if reply.data.is_empty() { Ok(()) } else { target.write_all(&decompress(&reply.data)?) }
         })
-        .map_err(RequestError::into_fetch_error)
+        .map_err(FetchError::from)
     }
 
     fn blocks(&mut self, path: &[u8]) -> Result<Vec<Block>, FetchError> {
@@ -338,8 +313,7 @@ impl Peer {
         self.request(Query::Blocks(path.to_vec()), |reply| {
             blocks.extend(reply.blocks);
             Ok(())
-        })
-        .map_err(RequestError::into_fetch_error)?;
+        })?;
         Ok(blocks)
     }
 
@@ -433,7 +407,7 @@ impl Source for Peer {
                 }
                 Ok(())
             });
-            match received.map_err(RequestError::into_fetch_error) {
+            match received.map_err(FetchError::from) {
                 Ok(()) => self.prefetched.push_back((entry.path.clone(), content)),
                 Err(FetchError::Changed(_)) => {}
                 Err(FetchError::Failed(_)) => return,
@@ -444,15 +418,14 @@ impl Source for Peer {
     fn directory(&mut self, path: &[u8]) -> Result<Option<Entry>, FetchError> {
         match self.entries(Query::Directory(path.to_vec()), |entry| entry) {
             Ok((mut entries, _)) => Ok(entries.pop()),
-            Err(RequestError::Unsupported) => Ok(None),
-            Err(RequestError::Other(why)) => Err(FetchError::Changed(why.into_text())),
+            Err(why) => Err(FetchError::Changed(why.to_string())),
         }
     }
 }
 
 /// Several nodes that have the same version. A file that was edited on one is copied from another.
 #[derive(Debug)]
-pub struct Peers {
+pub(crate) struct Peers {
     /// The first is in use.
     peers: Vec<Peer>,
     /// The files of all nodes were tried, and their histories are next.
@@ -461,7 +434,7 @@ pub struct Peers {
 
 impl Peers {
     #[must_use]
-    pub const fn new(peers: Vec<Peer>) -> Self {
+    pub(crate) const fn new(peers: Vec<Peer>) -> Self {
         Self { peers, is_stored: false }
     }
 

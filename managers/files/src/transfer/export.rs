@@ -7,14 +7,15 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use prost::Message;
+use thiserror::Error;
 
-use super::{Details, MAX_PART, Part, Query, Reply, Request, UNSUPPORTED, Unreadable, blocks};
+use super::{Details, MAX_PART, Part, Query, Reply, Request, Unreadable, blocks};
 use crate::accounts::Accounts;
 use crate::backup::Backups;
 use crate::entry::{Entry, as_path};
 use crate::history::History;
 use crate::lineage::{Lineage, Stamp};
-use crate::manifest::{Manifest, hex};
+use crate::manifest::Manifest;
 use crate::metadata;
 use crate::place::{Place, Stat, is_plain};
 use crate::rules::is_below;
@@ -23,7 +24,7 @@ use crate::scan::Scope;
 /// Maximum number of entries or blocks in a message.
 const MAX_ITEMS: usize = 256;
 
-/// Maximum number of unreadable paths that a node reports. Older releases have the same limit.
+/// Maximum number of unreadable paths that a node reports. The limit is part of the protocol.
 pub(crate) const MAX_UNREADABLE: usize = 256;
 
 /// A change that this node has proposed.
@@ -52,16 +53,21 @@ pub(crate) struct Export {
     pub(crate) unreadable: Arc<Vec<Unreadable>>,
     pub(crate) change: Option<Arc<Proposal>>,
     pub(crate) history: Option<Arc<History>>,
-    pub(crate) lineage: Option<Arc<Lineage>>,
+    pub(crate) lineage: Arc<Lineage>,
     pub(crate) backups: Option<Backups>,
 }
+
+/// The node has not finished a requested scan in time.
+#[derive(Debug, Error)]
+#[error("is busy with a large scan or transfer")]
+pub(crate) struct Busy;
 
 /// The groups of this node.
 pub(crate) trait Provider {
     fn export(&self, group: &str) -> Option<Export>;
 
-    /// Updates the export for these local paths, or for all. The error is for the user.
-    fn scan(&self, _group: &str, _paths: Vec<Vec<u8>>) -> Result<(), String> {
+    /// Updates the export for these local paths, or for all.
+    fn scan(&self, _group: &str, _paths: Vec<Vec<u8>>) -> Result<(), Busy> {
         Ok(())
     }
 }
@@ -82,7 +88,7 @@ pub(super) fn answer(
         }
         (Some(export), Some(query)) => export.answer(query, &mut reply),
         (None, _) => Err(io::Error::other("the node does not belong to the group")),
-        (_, None) => Err(io::Error::other(UNSUPPORTED)),
+        (_, None) => Err(io::Error::other("the node does not support this request")),
     };
     match result {
         Err(why) if is_lost => Err(why),
@@ -97,7 +103,7 @@ type Sink<'s> = &'s mut dyn FnMut(Reply) -> io::Result<()>;
 
 impl Export {
     fn answer(&self, query: Query, send: Sink<'_>) -> io::Result<()> {
-        let history = || self.history.as_deref().ok_or_else(|| io::Error::other(UNSUPPORTED));
+        let history = || self.history.as_deref().ok_or(io::ErrorKind::NotFound);
         match query {
             Query::Change(id) => {
                 let change = self.change.as_ref().filter(|it| it.details.record.id == id);
@@ -156,12 +162,11 @@ impl Export {
     }
 
     fn send_lineage(&self, version: Stamp, send: Sink<'_>) -> io::Result<()> {
-        let lineage = self.lineage.as_ref().ok_or_else(|| io::Error::other(UNSUPPORTED))?;
-        if lineage.head() != version {
+        if self.lineage.head() != version {
             return Err(io::Error::other("the node has another version"));
         }
         let mut batch = Batch::new(send);
-        lineage.facts().try_for_each(|fact| batch.add(fact, |it| &mut it.facts))?;
+        self.lineage.facts().try_for_each(|fact| batch.add(fact, |it| &mut it.facts))?;
         batch.flush()
     }
 
@@ -170,7 +175,7 @@ impl Export {
         if let Some(Proposal { entries, contents: Some(contents), .. }) = self.change.as_deref()
             && let Ok(index) = entries.binary_search_by(|it| it.path[..].cmp(path))
         {
-            return File::open(contents.join(hex(&entries[index].content)));
+            return File::open(contents.join(const_hex::encode(&entries[index].content)));
         }
         let path = self.scope.local(path);
         if !self.scope.includes(&path) {

@@ -4,7 +4,6 @@
 //! a limit of their own, and a new one closes the oldest of the busiest address. So idle
 //! connections cannot lock the members out.
 
-use std::collections::BTreeMap;
 use std::io::{self, BufReader, BufWriter, Write};
 use std::net::{IpAddr, Shutdown, TcpListener, TcpStream};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -13,13 +12,8 @@ use std::time::Duration;
 
 use os::channel::{self, Token};
 
-use super::export::{Export, Proposal, Provider, answer};
-use super::{Request, Unreadable, configure, receive, send};
-use crate::entry::Entry;
-use crate::manifest::Manifest;
-use crate::protected::Protected;
-use crate::rules::Rules;
-use crate::scan::Scope;
+use super::export::{Provider, answer};
+use super::{Request, configure, receive, send};
 
 /// Maximum number of connections that have not sent a request yet.
 const MAX_STRANGERS: usize = 128;
@@ -30,48 +24,6 @@ const MAX_CONNECTIONS: usize = 640;
 /// Delay after an error of the kernel, such as too many open files.
 const RETRY_DELAY: Duration = Duration::from_millis(200);
 
-/// Files that other nodes can copy, by group.
-pub type Offers = Arc<Mutex<BTreeMap<String, Offer>>>;
-
-/// Files of a group that other nodes can copy.
-#[derive(Clone, Debug, Default)]
-pub struct Offer {
-    pub rules: Arc<Rules>,
-    /// The installed version and its digest.
-    pub installed: (String, Manifest),
-    /// Files that were edited on this node.
-    pub edits: Arc<Vec<Entry>>,
-    /// Files that this node cannot read.
-    pub unreadable: Arc<Vec<Unreadable>>,
-    /// Id and entries of the change that this node has proposed.
-    pub change: Option<(String, Arc<Vec<Entry>>)>,
-}
-
-impl Provider for Offers {
-    fn export(&self, group: &str) -> Option<Export> {
-        let offer = self.lock().unwrap_or_else(PoisonError::into_inner).get(group)?.clone();
-        let shared = |entries: &[Entry]| entries.iter().cloned().map(Arc::new).collect();
-        let change = offer.change.map(|(id, entries)| {
-            let mut proposal = Proposal { entries: shared(&entries), ..Proposal::default() };
-            proposal.details.record.id = id;
-            Arc::new(proposal)
-        });
-        Some(Export {
-            scope: Arc::new(Scope::new(Rules::clone(&offer.rules), Protected::default())),
-            installed: offer.installed,
-            edits: Arc::new(shared(&offer.edits)),
-            unreadable: offer.unreadable,
-            change,
-            ..Export::default()
-        })
-    }
-}
-
-/// Accepts connections in the background until the process ends.
-pub fn start(listener: TcpListener, token: Token, offers: Offers) {
-    start_with(listener, token, Box::new(offers));
-}
-
 struct Server {
     token: Token,
     provider: Box<dyn Provider + Send + Sync>,
@@ -79,7 +31,8 @@ struct Server {
     strangers: Mutex<Vec<(IpAddr, Arc<TcpStream>)>>,
 }
 
-pub(crate) fn start_with(
+/// Accepts connections in the background until the process ends.
+pub(crate) fn start(
     listener: TcpListener,
     token: Token,
     provider: Box<dyn Provider + Send + Sync>,

@@ -8,15 +8,14 @@ use confdb::cluster::files::{Group, Pattern};
 use os::channel::Token;
 
 use super::client::Peer;
-use super::export::{Export, direct};
-use super::server::{Offer, Offers, start};
+use super::export::Export;
+use super::server::start;
 use crate::entry::{Entry, Kind};
-use crate::index::Index;
-use crate::lineage::Stamp;
+
+use crate::backup::Backups;
 use crate::manifest::Manifest;
 use crate::rules::Rules;
-use crate::scan::scan;
-use crate::store::{FetchError, Source};
+use crate::store::{FetchError, Options, Source, Store};
 use crate::table::Report;
 
 /// A server for all files in `directory`.
@@ -24,15 +23,16 @@ fn serve(directory: &Path) -> (Report, Manifest) {
     let path = directory.to_str().unwrap().to_owned();
     let group = Group { patterns: vec![Pattern { path, include: true }], ..Group::default() };
     let rules = Rules::new(&group, &[], "node");
-    let manifest = scan(&rules, &mut Index::default(), &Manifest::default()).manifest;
+    let state = tempfile::tempdir().unwrap();
+    let backups = Backups { directory: state.path().to_owned(), generations: 0 };
+    let mut store = Store::open(state.path(), rules, backups, Options::default()).unwrap();
+    let manifest = store.rescan().manifest.clone();
     let installed = (manifest.digest(), manifest.clone());
-    let offer = Offer { rules: Arc::new(rules), installed, ..Offer::default() };
-    let offers = Offers::default();
-    offers.lock().unwrap().insert("web".to_owned(), offer);
+    let export = Export { scope: Arc::clone(store.scope()), installed, ..Export::default() };
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let addresses = vec![listener.local_addr().unwrap().to_string()];
     let token = Token::random().unwrap();
-    start(listener, token.clone(), offers);
+    start(listener, token.clone(), Box::new(export));
     (Report { addresses, token: token.to_string(), ..Report::default() }, manifest)
 }
 
@@ -49,8 +49,8 @@ fn only_changed_blocks_are_sent_and_holes_stay_holes() {
     fs::write(directory.join("new/file"), &content).unwrap();
     let (report, manifest) = serve(&directory.join("new"));
     let mut peer = Peer::connect(&report, "web").unwrap();
-    assert_eq!(peer.installed(&manifest.digest()).unwrap().len(), manifest.len());
-    assert!(peer.installed("other").unwrap_err().contains("another version"));
+    assert_eq!(peer.version(&manifest.digest(), drop).unwrap().len(), manifest.len());
+    assert!(peer.version("other", drop).unwrap_err().to_string().contains("another version"));
     let entry = manifest.entries().find(|entry| entry.kind() == Kind::File).unwrap().clone();
     let path = directory.join("copy");
     let mut copy = File::options().create_new(true).read(true).write(true).open(&path).unwrap();
@@ -85,19 +85,10 @@ fn nobody_gets_files_outside_of_the_group_or_without_the_secret() {
 }
 
 #[test]
-fn a_request_that_a_node_does_not_support_is_no_error() {
-    assert_eq!(super::UNSUPPORTED, "the node has an older release", "released nodes send this");
-    // An export without a lineage replies like an older release.
-    let mut peer = direct::connect(Export::default());
-    assert!(peer.lineage(Stamp::default()).unwrap().is_none());
-    assert_eq!(peer.installed("other").unwrap_err(), "the node has another version");
-}
-
-#[test]
 fn idle_strangers_do_not_lock_members_out() {
     let directory = tempfile::tempdir().unwrap();
     let (report, manifest) = serve(directory.path());
     let connect = |_| std::net::TcpStream::connect(&report.addresses[0]).unwrap();
     let _strangers: Vec<_> = (0..200).map(connect).collect();
-    Peer::connect(&report, "web").unwrap().installed(&manifest.digest()).unwrap();
+    Peer::connect(&report, "web").unwrap().version(&manifest.digest(), drop).unwrap();
 }

@@ -8,7 +8,8 @@ use crate::agent::{Local, Prepared};
 use crate::entry::{Entry, Kind};
 use crate::lineage::{Fact, Lineage, Side, Stamp};
 use crate::manifest::{Format, Manifest};
-use crate::table::{Change, Command, Replaces, Version};
+use crate::table::{Change, Command, Replaces};
+use crate::version::Version;
 
 pub(super) const FILES: usize = 2;
 const PATHS: [&[u8]; FILES] = [b"/a", b"/b"];
@@ -114,7 +115,7 @@ impl Host {
     }
 
     fn result(&self, Write(file, new): Write) -> (Version, Manifest) {
-        let manifest = self.manifest.clone().with(&[new.entry(file)]);
+        let manifest = self.manifest.with(&[new.entry(file).into()]);
         let (number, digest) = (self.local.installed.number + 1, manifest.digest_as(Format::Sum));
         (Version { number, digest, term: 0 }, manifest)
     }

@@ -9,20 +9,19 @@ use tracing::info;
 
 use super::{READY_TIMEOUT, TICK};
 use crate::agent::lacks;
+use crate::control::Pushed;
 use crate::member::Plan;
 use crate::notes::Progress;
-use crate::requests::Pushed;
 use crate::shell::context::Context;
+use crate::shell::error::RequestError;
 use crate::shell::witness;
-use crate::table::{Command, Refusal, Table, Version};
-use crate::transfer::client::Peer;
+use crate::table::{Command, Refusal, Table};
+use crate::transfer::client::{Peer, PeerError};
+use crate::version::Version;
 use crate::witness::Need;
 
 /// Time for all nodes to copy the files, and to install them and run their actions.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(3600);
-
-/// Time for a node of release 0.3 to install the files. It does not report failures.
-const OLDER_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Interval of the check whether slow nodes still answer.
 const PROBE_INTERVAL: Duration = Duration::from_secs(5);
@@ -33,7 +32,7 @@ pub(super) enum Outcome {
     /// Another change was faster.
     Overtaken,
     /// The wait has ended for this reason, and the other nodes may have agreed on the change.
-    Unknown(String),
+    Unknown(RequestError),
 }
 
 fn outcome(table: &Table, group: &str, id: &str, base: &Version) -> Option<Outcome> {
@@ -53,7 +52,7 @@ pub(super) async fn agree(
     group: &str,
     command: Command,
     plan: &Plan,
-) -> Result<Outcome, String> {
+) -> Result<Outcome, RequestError> {
     let (id, began) = (&plan.proposal.details.record.id, Instant::now());
     let outcome = |table: &Table| outcome(table, group, id, &plan.base);
     // Without a receiver, the daemon is ending, and the wait ends too.
@@ -64,26 +63,26 @@ pub(super) async fn agree(
             break (None, Some(found));
         }
         let shared = context.shared();
-        let change = shared.0.group(group).and_then(|it| it.change.as_ref());
+        let change = shared.group(group).and_then(|it| it.change.as_ref());
         let waiting: Vec<u32> =
-            change.iter().flat_map(|it| it.waiting.clone()).chain(shared.0.silent()).collect();
+            change.iter().flat_map(|it| it.waiting.clone()).chain(shared.silent()).collect();
         context.report(format!("{} to copy the files", context.list(&waiting)));
         probe(context, group, &waiting, &mut probes, &mut next_probe);
         let why = match probes.try_join_next() {
             Some(Ok((node, Err(why)))) if waiting.contains(&node) => {
-                format!("{}: {why}", context.name(node))
+                RequestError::NodeLost { node: context.name(node), source: why }
             }
-            _ if context.is_cancelled() => "the user has cancelled the push".to_owned(),
+            _ if context.is_cancelled() => RequestError::Cancelled,
             _ if began.elapsed() > READY_TIMEOUT && context.has_lost_quorum().await => {
-                "this node has lost the quorum".to_owned()
+                RequestError::LostQuorum
             }
             _ if began.elapsed() > CHANGE_TIMEOUT => {
-                format!("{} did not copy the files in time", context.list(&waiting))
+                RequestError::CopyTimeout(context.list(&waiting))
             }
             _ => continue,
         };
         info!(group, "group {group}: aborting the push: {why}");
-        let refusal = Refusal { why: why.clone(), ..Refusal::default() };
+        let refusal = Refusal { why: why.to_string(), ..Refusal::default() };
         let cancel = Command::Refuse { group: group.to_owned(), id: id.clone(), refusal };
         let _ = context.proposals.send((group.to_owned(), Some(cancel)));
         break (Some(why), context.wait(PROBE_INTERVAL, outcome).await);
@@ -103,14 +102,12 @@ pub(super) async fn agree(
         }
         (Some(Outcome::Agreed), _) => Ok(Outcome::Agreed),
         (Some(found), None) => Ok(found),
-        (None, Some(why)) => Ok(Outcome::Unknown(format!(
-            "{why}; cluster files log shows later whether the others have the version"
-        ))),
-        (_, why) => Err(why.unwrap_or_default()),
+        (None, Some(why)) => Ok(Outcome::Unknown(why)),
+        (_, why) => Err(why.unwrap_or(RequestError::Ending)),
     }
 }
 
-type Probes = JoinSet<(u32, Result<(), String>)>;
+type Probes = JoinSet<(u32, Result<(), PeerError>)>;
 
 /// Checks from time to time whether the daemons of slow nodes still accept connections.
 fn probe(context: &Context, group: &str, nodes: &[u32], probes: &mut Probes, next: &mut Instant) {
@@ -119,7 +116,7 @@ fn probe(context: &Context, group: &str, nodes: &[u32], probes: &mut Probes, nex
     }
     *next = Instant::now() + PROBE_INTERVAL;
     for node in nodes.iter().copied().filter(|node| *node != context.me) {
-        let Some(report) = context.shared().0.report(node).cloned() else { continue };
+        let Some(report) = context.shared().report(node).cloned() else { continue };
         let group = group.to_owned();
         probes.spawn(async move {
             // A busy link can delay one attempt.
@@ -145,7 +142,7 @@ fn blocker(table: &Table, group: &str, number: u64) -> Option<u32> {
 }
 
 /// The version that `node` needs instead of `version`, because a joining node has reported it. Only
-/// then does the proposer `me` wait for one. Nodes of older releases do not say that they wait.
+/// then does the proposer `me` wait for one.
 fn replacement<'t>(
     table: &'t Table,
     group: &str,
@@ -181,18 +178,17 @@ pub(super) async fn finish(
         let is_cut_off = context.has_lost_quorum().await;
         let (shared, probed) = (context.shared(), probes.try_join_next().and_then(Result::ok));
         let is_slow = began.elapsed() > PROBE_INTERVAL;
-        let blocker = blocker(&shared.0, name, number).filter(|_| is_slow);
-        let is_dropped = is_slow && shared.0.group(name).is_none_or(|it| it.agreed.number < number);
+        let blocker = blocker(&shared, name, number).filter(|_| is_slow);
+        let is_dropped = is_slow && shared.group(name).is_none_or(|it| it.agreed.number < number);
         working.retain(|node| {
-            let limit = if shared.0.is_older(*node) { OLDER_TIMEOUT } else { CHANGE_TIMEOUT };
-            let awaited = replacement(&shared.0, name, version, [me, *node]);
-            let problems = match (shared.0.progress(*node, name, version, me), &probed) {
+            let awaited = replacement(&shared, name, version, [me, *node]);
+            let problems = match (shared.progress(*node, name, version, me), &probed) {
                 (Progress::Done, _) => Vec::new(),
                 (Progress::Failed(problems), _) => problems,
                 _ if is_cut_off && is_slow => {
                     vec!["is unknown: this node has lost the quorum".to_owned()]
                 }
-                _ if !shared.0.present().any(|it| it == *node) => {
+                _ if !shared.present().any(|it| it == *node) => {
                     pushed.later.push(context.name(*node));
                     Vec::new()
                 }
@@ -201,8 +197,8 @@ pub(super) async fn finish(
                 _ if blocker.is_some() => {
                     vec![format!("waits for {}", context.list(blocker.as_slice()))]
                 }
-                (_, Some((probed, Err(why)))) if probed == node => vec![why.clone()],
-                _ if began.elapsed() > limit => {
+                (_, Some((probed, Err(why)))) if probed == node => vec![why.to_string()],
+                _ if began.elapsed() > CHANGE_TIMEOUT => {
                     vec!["has not installed the version in time: see its log".to_owned()]
                 }
                 _ => return true,
@@ -216,7 +212,8 @@ pub(super) async fn finish(
     if pushed.later.len() > absent
         && let Err(why) = witness::confirm(context, group, need).await
     {
-        let why = format!("is not confirmed in group {name}: {}", why.replace('\n', " "));
+        let why =
+            format!("is not confirmed in group {name}: {}", why.to_string().replace('\n', " "));
         pushed.problems.push((context.name(me), why));
     }
 }
