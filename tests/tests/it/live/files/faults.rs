@@ -57,10 +57,10 @@ impl Hosts {
         (self.lab.spawn(host, program.arg(command).stdout(Stdio::null()).stderr(errors)), path)
     }
 
-    /// Whether a host has prepared a change. Release 0.3 calls the file `journal`.
+    /// Whether a host has prepared a change.
     pub(super) fn has_prepared(&self, host: usize) -> bool {
         let group = self.lab.home(host).dir().join("lib/files/groups/web");
-        ["prepared", "journal"].iter().any(|it| group.join(it).exists())
+        group.join("prepared").exists()
     }
 
     /// Runs independent checks in one cluster. A failure does not hide the later ones.
