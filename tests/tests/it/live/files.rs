@@ -70,6 +70,8 @@ impl Hosts {
         fs::create_dir(files.path().join(LISTERS)).expect("the directory is ours");
         set_lister(&files, "apt-mark", "echo base-files");
         set_lister(&files, "systemctl", "echo basic.target static -");
+        // A repeated adoption installs packages, which must not happen on this machine.
+        ["apt-get", "apt-cache", "dpkg"].iter().for_each(|name| set_lister(&files, name, "true"));
         let mut lab = Lab::new(&Setup::new(&change(conf(&files)), 3));
         lab.start_all();
         lab.agree(&[0, 1, 2]);
