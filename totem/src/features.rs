@@ -1,9 +1,7 @@
 //! Feature flags and release of a node, and how nodes announce them in probes.
 //!
-//! Release 0.1.0 rejects unknown packets, but answers every probe with the same nonce. So the
-//! announcement is encoded in the nonce of a probe. A newer node answers with its own announcement,
-//! and an unchanged nonce identifies release 0.1.0. Ordinary probes use small numbers, which cannot
-//! be confused with announcements.
+//! An announcement is the nonce of a probe, and the receiver answers with its own announcement.
+//! Ordinary probes use small numbers, which cannot be confused with announcements.
 //!
 //! | bits of the nonce | content |
 //! |---|---|
@@ -16,15 +14,17 @@ use core::fmt;
 const PROBE_MARK: u8 = 0xa5;
 const ANSWER_MARK: u8 = 0xa6;
 
-/// Set of supported packet and message formats, with one bit per feature. The formats of release
-/// 0.1.0 need no bit, since all nodes support them.
+/// Set of supported packet and message formats, with one bit per feature.
+///
+/// Every supported release announces all of these bits, and turns a feature off if a member lacks
+/// its bit. So no bit may be dropped or reused.
 #[derive(Clone, Copy, PartialEq, Eq, Default)]
 pub struct Features(u32);
 
 impl Features {
-    /// Only the formats of release 0.1.0.
+    /// The features of a node that has not announced any yet.
     pub const NONE: Self = Self(0);
-    /// Feature negotiation itself. Supported since release 0.2.0.
+    /// Feature negotiation itself.
     pub const NEGOTIATION: Self = Self(1);
     /// Reports of all nodes about the state of their links.
     pub const LINKS: Self = Self(2);
@@ -88,8 +88,10 @@ pub struct Release {
 }
 
 impl Release {
-    /// The first release, which does not announce its number.
-    pub const FIRST: Self = Self { major: 0, minor: 1, patch: 0 };
+    /// The oldest release that can share a ring with this one.
+    pub const MIN_SUPPORTED: Self = Self { major: 0, minor: 5, patch: 0 };
+    /// The only release that echoes an announcement instead of answering with its own.
+    const ECHOING: Self = Self { major: 0, minor: 1, patch: 0 };
     /// The release of this build.
     pub const CURRENT: Self = Self {
         major: number(env!("CARGO_PKG_VERSION_MAJOR")),
@@ -123,8 +125,6 @@ pub struct Software {
 }
 
 impl Software {
-    /// Software of a node that does not support feature negotiation.
-    pub const FIRST: Self = Self { release: Release::FIRST, features: Features::NONE };
     /// Software of this node.
     pub const OWN: Self = Self { release: Release::CURRENT, features: Features::ALL };
 
@@ -135,7 +135,8 @@ impl Software {
     }
 
     /// Nonce of the answer.
-    pub(crate) const fn answer_nonce(self) -> u64 {
+    #[must_use]
+    pub const fn answer_nonce(self) -> u64 {
         self.nonce(ANSWER_MARK)
     }
 
@@ -155,11 +156,11 @@ impl Software {
     }
 
     /// Decodes the nonce of an answer. `None` if the answer only confirms reachability.
-    pub(crate) const fn from_answer(nonce: u64) -> Option<Self> {
+    #[must_use]
+    pub const fn from_answer(nonce: u64) -> Option<Self> {
         match Self::read(nonce) {
             (ANSWER_MARK, software) => Some(software),
-            // An unchanged nonce: the node does not support negotiation.
-            (PROBE_MARK, _) => Some(Self::FIRST),
+            (PROBE_MARK, _) => Some(Self { release: Release::ECHOING, features: Features::NONE }),
             _ => None,
         }
     }

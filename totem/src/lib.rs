@@ -25,11 +25,10 @@
 //! firewall may close one of them. The hop number of a token determines its receiver, so a recorded
 //! token cannot be replayed to another member.
 //!
-//! Release 0.1.0 rejects unknown packet kinds, but echoes the number of a probe. Nodes therefore
-//! negotiate [`Features`] in the numbers of probes and answers. A new packet or message format
-//! needs a feature bit, and may only be sent while all its receivers support it:
-//! [`Ring::common_features`] for the members, [`Ring::software`] for one node. Packets for nodes
-//! outside of the ring keep the first format.
+//! Nodes announce their release and their [`Features`] in the numbers of probes and answers. A new
+//! packet or message format needs a feature bit, and may only be sent while all its receivers
+//! support it: [`Ring::common_features`] for the members, [`Ring::software`] for one node. A node
+//! before [`Release::MIN_SUPPORTED`] is refused ([`Ring::old_nodes`]).
 //!
 //! # Node identity
 //!
@@ -94,6 +93,7 @@ pub mod links;
 mod local;
 mod negotiation;
 mod node_set;
+mod old_nodes;
 mod output;
 mod pacing;
 mod packing;
@@ -124,12 +124,12 @@ pub use ids::{NodeId, RingId, RingSeq, Seq};
 pub use input::Input;
 pub use instant::Instant;
 pub use node_set::NodeSet;
-pub use output::{Attempt, Deadline, Destination, Event, Guarantee, Lane, Message, Output};
+pub use output::{Attempt, Destination, Event, Guarantee, Lane, Message, Output};
 pub use pause::PauseEvent;
 pub use planted::Plant;
 #[cfg(feature = "planted")]
 pub use planted::Planted;
 pub use ring::{Ring, Status};
 pub use stats::{Gauges, Stats, Traffic};
-pub use timers::Timer;
+pub use timers::{Deadline, Timer};
 pub use transport::Transport;

@@ -19,7 +19,6 @@ mod failover;
 mod loss;
 mod relay;
 mod set;
-mod unmarked;
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
@@ -32,7 +31,6 @@ use self::loss::LossRate;
 use self::relay::Relay;
 pub use self::relay::{RelayPeers, Relayed};
 pub use self::set::LinkSet;
-use self::unmarked::LastPacket;
 use crate::ids::NodeId;
 use crate::instant::Instant;
 use crate::node_set::NodeSet;
@@ -117,8 +115,6 @@ pub struct Links {
     calm_until: Instant,
     /// Frames have been sent since the last token.
     frames_sent: bool,
-    last_multicast: LastPacket,
-    last_token: LastPacket,
     relay: Relay,
     actions: VecDeque<Action>,
     plant: Plant,
@@ -139,8 +135,6 @@ impl Links {
             unprobed: LinkSet::NONE,
             calm_until: Instant::ORIGIN,
             frames_sent: false,
-            last_multicast: LastPacket::default(),
-            last_token: LastPacket::default(),
             relay,
             actions: VecDeque::new(),
             plant: Plant::default(),
@@ -365,7 +359,7 @@ impl Links {
             }
             Some(&KIND_JOIN) => {
                 self.suspect_loss(true);
-                if planted!(self.plant, JoinsAsFrames) { self.cover } else { self.all() }
+                self.all()
             }
             _ => self.all(),
         }
@@ -388,13 +382,7 @@ impl Links {
             return LinkSet::FIRST;
         }
         match packet.first() {
-            Some(&KIND_TOKEN) if fallback => {
-                if planted!(self.plant, TokensAgainAsBefore) {
-                    self.cover
-                } else {
-                    self.all()
-                }
-            }
+            Some(&KIND_TOKEN) if fallback => self.all(),
             Some(&KIND_TOKEN) => {
                 let follows = core::mem::take(&mut self.frames_sent);
                 let chosen = if follows { self.cover_links() } else { self.all() };

@@ -15,6 +15,7 @@ use crate::ids::{NodeId, RingSeq};
 use crate::instant::Instant;
 use crate::negotiation::Negotiation;
 use crate::node_set::NodeSet;
+use crate::old_nodes::OldNodes;
 use crate::output::{Attempt, Destination, Event, Message, Output};
 use crate::pause::Pauses;
 use crate::peers::{PeerTimeouts, Peers, Suspects};
@@ -44,6 +45,7 @@ pub(crate) struct Local {
     pub(crate) peers: Peers,
     pub(crate) suspects: Suspects,
     pub(crate) negotiation: Negotiation,
+    pub(crate) old_nodes: OldNodes,
     pub(crate) pauses: Pauses,
     /// Total duration of pauses of this process, as far as its clock shows them.
     pub(crate) paused: Duration,
@@ -131,6 +133,7 @@ impl Local {
             peers: Peers::new(&config.identity, PeerTimeouts::from(&config.timing)),
             suspects: Suspects::default(),
             negotiation: Negotiation::default(),
+            old_nodes: OldNodes::default(),
             pauses: Pauses::default(),
             paused: Duration::ZERO,
             last_active: Instant::ORIGIN,
@@ -334,6 +337,7 @@ impl Local {
         if let Some(next) = next {
             self.timers.arm(Timer::Negotiate, next);
         }
+        self.probe_old_nodes(now);
     }
 
     /// Called after a token loss. A member may receive multicast but no unicast, so each node must

@@ -1,7 +1,7 @@
 //! Feature negotiation: probes each node until it has announced its release and features.
 //!
 //! An answer also proves that unicast reaches the node. Announcements are valid for one start of a
-//! node, since it may be restarted with an older release. The exchange takes one or two packets per
+//! node, since it may be restarted with another release. The exchange takes one or two packets per
 //! start.
 
 use alloc::collections::BTreeMap;

@@ -8,8 +8,7 @@ use bytes::Bytes;
 
 use crate::configuration::Configuration;
 use crate::ids::{NodeId, RingSeq};
-use crate::instant::Instant;
-use crate::timers::Timer;
+use crate::timers::Deadline;
 
 /// An action that the caller must execute.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -88,15 +87,6 @@ impl Attempt {
     pub(crate) const fn suggests_broken_path(self) -> bool {
         self.lost >= 2
     }
-}
-
-/// The next timeout and its reason.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Deadline {
-    /// When to call `handle(now, Input::Timeout)`.
-    pub at: Instant,
-    /// The timer that expires at this instant.
-    pub why: Timer,
 }
 
 /// An event in the total order that all members share.

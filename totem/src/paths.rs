@@ -176,8 +176,6 @@ pub struct Paths {
     earliest_round: Instant,
     probe_early: bool,
     postponement: Postponement,
-    /// Ring and sequence number of the last new frame of this node.
-    last_frame: ([u8; 12], Seq),
     actions: VecDeque<Action>,
     restricted: bool,
 }
@@ -202,7 +200,6 @@ impl Paths {
             earliest_round: Instant::ORIGIN,
             probe_early: false,
             postponement: Postponement::new(),
-            last_frame: ([0; 12], Seq::new(0)),
             actions: VecDeque::new(),
             restricted: false,
         }
@@ -335,19 +332,6 @@ impl Paths {
             peer.fallback.unconfirmed = true;
             self.probe_early |= self.excess_nodes() == 0;
         }
-    }
-
-    /// Must be called before a packet is multicast. A retransmitted frame may show that multicast
-    /// is lost, and starts a round. Returns whether the packet is a retransmitted frame.
-    pub fn note_multicast(&mut self, packet: &[u8]) -> bool {
-        let Some((ring, place, originator)) = frame_header(packet) else { return false };
-        let again = ring == self.last_frame.0 && !place.after(self.last_frame.1);
-        if again || originator != self.me.get() {
-            self.probe_early = true;
-            return true;
-        }
-        self.last_frame = (ring, place);
-        false
     }
 
     /// Starts the next round early, because a packet was lost.

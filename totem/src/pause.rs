@@ -3,8 +3,7 @@
 //! A node that was removed for its silence may have been paused, for example by a live migration,
 //! or cut off by the network. Only the node itself can tell, so it is queried when it sends packets
 //! again. The query is encoded in the nonce of a probe, and the report in the nonce of an answer
-//! (as in [`crate::features`]), because release 0.1.0 rejects unknown packets. An unchanged nonce
-//! means that the node does not support the query.
+//! (as in [`crate::features`]). An unchanged nonce is no report.
 //!
 //! | bits of the nonce | content |
 //! |---|---|

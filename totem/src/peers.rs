@@ -19,7 +19,7 @@ use crate::wire::{Beacon, Join};
 /// longest ago is replaced.
 const MAX_PEERS: usize = 512;
 
-/// Weight of nodes that have not sent a packet yet.
+/// Weight of nodes that have sent no join or beacon yet.
 const UNKNOWN_WEIGHT: u32 = 1;
 
 /// Stored information about one node.
@@ -94,7 +94,7 @@ impl Peers {
         self.known.entry(node).or_insert_with(|| Peer {
             boot: 0,
             serial: 0,
-            weight: 0,
+            weight: UNKNOWN_WEIGHT,
             heard: Instant::ORIGIN,
             hears: NodeSet::new(),
             ring: NodeSet::from([node]),
@@ -170,6 +170,17 @@ impl Peers {
         peer.heard = Instant::ORIGIN;
         peer.hears.clear();
         peer.invites = false;
+    }
+
+    /// Called when a node announces a release that is refused. It is not reachable any more.
+    pub(crate) fn note_refused(&mut self, node: NodeId) {
+        self.note_gone(node);
+        self.entry(node).answers = false;
+    }
+
+    /// Stores the weight of a refused node. It counts for the rings that other nodes have with it.
+    pub(crate) fn note_weight(&mut self, node: NodeId, weight: u32) {
+        self.entry(node).weight = weight;
     }
 
     /// Marks a node as alive although other nodes declared it dead.

@@ -25,7 +25,6 @@ use crate::ids::{NodeId, RingId, RingSeq, Seq};
 use crate::instant::Instant;
 use crate::local::Local;
 use crate::node_set::NodeSet;
-use crate::planted;
 use crate::timers::Timer;
 use crate::window::{Stored, Window};
 use crate::wire::{Beacon, CommitToken, Join, Token};
@@ -166,8 +165,6 @@ impl Operational {
             PhaseEvent::Departed(node, _) if self.is_member(node) => {
                 return self.gather(local, now, Cause::Departed(node));
             }
-            PhaseEvent::Timer(Timer::TokenLoss)
-                if planted!(local.config.plant, TokenLossIgnored) => {}
             PhaseEvent::Timer(Timer::TokenLoss) => return self.on_token_loss(local, now),
             PhaseEvent::Answered(node) => self.on_answered(local, now, node),
             PhaseEvent::HoldCancel(ring) => self.on_hold_cancel(local, now, ring),

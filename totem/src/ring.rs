@@ -113,6 +113,9 @@ impl Ring {
         let packet =
             Packet::decode(bytes).inspect_err(|_| self.local.stats.packets_refused += 1)?;
         self.local.stats.received.count(&packet);
+        if !self.local.admits(now, from, &packet) {
+            return Ok(());
+        }
         let event = match packet {
             Packet::Token(token) => PhaseEvent::Token(token),
             Packet::Frame(frame) => PhaseEvent::Frame(Stored::new(frame, bytes.clone())),

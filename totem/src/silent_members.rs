@@ -9,7 +9,6 @@ use alloc::collections::BTreeMap;
 use core::time::Duration;
 
 use crate::configuration::Evidence;
-use crate::features::Features;
 use crate::ids::NodeId;
 use crate::instant::Instant;
 use crate::node_set::NodeSet;
@@ -62,9 +61,8 @@ impl Ring {
         self.silence.unanswered.retain(|node, _| others.contains(node));
         // A minority would only occupy the fence devices that the majority is about to need.
         let is_minority = 2 * self.silence.unanswered.len() > members.len();
-        let reports = !is_minority && self.all_accept_reports(now, &members);
         self.silence.silent =
-            if reports { self.silence.unanswered.clone() } else { BTreeMap::new() };
+            if is_minority { BTreeMap::new() } else { self.silence.unanswered.clone() };
         for node in others {
             self.silence.unanswered.entry(node).or_insert(now);
             self.local.probe(node);
@@ -74,7 +72,7 @@ impl Ring {
     }
 
     /// Members for which [`Ring::report_off`] would end the wait, each with the start of its
-    /// silence. Empty if more than half of the members are silent, or if a node is older than 0.4.
+    /// silence. Empty if more than half of the members are silent.
     #[must_use]
     pub const fn silent_members(&self) -> &BTreeMap<NodeId, Instant> {
         &self.silence.silent
@@ -103,13 +101,5 @@ impl Ring {
             Phase::Commit(_) | Phase::Recovery(_) | Phase::Left(_) => return None,
         };
         (members.len() > 1).then(|| (members.clone(), alive))
-    }
-
-    /// Whether all nodes that receive the joins of this one can decode a report in them.
-    fn all_accept_reports(&self, now: Instant, members: &NodeSet) -> bool {
-        let (heard, _) = self.local.peers.recent(now, true);
-        let mut receivers = members | &heard;
-        receivers.remove(&self.local.me());
-        self.local.negotiation.common_features(&receivers).contains(Features::REPORTED_OFF)
     }
 }

@@ -3,7 +3,15 @@
 //! A phase clears its timers when it ends, so no timer can fire in a phase that did not arm it.
 
 use crate::instant::Instant;
-use crate::output::Deadline;
+
+/// The next timeout and its reason.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Deadline {
+    /// When to call `handle(now, Input::Timeout)`.
+    pub at: Instant,
+    /// The timer that expires at this instant.
+    pub why: Timer,
+}
 
 /// A reason to wake the ring.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]

@@ -26,8 +26,7 @@ use crate::seal::cipher::{Cipher, Portable};
 use crate::seal::{Arrival, Opened, Seal, SealError, epoch};
 
 /// Idle time after which the epoch of the packet keys is renewed ([`epoch`]). By then the peers
-/// have usually read all packets of the old epoch. Releases 0.1.0 and 0.2.0 reject the remaining
-/// ones after the first packet of the new epoch.
+/// have usually read all packets of the old epoch.
 const EPOCH_IDLE_TIME: Duration = Duration::from_millis(20);
 
 /// The sockets of a node. A datagram that cannot be sent is dropped.

@@ -192,15 +192,6 @@ impl Window {
         Some(frame)
     }
 
-    /// Planted bug: skips a missing frame.
-    #[cfg(feature = "planted")]
-    pub(crate) fn pass_gap(&mut self) {
-        let next = self.delivered.next();
-        if self.high.after(next) && self.get(next).is_none() {
-            (self.delivered, self.aru) = (next, self.aru.max(next));
-        }
-    }
-
     /// Removes all frames that are not delivered yet and skips gaps, for the end of an old ring.
     pub(crate) fn take_rest(&mut self) -> Vec<Frame> {
         let rest = (1..=self.high.distance_from(self.delivered))

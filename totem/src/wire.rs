@@ -94,8 +94,7 @@ pub(crate) const KIND_JOIN: u8 = 3;
 pub(crate) const KIND_COMMIT: u8 = 4;
 pub(crate) const KIND_BEACON: u8 = 5;
 pub(crate) const KIND_SIGNAL: u8 = 6;
-/// Padded probes and fragments, see [`crate::paths`]. Rings do not decode them, and release 0.1.0
-/// does not support them.
+/// Padded probes and fragments, see [`crate::paths`]. Rings do not decode them.
 pub(crate) const KIND_PATH: u8 = 7;
 /// Relayed packets, see [`crate::links`]. Sent only to nodes that support them.
 pub(crate) const KIND_RELAY: u8 = 8;

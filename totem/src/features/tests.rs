@@ -1,3 +1,5 @@
+use alloc::string::ToString;
+
 use super::*;
 
 #[test]
@@ -13,7 +15,8 @@ fn a_probe_and_its_answer_announce_the_software() {
 
 #[test]
 fn an_unchanged_nonce_identifies_the_first_release() {
-    assert_eq!(Software::from_answer(Software::OWN.probe_nonce()), Some(Software::FIRST));
+    let echoed = Software::from_answer(Software::OWN.probe_nonce());
+    assert_eq!(echoed.map(|it| it.release.to_string()).as_deref(), Some("0.1.0"));
 }
 
 #[test]
@@ -28,8 +31,6 @@ fn ordinary_nonces_announce_nothing() {
 }
 
 #[test]
-fn this_release_is_later_than_the_first() {
-    assert!(Release::CURRENT > Release::FIRST);
-    assert!(Software::OWN.features.contains(Features::NEGOTIATION));
-    assert!(!Software::FIRST.features.contains(Features::NEGOTIATION));
+fn the_announcement_has_all_nine_bits() {
+    assert_eq!(Software::OWN.probe_nonce() & 0x1ff, 0x1ff);
 }

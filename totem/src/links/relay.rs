@@ -339,10 +339,7 @@ impl Relay {
         while let Some(step) = self.check.tick(now) {
             match step {
                 Step::Hello => self.greet_all(now, actions),
-                Step::List => {
-                    planted!(self.plant, ListsNotSent => continue);
-                    self.send_list(actions);
-                }
+                Step::List => self.send_list(actions),
                 Step::Evaluate => self.evaluate(now, actions),
             }
         }
@@ -454,7 +451,6 @@ impl Relay {
         if !self.known.contains_key(&from) || self.is_large() {
             return;
         }
-        let from = if planted!(self.plant, ListsOfOthers) { self.me } else { from };
         let Some((number, receives)) = envelope::read_list(packet) else { return };
         let is_missing = |node: &NodeId| *node != from && !receives.contains(node);
         let is_complete = !is_missing(&self.me) && !self.known.keys().any(is_missing);

@@ -66,6 +66,11 @@ fn frame(place: u8, originator: u8) -> Bytes {
     Bytes::copy_from_slice(&packet)
 }
 
+/// The links for the first copy of a multicast packet.
+fn multicast(links: &mut Links, packet: &[u8]) -> LinkSet {
+    links.select(Destination::Everyone, packet, Attempt::FIRST)
+}
+
 #[test]
 fn the_fewest_links_that_reach_everyone_are_chosen() {
     let all = set(&[0, 1, 2]);
@@ -95,7 +100,7 @@ fn the_fewest_links_that_reach_everyone_are_chosen() {
 fn a_single_link_carries_everything() {
     let mut links = links(1);
     for packet in [frame(1, 1), frame(1, 1), Bytes::from_static(&[KIND_JOIN])] {
-        assert_eq!(links.links_for_all(&packet), LinkSet::FIRST);
+        assert_eq!(multicast(&mut links, &packet), LinkSet::FIRST);
     }
     assert!(links.refused(0, node(2)));
 }
@@ -103,16 +108,17 @@ fn a_single_link_carries_everything() {
 #[test]
 fn frames_use_one_link_until_a_loss() {
     let mut links = links(2);
-    assert_eq!(links.links_for_all(&frame(1, 1)), set(&[0, 1]), "no link was probed yet");
+    assert_eq!(multicast(&mut links, &frame(1, 1)), set(&[0, 1]), "no link was probed yet");
     run(&mut links, &[0, 1], Duration::from_secs(5));
-    assert_eq!(links.links_for_all(&frame(2, 1)), set(&[0]));
-    assert_eq!(links.links_for_all(&frame(2, 1)), set(&[0, 1]), "a retransmission");
-    assert_eq!(links.links_for_all(&frame(3, 1)), set(&[0, 1]), "no link was probed since");
+    assert_eq!(multicast(&mut links, &frame(2, 1)), set(&[0]));
+    let again = links.select(Destination::Everyone, &frame(2, 1), Attempt::after(1));
+    assert_eq!(again, set(&[0, 1]), "a retransmission");
+    assert_eq!(multicast(&mut links, &frame(3, 1)), set(&[0, 1]), "no link was probed since");
     run(&mut links, &[0, 1], Duration::from_secs(10));
-    assert_eq!(links.links_for_all(&frame(4, 1)), set(&[0]));
+    assert_eq!(multicast(&mut links, &frame(4, 1)), set(&[0]));
     // Another node retransmits a frame of this one.
     links.receive(links.now, 1, origin(node(2), Port::Data), frame(4, 1));
-    assert_eq!(links.links_for_all(&frame(5, 1)), set(&[0, 1]));
+    assert_eq!(multicast(&mut links, &frame(5, 1)), set(&[0, 1]));
 }
 
 #[test]
@@ -120,11 +126,11 @@ fn a_failed_link_is_damped_after_its_repair() {
     let mut links = links(2);
     run(&mut links, &[0, 1], Duration::from_secs(5));
     run(&mut links, &[1], Duration::from_secs(10));
-    assert_eq!(links.links_for_all(&frame(1, 1)), set(&[1]));
+    assert_eq!(multicast(&mut links, &frame(1, 1)), set(&[1]));
     run(&mut links, &[0, 1], Duration::from_secs(14));
-    assert_eq!(links.links_for_all(&frame(2, 1)), set(&[1]));
+    assert_eq!(multicast(&mut links, &frame(2, 1)), set(&[1]));
     run(&mut links, &[0, 1], Duration::from_secs(20));
-    assert_eq!(links.links_for_all(&frame(3, 1)), set(&[0]));
+    assert_eq!(multicast(&mut links, &frame(3, 1)), set(&[0]));
 }
 
 #[test]
@@ -132,19 +138,27 @@ fn the_token_follows_frames_or_uses_every_link() {
     let mut links = links(2);
     run(&mut links, &[0, 1], Duration::from_secs(5));
     let token = [KIND_TOKEN];
-    assert_eq!(links.links_for(node(2), &token, false), set(&[0, 1]));
-    links.links_for_all(&frame(1, 1));
-    assert_eq!(links.links_for(node(2), &token, false), set(&[0]));
+    assert_eq!(links.select(Destination::Node(node(2)), &token, Attempt::FIRST), set(&[0, 1]));
+    multicast(&mut links, &frame(1, 1));
+    assert_eq!(links.select(Destination::Node(node(2)), &token, Attempt::FIRST), set(&[0]));
     links.set_time(links.now + Duration::from_millis(2));
-    assert_eq!(links.links_for(node(2), &token, true), set(&[0, 1]), "a retransmission");
-    assert_eq!(links.links_for(node(2), &token, false), set(&[0, 1]), "without new frames");
+    assert_eq!(
+        links.select(Destination::Fallback(node(2)), &token, Attempt::after(1)),
+        set(&[0, 1]),
+        "a retransmission"
+    );
+    assert_eq!(
+        links.select(Destination::Node(node(2)), &token, Attempt::FIRST),
+        set(&[0, 1]),
+        "without new frames"
+    );
 }
 
 #[test]
 fn a_refused_port_is_ignored_while_another_link_answers() {
     let mut links = links(2);
     run(&mut links, &[0], Duration::from_secs(5));
-    assert!(!links.refused(1, node(2)), "release 0.1.0 has one link only");
+    assert!(!links.refused(1, node(2)), "the node may not have this link");
     assert!(links.refused(0, node(2)), "the other one never answered");
     run(&mut links, &[0, 1], Duration::from_secs(10));
     assert!(!links.refused(0, node(2)));

@@ -1,5 +1,4 @@
 use super::*;
-use crate::features::Release;
 
 const PROBE_INTERVAL: Duration = Duration::from_millis(20);
 
@@ -41,15 +40,14 @@ fn only_the_first_answer_in_a_large_cluster_uses_one_port() {
 }
 
 #[test]
-fn common_features_are_limited_by_an_old_node() {
+fn common_features_are_empty_until_all_nodes_have_announced_theirs() {
     let mut known = Negotiation::default();
-    for (id, software) in [(2, Software::OWN), (3, Software::FIRST)] {
+    for id in [2, 3] {
         known.on_heard(at(0), node(id), 1, false);
-        known.record(node(id), software);
     }
+    known.record(node(2), Software::OWN);
     assert_eq!(known.common_features(&[node(2)]), Features::ALL);
     assert_eq!(known.common_features(&[node(2), node(3)]), Features::NONE);
-    assert_eq!(known.software(node(3)).map(|it| it.release), Some(Release::FIRST));
 }
 
 #[test]

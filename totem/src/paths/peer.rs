@@ -18,7 +18,7 @@ pub(super) const COPIES_PROVE_LOSS: u32 = 4;
 
 #[derive(Debug)]
 pub(super) struct Peer {
-    /// Rounds until support for packets of kind 7 expires. An older release may replace the node.
+    /// Rounds until support for packets of kind 7 expires. The node may have restarted.
     pub(super) kind7_rounds: u32,
     /// Answers in this round to the multicast probe and the unicast probe.
     pub(super) got_multicast: bool,

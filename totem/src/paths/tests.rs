@@ -318,22 +318,14 @@ fn a_busy_node_reports_no_fault() {
 }
 
 #[test]
-fn a_retransmitted_frame_starts_a_probe_round() {
+fn a_requested_probe_round_starts_early() {
     let mut net = Net::new(2, 0);
     net.run(Duration::from_secs(10));
-    let frame = |seq: u8| {
-        let mut packet = vec![0; 40];
-        (packet[0], packet[16], packet[20]) = (KIND_FRAME, seq, 1);
-        packet
-    };
     net.run(Duration::from_millis(700));
     net.path = Box::new(|_, _, port, _| port == Port::Token);
-    for seq in [1, 2, 3] {
-        net.of(1).note_multicast(&frame(seq));
-    }
     net.run(Duration::from_millis(400));
-    assert!(net.of(1).is_unrestricted(1), "new frames start no round");
-    net.of(1).note_multicast(&frame(2));
+    assert!(net.of(1).is_unrestricted(1), "no round is due");
+    net.of(1).request_round();
     net.run(Duration::from_millis(400));
     assert_eq!(net.of(1).copies(1), [node(2)]);
 }

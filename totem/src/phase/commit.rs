@@ -196,7 +196,6 @@ impl Commit {
     /// The commit token did not return. If the successor never confirmed it, unicast to this node
     /// does not work, although multicast does. The node is held down until that changes.
     pub(crate) fn on_lost(self, local: &mut Local, now: Instant) -> Phase {
-        planted!(local.config.plant, CommitLossIgnored => return Phase::Commit(Box::new(self)));
         if self.stage == (Stage::Forwarded { received: false }) {
             local.peers.note_unreachable(now, self.state.successor());
         }

@@ -115,7 +115,7 @@ impl Gather {
             let last_alive = ClockReading { at: old.last_alive, paused: old.paused };
             local.pauses.ring_ended(&old.members, last_alive);
         }
-        let grace = local.grace(&old.members);
+        let grace = local.grace();
         let mut candidates = &old.members | invited;
         candidates.insert(local.me());
         let asked = old.unresponsive.take();

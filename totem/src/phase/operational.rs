@@ -241,9 +241,6 @@ impl Operational {
         while let Some(frame) = self.state.window.next_deliverable() {
             local.deliver(frame);
         }
-        planted!(local.config.plant, DiscardTooEarly => {
-            self.state.window.note_safe(self.state.window.delivered());
-        });
         self.state.window.release();
     }
 
@@ -278,7 +275,6 @@ impl Operational {
             self.token_first = true;
         }
         self.state.receive(local, stored);
-        planted!(local.config.plant, DeliverPastGap => self.state.window.pass_gap());
         self.deliver(local);
         Phase::Operational(self)
     }

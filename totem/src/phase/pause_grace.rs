@@ -13,7 +13,6 @@ use alloc::collections::BTreeMap;
 use core::time::Duration;
 
 use crate::configuration::Cause;
-use crate::features::Features;
 use crate::ids::NodeId;
 use crate::instant::Instant;
 use crate::local::Local;
@@ -52,12 +51,10 @@ impl PauseGrace {
 }
 
 impl Local {
-    /// The pause grace, if it is configured and all members support it.
-    pub(crate) fn grace(&self, members: &NodeSet) -> Option<Duration> {
+    /// The pause grace, if it is configured.
+    pub(crate) fn grace(&self) -> Option<Duration> {
         let timing = &self.config.timing;
-        let others = members.iter().filter(|&&node| node != self.me());
-        let all = self.negotiation.common_features(others).contains(Features::GRACE);
-        Some(timing.grace).filter(|grace| *grace > timing.token && all)
+        (timing.grace > timing.token).then_some(timing.grace)
     }
 }
 
@@ -85,7 +82,7 @@ impl Operational {
         let alive = self.state.arrived().unwrap_or(now);
         // The other members may have been active while this node was paused.
         let paused = local.paused.saturating_sub(self.state.paused);
-        let grace = local.grace(&self.state.members).filter(|grace| paused < *grace);
+        let grace = local.grace().filter(|grace| paused < *grace);
         let Some(grace) = grace else { return self.gather(local, now, Cause::TokenLost) };
         let mut others = self.state.members.clone();
         others.remove(&local.me());

@@ -75,8 +75,7 @@ impl Recovery {
         let promised = if shared { old.obliged_by(obligations) } else { NodeSet::new() };
         let delivered = mine.iter().map(|(_, origin)| origin.delivered);
         let delivered = delivered.reduce(Seq::max).unwrap_or_default();
-        let all = planted!(local.config.plant, StrangersAreCompanions);
-        let transitional = if all { &state.members & &old.members } else { ids(&mine) };
+        let transitional = ids(&mine);
         let (idle_visits, install_seq, stall) = (0, None, None);
         let phase = Self {
             old,
@@ -206,10 +205,9 @@ impl Recovery {
     /// visits without a name, the sequence number to wait for is fixed. The third one ends the
     /// phase if all members have received everything up to it.
     fn update_progress(&mut self, me: NodeId, token: &mut Token) -> bool {
-        let forgives = planted!(self.state.plant, DebtsForgiven);
         token.owing = match token.owing {
             None if !self.owed.is_empty() => Some(me),
-            Some(debtor) if (forgives || debtor == me) && self.owed.is_empty() => None,
+            Some(debtor) if debtor == me && self.owed.is_empty() => None,
             unchanged => unchanged,
         };
         if token.owing.is_some() {
@@ -217,7 +215,6 @@ impl Recovery {
             return false;
         }
         self.idle_visits += 1;
-        planted!(self.state.plant, RecoveryEndsEarly => return true);
         if self.idle_visits < 2 {
             return false;
         }
@@ -254,7 +251,7 @@ impl Recovery {
             }
         };
         let ours = Some(frame.ring) == self.old.id && self.old.members.contains(&frame.from);
-        if ours || planted!(self.state.plant, AnyRingRecovered) {
+        if ours {
             self.owed.remove(&frame.seq.get());
             self.old.window.insert(Stored::new(frame, packet));
         }
@@ -306,12 +303,8 @@ impl Recovery {
                 self.deliver_rest(local);
             }
         }
-        if !planted!(local.config.plant, KeepAssemblies) {
-            local.assembly.clear();
-        }
-        if !planted!(local.config.plant, KeepPartials) {
-            local.backlog.restart_partial();
-        }
+        local.assembly.clear();
+        local.backlog.restart_partial();
         local.departures.clear();
         local.event(Event::Configuration(Box::new(Configuration {
             kind: Kind::Regular,
@@ -335,9 +328,6 @@ impl Recovery {
     /// no member is known to have delivered.
     fn deliver_old(&mut self, local: &mut Local) {
         self.old.window.note_safe(self.delivered);
-        planted!(local.config.plant, SafeInOldRing => {
-            self.old.window.note_safe(self.old.window.aru());
-        });
         while let Some(frame) = self.old.window.next_deliverable() {
             local.deliver(frame);
         }
@@ -348,15 +338,10 @@ impl Recovery {
     /// message, because their senders never had it either.
     fn deliver_rest(&mut self, local: &mut Local) {
         planted!(local.config.plant, DropTail => return);
-        planted!(local.config.plant, IgnoreDeliverSet => {
-            self.old.obliged.clear();
-            self.promised.clear();
-        });
         let entitled = &(&self.transitional | &self.promised) | &self.old.obliged;
         let aru = self.old.window.aru();
         for frame in self.old.window.take_rest() {
-            let stray = planted!(local.config.plant, StrangersBehindGap);
-            if !frame.seq.after(aru) || entitled.contains(&frame.from) || stray {
+            if !frame.seq.after(aru) || entitled.contains(&frame.from) {
                 local.deliver(frame);
             }
         }

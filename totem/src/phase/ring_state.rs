@@ -182,8 +182,8 @@ impl RingState {
     /// numbers.
     pub(crate) fn accepts(&self, token: &Token) -> bool {
         token.ring == self.ring
-            && (token.hop > self.hop || planted!(self.plant, StaleTokenAccepted))
-            && (token.hop % self.round == self.my_place || planted!(self.plant, TokenForAnyone))
+            && token.hop > self.hop
+            && token.hop % self.round == self.my_place
             && token.seq.at_or_after(self.window.high())
             && token.seq.at_or_after(self.window.released())
             && token.seq.distance_from(self.window.released()) <= self.max_assigned
@@ -291,13 +291,10 @@ impl RingState {
         token: &mut Token,
         remaining: &[crate::wire::Range],
     ) {
-        planted!(self.plant, AruRaisedByAnyone => token.aru_setter = None);
         let aru = Aru { value: token.aru, setter: token.aru_setter };
-        let mine = if planted!(self.plant, AruNotLowered) { token.seq } else { self.window.aru() };
-        let aru = aru.after_visit(local.me(), mine, token.seq);
+        let aru = aru.after_visit(local.me(), self.window.aru(), token.seq);
         (token.aru, token.aru_setter) = (aru.value, aru.setter);
-        let max = if planted!(self.plant, HolesNeverRequested) { 0 } else { MAX_HOLES };
-        let mine = self.window.holes(self.requestable, max);
+        let mine = self.window.holes(self.requestable, MAX_HOLES);
         local.stats.holes_requested += covered(&mine);
         token.holes = merge_holes(remaining, &mine);
         planted!(self.plant, SafeAfterOneRotation => self.passed_aru = aru.value);
@@ -416,11 +413,6 @@ impl RingState {
     /// Stores a frame of this ring. Frames that name a non-member as the sender are dropped, which
     /// bounds the memory per sender.
     pub(crate) fn receive(&mut self, local: &mut Local, stored: Stored) -> Insertion {
-        if planted!(self.plant, PlainIntegerCompare)
-            && stored.frame.seq.get() < self.window.aru().get()
-        {
-            return Insertion::Known;
-        }
         if stored.frame.ring == self.ring && !self.members.contains(&stored.frame.from) {
             local.stats.frames_dropped += 1;
             return Insertion::Outside;

@@ -19,6 +19,7 @@ mod agreement;
 mod forming;
 mod large;
 mod latency;
+mod old_nodes;
 mod reachability;
 mod recovery;
 mod relays;

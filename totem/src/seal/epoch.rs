@@ -34,8 +34,7 @@
 //! A node is stale if its epoch or counter is lower than the values stored by its peers, because
 //! its clock was ahead once or its memory returned to a snapshot. Its packets are rejected. The
 //! peer sends it a challenge. If the node answers, it is alive and stale, and the peer requests a
-//! restart with a higher epoch. Both messages are signals that look like ordinary probes and
-//! answers to release 0.1.0. They have these nonces since release 0.2.0:
+//! restart with a higher epoch. Both messages are signals, with these nonces:
 //!
 //! | bits | challenge, in a probe | restart request, in an answer |
 //! |---|---|---|

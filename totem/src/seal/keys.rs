@@ -137,9 +137,6 @@ pub enum KeyError {
     /// The key is already in use.
     #[error("it is the key in use")]
     InUse,
-    /// The key has the same number as the current one. Only releases before 0.4.0 refuse it.
-    #[error("its number {0} is that of the key in use, by chance; make another key")]
-    SameId(KeyId),
     /// The previous change of the key is not complete.
     #[error("some nodes may still seal with the key before the one in use; try again in a moment")]
     Changing,

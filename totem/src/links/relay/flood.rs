@@ -15,7 +15,6 @@ use crate::ids::NodeId;
 use crate::instant::Instant;
 use crate::links::Action;
 use crate::node_set::NodeSet;
-use crate::planted;
 use crate::wire::{KIND_COMMIT, KIND_RELAY, KIND_TOKEN};
 
 const NO_ROUTE_INTERVAL: Duration = Duration::from_millis(40);
@@ -91,7 +90,6 @@ impl Relay {
         let fan_out = if packet.first() == Some(&KIND_RELAY) { LIST_FAN_OUT } else { RING_FAN_OUT };
         let (count, hops) =
             if able.len() <= fan_out.all { (fan_out.all, MAX_HOPS) } else { (fan_out.some, 1) };
-        let count = if planted!(self.plant, FloodsUseOneNeighbour) { 1 } else { count };
         // Different receivers use different neighbours.
         let start = receivers.first().copied().unwrap_or(self.me);
         let (before, after) = able.as_slice().split_at(able.rank(start));

@@ -39,19 +39,16 @@ impl Relay {
         if !is_member {
             return;
         }
-        planted!(self.plant, OnlyNeighboursServed => if from != sender { return });
         self.remove_served(id, &mut receivers);
         if receivers.remove(&self.me) && self.arrived.len() < MAX_ARRIVED {
             self.counters.received += 1;
             self.arrived.push_back(sealed.clone());
-            planted!(self.plant, ReceiversForwardNothing => return);
         }
         receivers.retain(|node| *node != sender && self.known.contains_key(node));
         let Some(hops) = hops.min(MAX_HOPS).checked_sub(1).filter(|_| !receivers.is_empty()) else {
             return;
         };
         let next: BTreeMap<NodeId, NodeSet> = if flooded {
-            planted!(self.plant, FloodsEndEarly => return);
             let neighbours = self.peers.able.iter().filter(|&&node| {
                 node != from && node != sender && (hops > 0 || receivers.contains(&node))
             });
@@ -60,7 +57,6 @@ impl Relay {
             self.next_hops(&receivers, [from, sender])
         };
         for (neighbour, receivers) in next {
-            let neighbour = if planted!(self.plant, RelaysSendBack) { from } else { neighbour };
             self.counters.forwarded += 1;
             let packet = Envelope { flooded, hops, receivers }.around(&sealed);
             actions.push_back(Action::Forward(neighbour, packet));
@@ -95,8 +91,6 @@ impl Relay {
         let served = self.seen.entry(id).or_default();
         if served.is_empty() {
             self.seen_order.push_back(id);
-        } else if planted!(self.plant, OneCopyPerPacket) {
-            receivers.clear();
         }
         receivers.retain(|receiver| served.insert(*receiver));
         if self.seen_order.len() > MAX_SEEN

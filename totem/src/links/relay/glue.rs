@@ -7,10 +7,9 @@ use super::send::Multicast;
 use super::{RelayPeers, Relayed};
 use crate::ids::NodeId;
 use crate::instant::Instant;
-use crate::links::{LinkSet, Links, MAX_LINKS};
+use crate::links::{LinkSet, Links};
 use crate::output::Attempt;
 use crate::paths::{Paths, is_answer_to_ring};
-use crate::planted;
 use crate::wire::{
     KIND_BEACON, KIND_COMMIT, KIND_FRAME, KIND_JOIN, KIND_PATH, KIND_RELAY, KIND_SIGNAL,
     KIND_TOKEN, Packet, Signal,
@@ -63,8 +62,7 @@ impl Links {
     #[must_use]
     pub fn links_to_relay(&self, neighbour: NodeId) -> LinkSet {
         let has = |link: &usize| self.paths(*link).is_some_and(|paths| paths.has(neighbour));
-        let count = if planted!(self.plant, RelaysUseOneLink) { 1 } else { MAX_LINKS };
-        self.all().iter().filter(has).take(count).collect()
+        self.all().iter().filter(has).collect()
     }
 
     /// The member that relays packets to a node, if no link reaches it.

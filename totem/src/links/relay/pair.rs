@@ -153,12 +153,17 @@ impl Relay {
     fn next_relays(&mut self, node: NodeId) -> NodeSet {
         let is_usable = |it: &NodeId| *it != node && !self.broken.contains_key(it);
         let usable: Vec<NodeId> = self.peers.able.iter().copied().filter(is_usable).collect();
-        let is_fixed = planted!(self.plant, FloodsUseOneNeighbour);
-        self.relay_offset = self.relay_offset.wrapping_add(usize::from(!is_fixed));
+        self.relay_offset = self.relay_offset.wrapping_add(1);
         let start = (self.peers.able.rank(node) + self.relay_offset) % usable.len().max(1);
         let stride = (usable.len() / RELAYS_PER_REQUEST).max(1);
-        let count = if is_fixed { 1 } else { RELAYS_PER_REQUEST };
-        usable.iter().cycle().skip(start).step_by(stride).take(count).copied().collect()
+        usable
+            .iter()
+            .cycle()
+            .skip(start)
+            .step_by(stride)
+            .take(RELAYS_PER_REQUEST)
+            .copied()
+            .collect()
     }
 
     fn send_pair(&mut self, node: NodeId, packet: PairPacket, actions: &mut VecDeque<Action>) {
@@ -193,7 +198,6 @@ impl Relay {
             let quiet_until = if pair.is_open { now } else { pair.quiet_until };
             pair.quiet_until = quiet_until.max(now);
             let reply = PairPacket { received: Some(pair.received), ..packet };
-            planted!(self.plant, ListsNotSent => return);
             self.send_pair(from, reply, actions);
             if packet.via.is_some() && self.is_large() {
                 self.suspect(now, &[from]);

@@ -151,8 +151,7 @@ impl Relay {
         }
         let routed = routes.values().flatten().copied().collect();
         let envelope = |(neighbour, receivers)| {
-            let hops = if planted!(self.plant, OneRelayPerPacket) { 1 } else { MAX_HOPS };
-            let header = Envelope { flooded: false, hops, receivers };
+            let header = Envelope { flooded: false, hops: MAX_HOPS, receivers };
             (neighbour, header.encode().freeze())
         };
         let packet = Bytes::copy_from_slice(packet);

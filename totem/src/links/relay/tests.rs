@@ -322,24 +322,18 @@ fn a_broken_path_is_reported_with_its_relay_only_if_the_node_is_alive() {
 
 #[test]
 fn nothing_is_relayed_until_two_copies_of_a_token_are_lost() {
-    for is_marked in [true, false] {
-        let mut links = Links::new(Paths::new(node(1), 0, 1_400));
-        links.set_relay_peers(peers(&[2, 3]));
-        let token = [KIND_TOKEN, 1, 2, 3];
-        let mut send = |to: Destination, attempt| {
-            if is_marked {
-                links.select(to, &token, attempt);
-            } else {
-                links.links_for(node(2), &token, to == Destination::Fallback(node(2)));
-            }
-            relayed(core::mem::take(&mut links.actions)).len()
-        };
-        assert_eq!(send(Destination::Node(node(2)), Attempt::FIRST), 0);
-        for (lost, relayed) in [(1, [0, 0]), (3, [0, 1])] {
-            let first = send(Destination::Node(node(2)), Attempt::after(lost));
-            let second = send(Destination::Fallback(node(2)), Attempt::after(lost).copy());
-            assert_eq!([first, second], relayed, "{lost} lost, marked: {is_marked}");
-        }
+    let mut links = Links::new(Paths::new(node(1), 0, 1_400));
+    links.set_relay_peers(peers(&[2, 3]));
+    let token = [KIND_TOKEN, 1, 2, 3];
+    let mut send = |to: Destination, attempt| {
+        links.select(to, &token, attempt);
+        relayed(core::mem::take(&mut links.actions)).len()
+    };
+    assert_eq!(send(Destination::Node(node(2)), Attempt::FIRST), 0);
+    for (lost, relayed) in [(1, [0, 0]), (3, [0, 1])] {
+        let first = send(Destination::Node(node(2)), Attempt::after(lost));
+        let second = send(Destination::Fallback(node(2)), Attempt::after(lost).copy());
+        assert_eq!([first, second], relayed, "{lost} lost");
     }
 }
 

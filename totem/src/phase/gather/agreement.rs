@@ -10,7 +10,6 @@ use crate::ids::NodeId;
 use crate::instant::Instant;
 use crate::local::Local;
 use crate::node_set::NodeSet;
-use crate::planted;
 
 /// If no candidate has sent anything new for this many settle times, and there is still no
 /// agreement, this node forms a ring by itself. The others have probably agreed on something that
@@ -107,9 +106,6 @@ impl Gather {
     /// timeout limits both.
     fn silence_deadline(&self, local: &Local, node: NodeId) -> Instant {
         let timing = &local.config.timing;
-        planted!(local.config.plant, SilentNeverFailed => {
-            return self.entered + 1_000 * timing.token;
-        });
         let unresponsive = self.unresponsive.contains(&node);
         let earliest = self.entered + if unresponsive { timing.join } else { local.settle_time() };
         let latest = self.entered + timing.consensus.max(local.settle_time());

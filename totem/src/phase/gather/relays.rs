@@ -1,14 +1,12 @@
 //! Gives relays time to connect the candidates before one of them is left out.
 //!
-//! Packets to a joining node are relayed only after its features are known and a path check has
+//! Packets to a joining node are relayed only after its release is known and a path check has
 //! found a route. This can take longer than the exchange of joins. A node that is dead, or that
 //! receives nobody, is not waited for.
 
 use alloc::vec;
 
 use super::Gather;
-use crate::cluster_size::is_small;
-use crate::features::Features;
 use crate::ids::NodeId;
 use crate::instant::Instant;
 use crate::local::Local;
@@ -23,19 +21,10 @@ impl Gather {
         self.last_addition + RELAY_WAIT * local.settle_time()
     }
 
-    /// Whether relays may still connect these candidates: all of them can relay, and packets get
-    /// from each one to every other one.
+    /// Whether relays may still connect these candidates: packets get from each one to every other
+    /// one.
     pub(super) fn awaits_relays(&self, local: &Local, now: Instant, nodes: &NodeSet) -> bool {
-        let needed = if is_small(nodes.len()) { Features::RELAY } else { Features::PAIR_RELAY };
-        let may_relay = |node: &NodeId| {
-            let software = local.negotiation.software(*node);
-            software.is_none_or(|software| software.features.contains(needed))
-        };
-        if !local.expects_relays
-            || now >= self.relay_deadline(local)
-            || nodes.len() < 3
-            || !nodes.iter().all(may_relay)
-        {
+        if !local.expects_relays || now >= self.relay_deadline(local) || nodes.len() < 3 {
             return false;
         }
         let reachable = local.peers.reachable_since(now, self.entered);

@@ -97,17 +97,3 @@ fn a_large_cluster_does_not_search_for_a_better_ring_after_every_join() {
     assert_eq!(admission_delay(SMALL), Duration::ZERO);
     assert_eq!(admission_delay(LARGE), milliseconds(17));
 }
-
-#[test]
-fn a_large_cluster_relays_only_if_all_members_check_pairs() {
-    // Release 0.3.0 announces the lowest six features.
-    let nonce = Software::OWN.probe_nonce() & !u64::from(u32::MAX) | 0x3f;
-    let older = Software::from_probe(nonce).expect("it is an announcement");
-    for (size, mixed) in [(16, 15), (17, 0)] {
-        let mut net = ring_of(size);
-        let (now, ring) = (net.now, net.rings.get_mut(&node(1)).expect("known"));
-        assert_eq!(ring.relay_peers(now).able.len() + 1, ring.status().members.len());
-        ring.local.negotiation.record(node(2), older);
-        assert_eq!(ring.relay_peers(now).able.len(), mixed, "{size} nodes");
-    }
-}
