@@ -38,8 +38,8 @@ pub struct Config {
     derives_expected: bool,
     pub(crate) two_node: bool,
     pub(crate) rules: Rules,
-    /// Only for a `corosync.conf`: the rules of nodes that do not have Corosync's.
-    pub(crate) former_rules: Option<Rules>,
+    /// Only for a `corosync.conf`: the digest of its rules as they are written.
+    corosync_digest: Option<u64>,
     pub(crate) device_timeout: Duration,
     pub(crate) sync_timeout: Duration,
     pub(crate) no_node_list: bool,
@@ -138,7 +138,7 @@ impl Config {
             derives_expected,
             two_node,
             rules: Rules::default(),
-            former_rules: None,
+            corosync_digest: None,
             device_timeout: DEVICE_TIMEOUT,
             sync_timeout: SYNC_TIMEOUT,
             no_node_list: false,
@@ -155,17 +155,17 @@ impl Config {
     }
 
     /// Counts votes as Corosync does, for a `corosync.conf`. Replaces two-node mode and the rules,
-    /// in any combination. `former` are the rules that release 0.3.0 reads from the same file.
-    /// They apply while a node runs that release.
+    /// in any combination. `written` are the rules before Corosync resolves their conflicts.
+    /// Nodes compare the digest of these.
     #[must_use]
-    pub fn with_corosync_rules(self, two_node: bool, rules: Rules, former: Rules) -> Self {
-        Self { two_node, rules, former_rules: Some(former), ..self }
+    pub fn with_corosync_rules(self, two_node: bool, rules: Rules, written: &Rules) -> Self {
+        Self { two_node, rules, corosync_digest: Some(written.digest()), ..self }
     }
 
     /// Whether this is the result of [`Config::with_corosync_rules`].
     #[must_use]
     pub const fn is_corosync(&self) -> bool {
-        self.former_rules.is_some()
+        self.corosync_digest.is_some()
     }
 
     /// Whether a node is configured.
@@ -176,7 +176,7 @@ impl Config {
 
     /// Digest of the rules, which is the same in all releases.
     pub(crate) fn rules_digest(&self) -> u64 {
-        self.former_rules.as_ref().unwrap_or(&self.rules).digest()
+        self.corosync_digest.unwrap_or_else(|| self.rules.digest())
     }
 
     /// Adds a quorum device with this many votes. They are expected in addition to those of the
@@ -192,7 +192,7 @@ impl Config {
     }
 
     /// Adds a witness: a quorum device with one vote, whose name is `url`. Every node expects the
-    /// vote by itself, because a member of release 0.4 would not request it.
+    /// vote by itself, without a request of a member.
     #[must_use]
     pub fn with_witness(self, url: String, endpoint: Option<String>) -> Self {
         let config = self.with_device(Votes::ONE);

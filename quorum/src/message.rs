@@ -7,7 +7,7 @@
 //! |---|---|
 //! | 1 state | own votes `u32`, expected votes `u32`, flags `u8`; highest expected votes, configured expected votes, device votes and losses `u32` each; floor, votes present, digest of the rules and digest of the last quorate membership `u64` each; then the vote table: id and votes of each node, `u32` each, ids ascending |
 //! | 2 set expected votes | expected votes `u32`, not 0 |
-//! | 3 set votes | node `u32`, not 0; votes `u32`, not 0 before release 0.5 |
+//! | 3 set votes | node `u32`, not 0; votes `u32` |
 //! | 4 last man standing | votes of the members `u64`, not 0 |
 //! | 5 device status | votes `u32`, 0 when the device is lost |
 //! | 6 set device votes | votes `u32` |

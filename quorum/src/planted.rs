@@ -33,12 +33,8 @@ pub enum Planted {
     JoiningNodeDecides,
     /// `wait_for_all` does not apply again after a loss of quorum.
     WaitForAllNotRearmed,
-    /// Both halves of an even split win the tie.
-    TieOnBothSides,
     /// The vote of a witness on the old membership counts for the remaining members.
     StaleWitnessVoteCounts,
-    /// A witness that has not voted by the end of the timeout counts as if it had.
-    SilenceIsAVote,
     /// Members do not wait for the witness, and its earlier vote is void.
     WitnessNotAwaited,
     /// The timeout of the witness is ignored.
@@ -50,13 +46,11 @@ pub enum Planted {
 #[cfg(feature = "planted")]
 impl Planted {
     /// All deliberate bugs.
-    pub const ALL: [Self; 9] = [
+    pub const ALL: [Self; 7] = [
         Self::HalfIsEnough,
         Self::JoiningNodeDecides,
         Self::WaitForAllNotRearmed,
-        Self::TieOnBothSides,
         Self::StaleWitnessVoteCounts,
-        Self::SilenceIsAVote,
         Self::WitnessNotAwaited,
         Self::WitnessTimeoutIgnored,
         Self::LocalVoteTableCounts,

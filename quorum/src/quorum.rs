@@ -12,6 +12,7 @@ pub mod handover;
 mod last_man;
 pub mod losses;
 mod merge;
+mod refused;
 mod requests;
 pub mod restart;
 mod verdict;
@@ -69,8 +70,9 @@ struct Mode {
     /// This node has the same rules as the members that it counts with. Otherwise it does not apply
     /// rules that lower the requirements.
     same_rules: bool,
-    /// A node of the ring has not announced the rules that came with release 0.5.
-    has_older_node: bool,
+    /// A node of the ring sends no confirmations, because its configuration has no rule that needs
+    /// them: see [`handover`].
+    lacks_confirmations: bool,
     /// `wait_for_all` applies, and not all nodes have been present together yet.
     waiting: bool,
     /// This node took its count over from a quorate partition.
@@ -105,6 +107,8 @@ pub struct Quorum {
     lost_by_reconfiguration: bool,
     /// Vote settings that apply when waiting nodes have joined.
     deferred: Option<Deferred>,
+    /// Running nodes that the ring refuses.
+    refused: NodeSet,
     votequorum: Votequorum,
     handover: Handover,
     outputs: VecDeque<Output>,
@@ -119,7 +123,7 @@ impl Quorum {
                 two_node: config.two_node,
                 wait_for_all: config.rules.wait_for_all,
                 same_rules: true,
-                has_older_node: false,
+                lacks_confirmations: false,
                 waiting: config.rules.wait_for_all,
                 follows_quorate: false,
                 last_quorate: NodeSet::new(),
@@ -136,6 +140,7 @@ impl Quorum {
             cancels_wait: false,
             lost_by_reconfiguration: false,
             deferred: None,
+            refused: NodeSet::new(),
             votequorum: Votequorum::default(),
             handover: Handover::default(),
             outputs: VecDeque::new(),
@@ -201,7 +206,7 @@ impl Quorum {
 
     /// Counts by the configuration, but with these expected votes.
     fn count_by_config(&mut self, expected: Votes) {
-        self.mode.two_node = self.configured_two_node();
+        self.mode.two_node = self.config.two_node;
         let config = &self.config;
         self.mode.wait_for_all = config.rules.wait_for_all;
         self.mode.waiting &= config.rules.wait_for_all;
@@ -212,9 +217,8 @@ impl Quorum {
         self.recount(Lowering::Allowed);
     }
 
-    /// Asks the members to expect the votes of the configured quorum device, too. Release 0.1.0
-    /// does not derive them from the file. So all nodes start with the votes of the nodes, and one
-    /// member requests the rest by a message that release 0.1.0 understands.
+    /// Asks the members to expect the votes of the configured quorum device, too. All nodes start
+    /// with the votes of the nodes, and one member requests the rest.
     fn request_device_votes(&mut self) {
         let Config { me, expected, expected_without_device, .. } = self.config;
         let is_first = self.electorate.members().first() == Some(&me);
@@ -470,14 +474,10 @@ impl Quorum {
     }
 
     fn has_tie_breaker(&self, electorate: &Electorate) -> bool {
-        if planted!(self.config, TieOnBothSides) {
-            return self.config.rules.tie_breaker.is_some();
-        }
         if self.follows_corosync() {
             return self.keeps_tie(electorate);
         }
-        let rules = self.config.former_rules.as_ref().unwrap_or(&self.config.rules);
-        let in_force = rules.tie_breaker.as_ref().filter(|_| self.mode.same_rules);
+        let in_force = self.config.rules.tie_breaker.as_ref().filter(|_| self.mode.same_rules);
         let last_quorate = self.mode.last_quorate_shared.then_some(&self.mode.last_quorate);
         in_force.is_some_and(|tie_breaker: &TieBreaker| {
             tie::is_on_this_side(
@@ -493,7 +493,8 @@ impl Quorum {
         self.raise_expected();
         self.mode.waiting &= !self.is_complete();
         let count = self.electorate.count();
-        let mut decision = self.decide(&self.electorate, lowering);
+        let decision = self.decide(&self.electorate, lowering);
+        let mut decision = self.yield_to_refused(decision, &count);
         let lost = self.verdict.quorate && !decision.is_met_by(count.total);
         self.mode.follows_quorate &= !lost;
         if lost && self.mode.wait_for_all && !planted!(self.config, WaitForAllNotRearmed) {

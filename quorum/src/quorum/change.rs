@@ -74,7 +74,7 @@ impl Quorum {
         if config.witness == self.config.witness {
             self.config = config.clone();
         } else {
-            // A proposer of release 0.4 does not compare the witnesses.
+            // The new witness applies even if the proposer has not compared the two.
             self.reconfigure(config);
         }
     }

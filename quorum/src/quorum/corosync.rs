@@ -1,5 +1,5 @@
-//! The rules of Corosync's votequorum, for a configuration from a `corosync.conf`. They apply only
-//! while all nodes support them. Differences from the rules of a `cluster.conf`:
+//! The rules of Corosync's votequorum, for a configuration from a `corosync.conf`.
+//! Differences from the rules of a `cluster.conf`:
 //!
 //! - The expected votes rise to the votes present. Joining nodes adopt those of a quorate
 //!   partition, and have the votes that they announce.
@@ -29,8 +29,6 @@ use crate::votes::Votes;
 /// State of these rules.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(super) struct Votequorum {
-    /// A node runs a release without these rules.
-    is_suspended: bool,
     /// Members and their votes at the last exchange of states. The tie-breaker node is selected
     /// among them.
     synced: (NodeSet, u64),
@@ -41,21 +39,9 @@ pub(super) struct Votequorum {
 }
 
 impl Quorum {
-    /// Sets whether all nodes support these rules. All members must pass the same value before each
-    /// exchange of states.
-    pub const fn set_corosync_rules_supported(&mut self, is_supported: bool) {
-        self.votequorum.is_suspended = !is_supported;
-    }
-
     /// Whether Corosync's rules are in force.
     pub(super) const fn follows_corosync(&self) -> bool {
-        self.config.is_corosync() && !self.votequorum.is_suspended
-    }
-
-    /// Whether two-node mode applies by the configuration of this node.
-    pub(super) fn configured_two_node(&self) -> bool {
-        let is_pair = || self.config.votes.values().eq(&[Votes::ONE; 2]);
-        self.config.two_node && (!self.config.is_corosync() || self.follows_corosync() || is_pair())
+        self.config.is_corosync()
     }
 
     /// Whether `wait_for_all` has no more reason to wait.
@@ -81,7 +67,7 @@ impl Quorum {
     /// that has not voted here could otherwise give a quorum to another partition. `None` if the
     /// expected votes are below those of the file, so that an operator can still lower them.
     fn votes_beyond_file(&self, electorate: &Electorate) -> Option<u64> {
-        let device = self.config.device.filter(|_| !self.mode.has_older_node)?;
+        let device = self.config.device.filter(|_| !self.mode.lacks_confirmations)?;
         let votes = electorate.votes_present() + device.to_u64();
         let in_file = self.config.expected_in_file?.to_u64();
         let is_lowered = electorate.expected().to_u64().max(electorate.count().total) < in_file;
@@ -138,8 +124,6 @@ impl Quorum {
             }
             let expected = leader.map_or(self.electorate.expected(), |it| it.highest_expected);
             self.electorate.force_expected(expected);
-        } else if self.config.is_corosync() && self.deferred.is_none() {
-            self.mode.two_node &= self.configured_two_node();
         }
         let has_rule = self.config.rules.tie_breaker.is_some();
         let leader = leader.filter(|_| has_rule);

@@ -166,7 +166,7 @@ impl Quorum {
     /// [`Quorum::await_witness`].
     #[must_use]
     pub fn witness_vote(&self) -> Option<Votes> {
-        let has_voted = !self.device.is_vote_awaited() || planted!(self.config, SilenceIsAVote);
+        let has_voted = !self.device.is_vote_awaited();
         Some(self.device_votes()).filter(|votes| has_voted && *votes > Votes::ZERO)
     }
 

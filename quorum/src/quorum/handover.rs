@@ -31,7 +31,7 @@ pub(super) struct Handover {
 pub fn begin(quorum: &mut Quorum, is_required: bool) {
     let confirmed = quorum.selected().filter(|_| quorum.is_handed_over());
     quorum.handover = Handover { is_required, confirmed, selections: Some(BTreeMap::new()) };
-    quorum.mode.has_older_node = !is_required;
+    quorum.mode.lacks_confirmations = !is_required;
 }
 
 /// The tie-breaker node that this member has to confirm.
@@ -58,7 +58,7 @@ impl Quorum {
             let synced = self.synced_members();
             return tie::select(self.config.rules.tie_breaker.as_ref()?, synced, Some(synced));
         }
-        let rules = self.config.former_rules.as_ref().unwrap_or(&self.config.rules);
+        let rules = &self.config.rules;
         let list = rules.tie_breaker.as_ref().filter(|it| matches!(it, TieBreaker::List(_)))?;
         tie::select(list, &NodeSet::new(), Some(&self.mode.last_quorate))
     }

@@ -46,7 +46,7 @@ impl Quorum {
     fn keeps_expected(&self) -> bool {
         let rules = &self.config.rules;
         let allows_minority = rules.tie_breaker.is_some() || rules.lowers_expected();
-        let is_shared = self.mode.same_rules && !self.mode.has_older_node;
+        let is_shared = self.mode.same_rules && !self.mode.lacks_confirmations;
         allows_minority && is_shared && !self.config.is_corosync()
     }
 

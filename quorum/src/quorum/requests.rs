@@ -28,7 +28,7 @@ impl Quorum {
     }
 
     /// Asks all members to count this many votes for `node` (`cman_tool votes`). Zero needs
-    /// Corosync's rules, and members of release 0.5 or later.
+    /// Corosync's rules.
     ///
     /// # Errors
     /// The node is unknown, two partitions could be quorate with this number, or this one could

@@ -423,7 +423,7 @@ fn with_the_two_node_rule_of_corosync_the_absent_node_is_a_rival() {
         let mut quorum = configured(&[1, 1], None, false);
         join(&mut quorum, &[1], 2);
         let config = quorum.config.clone();
-        let config = config.with_corosync_rules(two_node, Rules::default(), Rules::default());
+        let config = config.with_corosync_rules(two_node, Rules::default(), &Rules::default());
         assert_eq!(quorum.rivals(&config).is_some(), two_node);
     }
 }

@@ -9,7 +9,7 @@ fn started(nodes: usize, two_node: bool, expected: Option<u32>, rules: &Rules) -
     for config in &mut cluster.configs {
         let (votes, expected) = (config.votes.clone(), expected.map(Votes::new));
         let new = Config::new(config.me, votes, expected, false).expect("the node is configured");
-        *config = new.with_corosync_rules(two_node, rules.clone(), rules.clone());
+        *config = new.with_corosync_rules(two_node, rules.clone(), rules);
     }
     cluster.counters = cluster.configs.iter().map(Quorum::new).collect();
     let alone = cluster.parts.clone();
@@ -36,14 +36,6 @@ fn the_tie_breaker_is_the_lowest_of_the_last_quorate_members() {
     assert_eq!(quorate_after(&mut started(4, false, None, &lowest(false)), &steps), [[0]; 3]);
     let steps: [&[u8]; 3] = [&[0, 0, 0], &[1, 0, 0], &[1, 0, 3]];
     assert_eq!(quorate_after(&mut started(3, false, None, &lowest(true)), &steps), [[0]; 3]);
-}
-
-#[test]
-fn the_former_tie_breaker_applies_beside_an_older_release() {
-    let mut cluster = started(4, false, None, &lowest(false));
-    cluster.counters.iter_mut().for_each(|it| it.set_corosync_rules_supported(false));
-    let steps: [&[u8]; 3] = [&[0, 0, 0, 0], &[1, 0, 0, 0], &[1, 0, 0, 1]];
-    assert_eq!(quorate_after(&mut cluster, &steps), [[0], [0], [1]]);
 }
 
 #[test]
@@ -163,16 +155,6 @@ fn a_joining_node_has_the_votes_that_it_announces_if_it_is_configured() {
 }
 
 #[test]
-fn two_node_mode_needs_a_pair_beside_an_older_release() {
-    for (alone, quorate) in [(&[0, 1][..], 2), (&[0, 1, 2], 0)] {
-        let mut cluster = started(alone.len(), true, None, &Rules::default());
-        cluster.counters.iter_mut().for_each(|it| it.set_corosync_rules_supported(false));
-        cluster.divide(alone, &NodeSet::new());
-        assert_eq!(cluster.quorate_parts().len(), quorate, "{alone:?}");
-    }
-}
-
-#[test]
 fn a_pause_skips_wait_for_all_only_if_quorum_needs_a_majority() {
     let waits = Rules { wait_for_all: true, ..Rules::default() };
     let ties = Rules { tie_breaker: Some(TieBreaker::Highest), ..waits.clone() };
@@ -209,20 +191,18 @@ fn only_quorate_members_restore_lower_expected_votes() {
     assert_eq!(request(&mut majority, 4), set(4));
     assert_eq!(request(&mut majority, 2), set(3), "the votes present are the minimum");
     assert_eq!([5, 6].map(|former| request(&mut majority, former)), [None, None]);
-    majority.set_corosync_rules_supported(false);
-    assert_eq!(request(&mut majority, 4), None, "an older release does not have this rule");
     let mut minority = first_after_split(&[0, 0, 1, 1, 1], &Rules::default());
     assert_eq!(request(&mut minority, 3), None);
 }
 
 #[test]
-fn a_silent_device_raises_too_few_expected_votes_unless_a_member_is_older() {
-    for (in_file, are_upgraded, expected) in [(5, true, 7), (5, false, 5), (8, true, 8)] {
+fn a_silent_device_raises_too_few_expected_votes_if_all_members_confirm() {
+    for (in_file, all_confirm, expected) in [(5, true, 7), (5, false, 5), (8, true, 8)] {
         let mut cluster = started(4, false, Some(in_file), &Rules::default());
         for (counter, config) in cluster.counters.iter_mut().zip(&cluster.configs) {
             let config = config.clone().with_expected_in_file(Some(Votes::new(in_file)));
             *counter = Quorum::new(&config.with_device(Votes::new(3)));
-            crate::quorum::handover::begin(counter, are_upgraded);
+            crate::quorum::handover::begin(counter, all_confirm);
         }
         cluster.divide(&[0, 0, 0, 1], &NodeSet::new());
         let join = crate::WhatIfStep::Join([cluster.configs[3].me].into());
@@ -310,4 +290,22 @@ fn the_file_of_a_restart_is_an_ordinary_reload_with_all_votes_a_new_device_or_no
     assert_eq!(restart::expected(&quorum, &with_device, &NodeSet::new()), None);
     quorum.on_departure(NOW, &gone(&[2, 3]));
     assert_eq!(restart::expected(&quorum, &added, &NodeSet::new()), None);
+}
+
+#[test]
+fn a_partition_yields_its_quorum_while_refused_nodes_have_one() {
+    let refused = |id| NodeSet::from([NodeId::new(id).expect("not zero")]);
+    for (two_node, expected) in [(true, None), (false, Some(1))] {
+        let mut quorum = started(2, two_node, expected, &Rules::default()).counters.remove(0);
+        quorum.set_refused_nodes(refused(9));
+        assert!(quorum.verdict().quorate, "a node that is not configured has no vote");
+        quorum.set_refused_nodes(refused(2));
+        assert!(!quorum.verdict().quorate, "two-node mode: {two_node}");
+        quorum.set_refused_nodes(NodeSet::new());
+        assert!(quorum.verdict().quorate, "two-node mode: {two_node}");
+    }
+    let mut cluster = started(3, false, None, &Rules::default());
+    cluster.divide(&[0, 0, 2], &NodeSet::new());
+    cluster.counters[0].set_refused_nodes(refused(3));
+    assert!(cluster.counters[0].verdict().quorate, "a majority has no rival");
 }

@@ -302,11 +302,11 @@ fn with_master_wins_the_side_of_the_device_is_quorate() {
 }
 
 #[test]
-fn expected_device_votes_are_announced_compatibly_with_release_0_1() {
+fn expected_device_votes_are_requested_by_one_member() {
     let mut quorum = three();
     deliver(&mut quorum, 1);
     quorum.reconfigure(&of_three(2));
-    assert_eq!(shown(&quorum), (3, 3, 2, true), "the same as on nodes of release 0.1.0");
+    assert_eq!(shown(&quorum), (3, 3, 2, true), "the request has not returned yet");
     assert_eq!(quorum.poll(), Some(Output::Multicast(Message::SetExpected(Votes::new(5)))));
     quorum.on_message(node(1), &Message::SetExpected(Votes::new(5))).expect("the votes suffice");
     assert_eq!(shown(&quorum), (5, 3, 3, true));
@@ -436,7 +436,7 @@ fn the_witness_is_not_awaited_if_enough_or_too_few_nodes_remain() {
 #[test]
 fn members_without_quorum_do_not_wait_for_the_witness() {
     let config = configured(&[0, 1, 1, 1], Some(9), false).config().clone();
-    let config = config.with_corosync_rules(true, Rules::default(), Rules::default());
+    let config = config.with_corosync_rules(true, Rules::default(), &Rules::default());
     let mut quorum = Quorum::new(&config);
     join(&mut quorum, &[1, 2, 3, 4], 9);
     add_witness(&mut quorum);

@@ -24,7 +24,7 @@ impl Nodes {
             let votes = (1..=4).map(|id| (node(id), Votes::ONE)).collect();
             let config = Config::new(node(id), votes, None, false).expect("valid");
             Quorum::new(&if is_corosync {
-                config.with_corosync_rules(false, rules(TieBreaker::Lowest), Rules::default())
+                config.with_corosync_rules(false, rules(TieBreaker::Lowest), &Rules::default())
             } else {
                 config.with_rules(rules(list.clone())).expect("valid")
             })

@@ -31,7 +31,7 @@ fn a_returning_node_ends_the_tie_between_the_others() {
 }
 
 #[test]
-fn members_count_as_an_older_release_while_it_is_on_the_ring() {
+fn members_need_no_confirmations_while_a_node_of_the_ring_sends_none() {
     for (are_upgraded, expected) in [(true, 3), (false, 2)] {
         let mut cluster = lowered(3);
         cluster.counters.iter_mut().for_each(|it| begin(it, are_upgraded));
@@ -63,7 +63,7 @@ fn a_node_that_missed_a_downscale_ends_the_tie_of_members_without_quorum() {
 }
 
 #[test]
-fn a_node_that_is_lost_while_it_joins_is_expected_unless_a_member_is_older() {
+fn a_node_that_is_lost_while_it_joins_is_expected_if_all_members_confirm() {
     for (are_upgraded, expected) in [(true, (4, 2, 2, true)), (false, (2, 2, 2, true))] {
         let first = &mut lowered(5).counters[0];
         begin(first, are_upgraded);

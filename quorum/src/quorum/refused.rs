@@ -1,0 +1,31 @@
+//! Running nodes that the ring refuses because of their release.
+//!
+//! A refusal splits a cluster whose network works, and the refused nodes count by the same
+//! configuration. If that permits two quorate partitions, as two-node mode does, both sides would
+//! act. The refused nodes cannot know of the conflict, so this side gives up its quorum.
+
+use totem::NodeSet;
+
+use super::{Lowering, Quorum};
+use crate::rule::{Count, DecidingRule, Decision, majority};
+
+impl Quorum {
+    /// Sets the nodes that are running and cannot join the ring.
+    pub fn set_refused_nodes(&mut self, nodes: NodeSet) {
+        self.refused = nodes;
+        if self.check_member().is_ok() {
+            self.recount(Lowering::Forbidden);
+        }
+    }
+
+    /// Also requires the votes of the refused nodes, if these are a quorum by themselves.
+    pub(super) fn yield_to_refused(&self, decision: Decision, count: &Count) -> Decision {
+        let votes = self.refused.iter().filter_map(|node| self.config.votes.get(node));
+        let votes: u64 = votes.map(|votes| votes.to_u64()).sum();
+        if votes < decision.floor || !decision.is_met_by(count.total) {
+            return decision;
+        }
+        let needed = majority(count.highest_expected, count.total).max(count.total + votes);
+        Decision { needed, why: DecidingRule::Majority, ..decision }
+    }
+}
