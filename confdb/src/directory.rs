@@ -26,6 +26,9 @@ use self::dn::Dn;
 /// Attribute with the number of an object among its siblings, from 1. CMAN's schema does not have
 /// it.
 pub const ORDER: &str = "rhcsOrder";
+
+/// Auxiliary object class that allows the attribute [`ORDER`].
+pub const ORDERED: &str = "rhcsPlaced";
 /// Attribute with one value `KEY=VALUE` for each key that has no attribute of its own.
 pub(crate) const OTHER_KEY: &str = "rhcsOtherKey";
 /// Auxiliary object class that allows [`OTHER_KEY`].

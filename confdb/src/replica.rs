@@ -26,6 +26,7 @@ pub mod message;
 pub mod output;
 mod peers;
 mod proposal;
+mod rejection;
 mod report;
 mod transfer;
 pub mod version;
@@ -38,6 +39,7 @@ pub use self::edition::{Digest, Edition, ReplicaState, VersionStatus};
 pub use self::message::{Message, MessageError, ProposalOptions};
 pub use self::output::{Event, Outcome, Output, ProposalError};
 use self::proposal::{Announcement, Incoming, Proposal};
+pub use self::rejection::Rejection;
 use self::transfer::Transfer;
 pub use crate::load::text::MAX_TEXT_LEN;
 
@@ -320,7 +322,7 @@ impl Replica {
     ///
     /// A version that the cluster already uses can be checked again with the same ticket, until the
     /// check succeeds or the text is discarded.
-    pub fn on_checked(&mut self, ticket: Ticket, result: Result<u64, String>) {
+    pub fn on_checked(&mut self, ticket: Ticket, result: Result<u64, Rejection>) {
         let proposal = self.proposal.as_ref().filter(|it| it.ticket == Some(ticket));
         if let Some(proposal) = proposal {
             let (proposer, number) = (proposal.by, proposal.number);
@@ -375,7 +377,8 @@ impl Replica {
         match accepted {
             Ok(()) => self.switch(&proposal),
             Err(other) => {
-                let reason = format!("its new key differs from that of node {other}");
+                let reason =
+                    Rejection::Unusable(format!("its new key differs from that of node {other}"));
                 self.abort(&proposal, Outcome::Refused { node: from, reason });
             }
         }
@@ -415,16 +418,16 @@ impl Replica {
         if is_proposal && !self.uses_target() {
             // The caller keeps only one checked text, so a node cannot accept while it fetches.
             let reason = "it is still fetching the version in use: try again".to_owned();
-            self.on_checked(Ticket(tickets), Err(reason));
+            self.on_checked(Ticket(tickets), Err(Rejection::Unusable(reason)));
         } else if let Some(version) = conflict {
             let reason =
                 format!("version {version} was accepted here before and may already be active");
-            self.on_checked(Ticket(tickets), Err(reason));
+            self.on_checked(Ticket(tickets), Err(Rejection::Unusable(reason)));
         } else if Digest::of(&text) == edition.digest {
             self.outputs.push_back(Output::Check { ticket: Ticket(tickets), edition, text });
         } else {
             let reason = "the received text does not match the announced digest".to_owned();
-            self.on_checked(Ticket(tickets), Err(reason));
+            self.on_checked(Ticket(tickets), Err(Rejection::Unusable(reason)));
         }
     }
 

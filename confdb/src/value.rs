@@ -108,7 +108,7 @@ impl fmt::Display for Value {
             Self::Float(bits) => write!(f, "{}", f32::from_bits(*bits)),
             Self::Double(bits) => write!(f, "{}", f64::from_bits(*bits)),
             Self::Text(bytes) => f.write_str(&String::from_utf8_lossy(bytes)),
-            Self::Binary(bytes) => bytes.iter().try_for_each(|byte| write!(f, "{byte:02x}")),
+            Self::Binary(bytes) => f.write_str(&const_hex::encode(bytes)),
         }
     }
 }

@@ -15,9 +15,6 @@ use super::ring::{Ring, Transport};
 use crate::error::{Fault, quoted};
 use crate::tree::Handle;
 
-/// Maximum number of `altname`s of a node.
-pub const MAX_ALTNAMES: usize = 7;
-
 /// A redundant network.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Link {

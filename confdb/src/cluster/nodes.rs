@@ -7,11 +7,13 @@ use core::net::IpAddr;
 use core::num::NonZeroU32;
 use std::collections::BTreeMap;
 
-use super::links;
 use super::reader::Reader;
 use super::ring::{Transport, multicast_address, port};
 use crate::error::{Fault, quoted};
 use crate::tree::Handle;
+
+/// Maximum number of `altname`s of a node.
+pub const MAX_ALTNAMES: usize = 7;
 
 /// Maximum number of nodes, which is the size of the largest ring.
 pub const MAX_NODES: usize = 128;
@@ -114,7 +116,7 @@ fn node(reader: &mut Reader<'_>, object: Handle) -> Option<ClusterNode> {
     let weight = reader.number(Some(object), "weight", 0..=i32::MAX.unsigned_abs());
     let altnames = altnames(reader, object);
     let name = name?;
-    // Only a corosync.conf has this attribute. Older releases would ignore it in a cluster.conf.
+    // Only a corosync.conf has this attribute.
     let address = reader.text(Some(object), "address").filter(|_| is_corosync);
     Some(ClusterNode {
         address,
@@ -155,11 +157,9 @@ fn node_id(reader: &mut Reader<'_>, object: Handle, name: Option<&str>) -> Optio
 
 fn altnames(reader: &mut Reader<'_>, object: Handle) -> Vec<AltName> {
     let objects: Vec<Handle> = reader.tree().children_named(object, "altname").collect();
-    if let Some(excess) = objects.get(links::MAX_ALTNAMES) {
-        let what = format!(
-            "Configuration of more than {} rings is not supported",
-            links::MAX_ALTNAMES + 1
-        );
+    if let Some(excess) = objects.get(MAX_ALTNAMES) {
+        let what =
+            format!("Configuration of more than {} rings is not supported", MAX_ALTNAMES + 1);
         reader.error(Some(*excess), None, Fault::new(what));
     }
     let words = [

@@ -1,8 +1,7 @@
 //! Settings of the quorum disk (`<quorumd>`) for `qdiskd`, with the defaults of CMAN, and checks of
 //! its timeouts and votes.
 //!
-//! Earlier releases did not read these settings, so invalid ones are warnings and have their
-//! defaults.
+//! Invalid settings are warnings and have their defaults, so that a stored configuration opens.
 
 use core::time::Duration;
 
@@ -235,7 +234,7 @@ fn is_enabled(reader: &mut Reader<'_>, object: Handle, key: &str) -> bool {
 }
 
 /// Limits above which the disk gives no vote. These are warnings, because with `CONFIG_VALIDATION`
-/// a violation would keep a node from starting that has started under release 0.4.
+/// a violation would keep a node from starting with a file that it has stored.
 fn check_limits(reader: &mut Reader<'_>, quorumd: Handle, disk: &QuorumDisk, cluster: &Cluster) {
     let label = disk.label.as_deref().unwrap_or_default();
     for (key, text, max) in [("label", label, MAX_LABEL), ("cman_label", &disk.name, MAX_NAME)] {

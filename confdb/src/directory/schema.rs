@@ -16,8 +16,7 @@ use core::fmt::Write;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 
-use super::write::ORDERED;
-use super::{CONTAINER, ORDER, OTHER_ELEMENT, OTHER_KEY, WITH_OTHER_KEYS, names};
+use super::{CONTAINER, ORDER, ORDERED, OTHER_ELEMENT, OTHER_KEY, WITH_OTHER_KEYS, names};
 use crate::cluster::fencing::typos;
 use crate::cluster::schema::manual;
 use crate::resources::{self, COMMON};

@@ -8,14 +8,11 @@ use std::collections::BTreeSet;
 
 use super::dn::{Dn, Rdn};
 use super::{
-    Attribute, CONTAINER, Entry, ORDER, OTHER_ELEMENT, OTHER_KEY, ROOT_NAME, WITH_OTHER_KEYS,
-    is_unordered, names, schema,
+    Attribute, CONTAINER, Entry, ORDER, ORDERED, OTHER_ELEMENT, OTHER_KEY, ROOT_NAME,
+    WITH_OTHER_KEYS, is_unordered, names, schema,
 };
 use crate::error::{Fault, Location, Problem, Problems, Severity};
 use crate::tree::{Handle, Key, Tree};
-
-/// Auxiliary object class that allows the attribute [`ORDER`].
-pub const ORDERED: &str = "rhcsPlaced";
 
 /// The entries of a configuration, with warnings.
 #[derive(Clone, PartialEq, Eq, Debug)]

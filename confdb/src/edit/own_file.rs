@@ -6,15 +6,16 @@
 //! | `files.conf` | `<files>…</files>` |
 //! | the text that all nodes agree on | `<files file="files.conf">…</files>` |
 //!
-//! [`include()`] makes the third text from the first two, and [`separate`] is the reverse. Nodes
-//! of older releases store the third text as it is, which is valid everywhere.
+//! [`include()`] makes the third text from the first two, and [`separate`] is the reverse. The
+//! third text is a valid file, too.
 
 use core::fmt::Display;
+
+use encoding_rs::Encoding;
 
 use super::{Document, escaped};
 pub use crate::cluster::files::file_name::is_file_name;
 use crate::error::{Problem, Severity};
-use crate::load::encoding;
 use crate::load::normalize::normalize;
 use crate::tree::Handle;
 
@@ -151,7 +152,7 @@ pub fn locate(text: &[u8], source: &str, problems: &mut [Problem]) {
 /// The element `files` of a valid `cluster.conf`.
 fn find(text: &[u8]) -> Option<(Document, Handle)> {
     // Most configurations do not have it, and need not be parsed once more.
-    let is_wide = encoding::detect(text).is_some_and(|(it, _)| !it.is_ascii_compatible());
+    let is_wide = Encoding::for_bom(text).is_some_and(|(it, _)| !it.is_ascii_compatible());
     if !is_wide && !text.windows(ELEMENT.len()).any(|part| part == ELEMENT.as_bytes()) {
         return None;
     }

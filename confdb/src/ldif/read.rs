@@ -4,7 +4,7 @@
 //! on the size of the directory. All errors are reported with their line number.
 //!
 //! Accepts the output of `slapcat` and `ldapsearch`, including comments and the search result at
-//! the end, in UTF-8 or in UTF-16, which some Windows shells produce.
+//! the end, in UTF-8 or with a byte order mark, as some Windows shells write it.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -13,14 +13,11 @@ use encoding_rs::{Decoder, UTF_8};
 use crate::directory::dn::Dn;
 use crate::directory::{Attribute, Entry, is_configuration};
 use crate::error::{Fault, Location, Problem, Problems, Severity, quoted};
-use crate::load::encoding;
+use crate::load::encoding::REMEDY;
 use crate::tree::Position;
 
 /// Maximum total size of the extracted entries in bytes.
 const MAX_BYTES: usize = 16 << 20;
-
-/// Number of bytes needed to detect the encoding.
-const ENCODING_PREFIX: usize = 3;
 
 /// Type of the current record. Records are separated by empty lines.
 #[derive(Debug)]
@@ -42,9 +39,7 @@ pub struct Reader {
     base: Option<Dn>,
     entries: Vec<Entry>,
     record: RecordKind,
-    /// The first bytes, until the encoding is detected.
-    start: Option<Vec<u8>>,
-    decoder: Option<Decoder>,
+    decoder: Decoder,
     /// The incomplete current line, and its number.
     line: Vec<u8>,
     number: u32,
@@ -67,8 +62,7 @@ impl Reader {
             base: base.cloned(),
             entries: Vec::new(),
             record: RecordKind::None,
-            start: Some(Vec::new()),
-            decoder: None,
+            decoder: UTF_8.new_decoder(),
             line: Vec::new(),
             number: 1,
             whole: None,
@@ -80,13 +74,7 @@ impl Reader {
 
     /// Parses the next chunk, which can end anywhere.
     pub fn push(&mut self, piece: &[u8]) {
-        let Some(mut start) = self.start.take() else { return self.decode(piece, false) };
-        start.extend_from_slice(piece);
-        if start.len() < ENCODING_PREFIX {
-            self.start = Some(start);
-        } else {
-            self.begin(&start);
-        }
+        self.decode(piece, false);
     }
 
     /// Whether the size limit is exceeded. [`Reader::finish`] then fails, whatever follows.
@@ -106,9 +94,6 @@ impl Reader {
     /// # Errors
     /// All errors in the text, with line numbers.
     pub fn finish(mut self) -> Result<Vec<Entry>, Vec<Problem>> {
-        if let Some(start) = self.start.take() {
-            self.begin(&start);
-        }
         self.decode(&[], true);
         if !self.overflowed && self.is_too_large() {
             self.overflow(self.number);
@@ -119,16 +104,8 @@ impl Reader {
         if self.problems.has_errors() { Err(self.problems.finish()) } else { Ok(self.entries) }
     }
 
-    fn begin(&mut self, start: &[u8]) {
-        let (encoding, mark) = encoding::detect(start).unwrap_or((UTF_8, 0));
-        if encoding != UTF_8 {
-            self.decoder = Some(encoding.new_decoder_without_bom_handling());
-        }
-        self.decode(start.get(mark..).unwrap_or_default(), false);
-    }
-
     fn decode(&mut self, piece: &[u8], last: bool) {
-        let Some(decoder) = &mut self.decoder else { return self.bytes(piece) };
+        let decoder = &mut self.decoder;
         let capacity = decoder.max_utf8_buffer_length(piece.len()).unwrap_or(piece.len());
         let mut text = String::with_capacity(capacity);
         let _ = decoder.decode_to_string(piece, &mut text, last);
@@ -203,8 +180,9 @@ impl Reader {
         if self.kept >= MAX_BYTES {
             return self.overflow(number);
         }
-        let Ok(line) = core::str::from_utf8(&line) else {
-            let what = "not UTF-8; other bytes must be written in base64";
+        let is_text = |line: &&str| !line.contains([char::REPLACEMENT_CHARACTER, '\0']);
+        let Some(line) = core::str::from_utf8(&line).ok().filter(is_text) else {
+            let what = format!("not UTF-8: {REMEDY}, and write other bytes in base64");
             return self.error(number, Fault::new(what));
         };
         match parse_line(line) {

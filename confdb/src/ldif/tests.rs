@@ -82,17 +82,18 @@ fn assert_cluster(bytes: &[u8]) {
 }
 
 #[test]
-fn search_output_is_parsed_in_any_encoding() {
+fn search_output_is_parsed_in_utf8_or_with_a_byte_order_mark() {
     assert_cluster(SEARCHED.as_bytes());
     assert_cluster(format!("\u{feff}{SEARCHED}").as_bytes());
     assert_cluster(SEARCHED.replace('\n', "\r\n").as_bytes());
     assert_cluster(SEARCHED.replace(": 5\n", ": 5 \t \n").as_bytes());
     assert_cluster(SEARCHED.replace("\n\n", "\n  \n").as_bytes());
-    for marked in [SEARCHED.to_owned(), format!("\u{feff}{SEARCHED}")] {
-        let units = || marked.encode_utf16();
-        assert_cluster(&units().flat_map(u16::to_le_bytes).collect::<Vec<u8>>());
-        assert_cluster(&units().flat_map(u16::to_be_bytes).collect::<Vec<u8>>());
-    }
+    let units = || [0xfeff].into_iter().chain(SEARCHED.encode_utf16());
+    assert_cluster(&units().flat_map(u16::to_le_bytes).collect::<Vec<u8>>());
+    assert_cluster(&units().flat_map(u16::to_be_bytes).collect::<Vec<u8>>());
+    let unmarked: Vec<u8> = SEARCHED.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    let problems = read("x.ldif", &unmarked).expect_err("nothing names the encoding");
+    assert!(problems[0].to_string().contains("save the file in UTF-8"), "{problems:?}");
 }
 
 #[test]

@@ -9,7 +9,6 @@
 
 mod details;
 pub mod differences;
-mod former;
 mod keys;
 mod lines;
 mod logging;
@@ -58,7 +57,6 @@ pub fn load(source: &str, bytes: &[u8]) -> Loaded {
     ring::translate(&mut translation);
     quorum::translate(&mut translation);
     nodes::translate(&mut translation);
-    former::ports(&mut translation, &text);
     logging::translate(&mut translation);
     let (mut tree, problems) = translation.finish();
     tree.set_original(written);

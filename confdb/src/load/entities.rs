@@ -10,8 +10,13 @@ use quick_xml::errors::Error;
 use quick_xml::escape::{EscapeError, resolve_predefined_entity};
 use quick_xml::events::attributes::Attribute;
 
-use super::xml::display_name;
 use crate::error::{Fault, quoted};
+use crate::markup::is_xml_name;
+
+/// A name for an error message, quoted if it is invalid.
+pub(super) fn display_name(name: &str) -> String {
+    if is_xml_name(name) { name.to_owned() } else { quoted(name) }
+}
 
 /// Maximum total size of all replacements in bytes.
 const MAX_EXPANSION: usize = super::text::MAX_TEXT_LEN;

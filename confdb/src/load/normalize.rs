@@ -1,7 +1,7 @@
-//! Normalizes a `cluster.conf` so that nodes of all releases can parse it.
+//! Normalizes a `cluster.conf` to UTF-8 without a document type.
 //!
-//! Nodes exchange the text of the file, and the first release supports neither other encodings nor
-//! document types with entities. The result is equivalent and has the same line numbers.
+//! Nodes exchange and compare this text, so all releases must compute the same
+//! one. The result is equivalent and has the same line numbers.
 
 use core::ops::Range;
 use std::borrow::Cow;
@@ -24,7 +24,7 @@ pub fn normalize(bytes: &[u8]) -> Cow<'_, [u8]> {
         _ if is_corosync("", bytes) => Cow::Borrowed(bytes),
         Err(_) => Cow::Borrowed(bytes),
         Ok(text) if text.contains("<!DOCTYPE") => Cow::Owned(expand_entities(&text).into_bytes()),
-        // A byte order mark is supported by all releases.
+        // A byte order mark stays.
         Ok(Cow::Borrowed(_)) => Cow::Borrowed(bytes),
         Ok(Cow::Owned(text)) => Cow::Owned(text.into_bytes()),
     }

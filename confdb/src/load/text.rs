@@ -30,7 +30,11 @@ pub(crate) fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, (Position, Fault)> {
         return Err(too_many(text.len(), " in UTF-8"));
     }
     if let Some((offset, c)) = text.char_indices().find(|(_, c)| !is_xml_character(*c)) {
-        let what = format!("character {} is not allowed in XML", c.escape_unicode());
+        let mut what = format!("character {} is not allowed in XML", c.escape_unicode());
+        if c == '\0' {
+            // UTF-32 has this character everywhere, and so has UTF-16 without a byte order mark.
+            what = format!("{what}: remove it, or {}", encoding::REMEDY);
+        }
         return Err((Cursor::default().advance(&text, offset), Fault::new(what)));
     }
     Ok(text)

@@ -15,7 +15,7 @@ use quick_xml::events::{BytesDecl, BytesStart, Event};
 use quick_xml::reader::Reader;
 
 use super::Loaded;
-use super::entities::Entities;
+use super::entities::{Entities, display_name};
 use super::text::{Cursor, decode};
 use crate::error::{Fault, Location, Problems, Severity, TreeError, quoted};
 use crate::markup::{is_xml_character, is_xml_name};
@@ -347,11 +347,6 @@ impl<'t> Loader<'t> {
 
 fn extra_content(content: &str) -> Fault {
     Fault::new(format!("Extra content at the end of the document: {}", quoted(content)))
-}
-
-/// A name for an error message, quoted if it is invalid.
-pub(super) fn display_name(name: &str) -> String {
-    if is_xml_name(name) { name.to_owned() } else { quoted(name) }
 }
 
 fn attribute_fault(tag: &BytesStart<'_>, error: &AttrError) -> Fault {

@@ -92,7 +92,7 @@ pub struct ReplicaState {
     /// Fingerprint of the key files, see [`Replica::on_checked`](super::Replica::on_checked).
     pub key_fingerprint: u64,
     /// The node supports the rule that members of a quorate cluster switch together to a version
-    /// that was decided without them. Nodes before release 0.3.0 do not.
+    /// that was decided without them. Every supported release sets this bit.
     pub defers: bool,
 }
 

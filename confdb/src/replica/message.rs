@@ -14,6 +14,7 @@
 use bytes::{Buf, TryGetError};
 use thiserror::Error;
 
+use super::Rejection;
 use super::edition::{Digest, Edition, MAX_ACCEPTED, ReplicaState};
 use crate::load::text::MAX_TEXT_LEN;
 
@@ -26,8 +27,7 @@ pub const MAX_PART_LEN: usize = 3 << 10;
 /// Maximum length of a refusal reason in bytes. Longer ones are truncated.
 pub const MAX_REASON_LEN: usize = 2 << 10;
 
-/// Options of a proposal, encoded as two bits of its number. Older releases only compare the
-/// number.
+/// Options of a proposal, encoded as two bits of its number.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct ProposalOptions {
     /// The operator accepts that the cluster may lose its quorum.
@@ -118,7 +118,7 @@ pub enum Message {
         /// Number of the proposal.
         number: u32,
         /// Reason for the operator.
-        reason: String,
+        reason: Rejection,
     },
 }
 
@@ -185,7 +185,7 @@ impl Message {
                 bytes.push(5);
                 bytes.extend(proposer.to_be_bytes());
                 bytes.extend(number.to_be_bytes());
-                bytes.extend(cut(reason).as_bytes());
+                bytes.extend(cut(&reason.to_string()).as_bytes());
             }
         }
         bytes
@@ -221,8 +221,8 @@ impl Message {
             5 => {
                 let (proposer, number) = (rest.try_get_u32()?, rest.try_get_u32()?);
                 let reason = up_to(rest, MAX_REASON_LEN, "reason size")?;
-                let reason = str::from_utf8(reason).map_err(|_| MessageError::NotText)?.to_owned();
-                Self::Refuse { proposer, number, reason }
+                let reason = str::from_utf8(reason).map_err(|_| MessageError::NotText)?;
+                Self::Refuse { proposer, number, reason: Rejection::decode(reason) }
             }
             kind => return Err(MessageError::BadField { field: "kind", value: kind.into() }),
         };

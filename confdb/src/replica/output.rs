@@ -4,9 +4,9 @@
 
 use std::sync::Arc;
 
-use super::Ticket;
 use super::edition::{Edition, VersionStatus};
 use super::message::Message;
+use super::{Rejection, Ticket};
 
 /// An action for the caller.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -57,7 +57,7 @@ pub enum Outcome {
         /// Id of the refusing node.
         node: u32,
         /// Reason for the operator.
-        reason: String,
+        reason: Rejection,
     },
     /// Another proposal was first.
     Busy {
@@ -123,7 +123,7 @@ pub enum Event {
         /// Number of the newer version.
         version: u64,
         /// Reason for the operator.
-        reason: String,
+        reason: Rejection,
     },
 }
 

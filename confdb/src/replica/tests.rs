@@ -95,7 +95,7 @@ impl Cluster {
         let at = self.checks.iter().position(|(id, ..)| *id == wanted).expect("pending check");
         let (id, ticket, _) = self.checks.remove(at);
         let result = result.map(|()| self.key_fingerprints.get(&id).copied().unwrap_or_default());
-        self.node(id).on_checked(ticket, result.map_err(str::to_owned));
+        self.node(id).on_checked(ticket, result.map_err(Rejection::decode));
         self.drain();
     }
 
@@ -150,7 +150,7 @@ fn one_refusal_aborts_the_proposal_on_all_nodes() {
     cluster.check(3, Err("disk full"));
     cluster.check(2, Ok(()));
     cluster.deliver(&ALL, MANY);
-    let why = Outcome::Refused { node: 3, reason: "disk full".to_owned() };
+    let why = Outcome::Refused { node: 3, reason: Rejection::decode("disk full") };
     assert_eq!(cluster.ended, [(2, why)]);
     assert_eq!(cluster.versions(), [5, 5, 5]);
     assert_eq!(cluster.discarded, ALL);
@@ -171,7 +171,7 @@ fn acceptance_with_a_different_key_aborts_the_proposal() {
     cluster.deliver(&ALL, MANY);
     [2, 3, 1].iter().for_each(|id| cluster.check(*id, Ok(())));
     cluster.deliver(&ALL, MANY);
-    let reason = "its new key differs from that of node 2".to_owned();
+    let reason = Rejection::decode("its new key differs from that of node 2");
     assert_eq!(cluster.ended, [(2, Outcome::Refused { node: 3, reason })]);
     assert_eq!(cluster.versions(), [5, 5, 5]);
     assert_eq!(cluster.discarded, ALL);
@@ -339,7 +339,7 @@ fn accepted_version_is_not_replaced_by_another_text() {
     cluster.deliver(&[1, 2], MANY);
     cluster.check(1, Ok(()));
     cluster.deliver(&[1, 2], MANY);
-    let reason = "version 6 was accepted here before and may already be active".to_owned();
+    let reason = Rejection::decode("version 6 was accepted here before and may already be active");
     assert_eq!(cluster.ended.last(), Some(&(1, Outcome::Refused { node: 2, reason })));
     cluster.propose(1, 7);
     cluster.deliver(&[1, 2], MANY);
@@ -452,7 +452,8 @@ fn node_that_cannot_apply_the_version_stays_behind_until_it_can() {
     cluster.ring(&[1, 2]);
     cluster.deliver(&[1, 2], MANY);
     let check = cluster.checks[0];
-    let failed = |reason: &str| (2, Event::CatchUpFailed { version: 5, reason: reason.to_owned() });
+    let failed =
+        |reason: &str| (2, Event::CatchUpFailed { version: 5, reason: Rejection::decode(reason) });
     cluster.events.clear();
     // Each reason is reported once.
     for reason in ["no address", "no address", "disk full"] {
@@ -574,7 +575,7 @@ proptest! {
                 1 => Message::Offer { number, edition: edition(value), size: 1 + to },
                 2 => Message::Part { number, offset: to, bytes: vec![7; 3] },
                 3 => Message::Accept { proposer: to, number, key_fingerprint: value % 2 },
-                _ => Message::Refuse { proposer: to, number, reason: String::new() },
+                _ => Message::Refuse { proposer: to, number, reason: Rejection::decode("") },
             };
             cluster.order.push_back((from, message, false));
             cluster.deliver(&ALL, 1);

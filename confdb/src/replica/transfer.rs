@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use super::proposal::{Announcement, Incoming};
 use super::{
-    Edition, Event, Message, Output, Replica, ReplicaState, Ticket, VersionStatus, text_len,
+    Edition, Event, Message, Output, Rejection, Replica, ReplicaState, Ticket, VersionStatus,
+    text_len,
 };
 
 /// A version that this node fetches.
@@ -15,7 +16,7 @@ pub(super) struct Transfer {
     pub(super) incoming: Incoming,
     pub(super) ticket: Option<Ticket>,
     /// Why this node could not use the text so far.
-    failure: Option<String>,
+    failure: Option<Rejection>,
 }
 
 impl Replica {
@@ -79,7 +80,7 @@ impl Replica {
         &mut self,
         ticket: Ticket,
         transfer: Transfer,
-        result: Result<u64, String>,
+        result: Result<u64, Rejection>,
     ) {
         match result {
             Ok(key_fingerprint) => {

@@ -1,7 +1,7 @@
 //! The limit for the number of fence methods and devices.
 //!
-//! `fenced` uses all that are configured, and a node with more still starts. But CMAN and releases
-//! before 0.5 ignore the rest, and would count a node as off while its ninth outlet is on.
+//! `fenced` uses all that are configured, and a node with more still starts. But CMAN ignores
+//! the rest, and would count a node as off while its ninth outlet is on.
 
 use super::descendants;
 use crate::cluster::reader::Reader;

@@ -42,7 +42,7 @@ fn all_nodes_get_one_text_and_store_two_files() {
     assert!(part.starts_with("<files port=\"7000\">\n<!-- Managed by the web team. -->"), "{part}");
     assert_eq!(included(&part), text);
     assert_eq!(separate(&conf), None);
-    // An older release, which does not separate them, has the same version.
+    // A node that stores them as one file has the same version.
     let inline = CONF.replace("<files file=\"files.conf\"/>", part.trim_end());
     let inline = inline.replace("<files port", "<files file=\"files.conf\" port");
     assert_eq!(Digest::of(inline.as_bytes()), Digest::of(&text));

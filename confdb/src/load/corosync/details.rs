@@ -21,10 +21,8 @@ pub struct Details {
     pub dscp: u8,
     /// Corosync's consensus timeout, which is part of the pause grace.
     pub consensus: Duration,
-    /// The quorum rules as release 0.3.0 reads them.
-    pub former_rules: Rules,
-    /// The port of each link as release 0.3.0 reads it, in the order of `link_numbers`.
-    pub former_ports: Vec<u16>,
+    /// The quorum rules before Corosync resolves their conflicts. Nodes compare their digest.
+    pub written_rules: Rules,
 }
 
 /// Selects among the addresses of a host name (`ip_version`).
@@ -52,7 +50,7 @@ impl IpVersion {
     }
 
     /// Removes the addresses of an excluded family, and moves the preferred ones to the front. A
-    /// name without an address of the required family keeps the others, as with release 0.3.0.
+    /// name without an address of the required family keeps the others.
     pub fn select(self, addresses: &mut Vec<IpAddr>) {
         let wants_v4 = matches!(self, Self::V4 | Self::PreferV4);
         let is_wanted = |address: &IpAddr| address.is_ipv4() == wants_v4;
@@ -71,30 +69,30 @@ impl Details {
         let root = tree.children_named(Handle::ROOT, "cluster").next()?;
         let cman = tree.children_named(root, "cman").next()?;
         let text = |name: &str| tree.key(cman, name).map(|key| key.value.to_string());
-        let former_tie_breaker = text("former_tie_breaker").and_then(|text| match text.as_str() {
-            "0" => None,
-            "lowest" => Some(TieBreaker::Lowest),
-            "highest" => Some(TieBreaker::Highest),
-            list => {
-                let mut ids = Vec::new();
-                for id in list.split([',', ' ']).filter_map(|id| id.parse().ok()) {
-                    if !ids.contains(&id) {
-                        ids.push(id);
+        let written_tie_breaker =
+            text("written_tie_breaker").and_then(|text| match text.as_str() {
+                "0" => None,
+                "lowest" => Some(TieBreaker::Lowest),
+                "highest" => Some(TieBreaker::Highest),
+                list => {
+                    let mut ids = Vec::new();
+                    for id in list.split([',', ' ']).filter_map(|id| id.parse().ok()) {
+                        if !ids.contains(&id) {
+                            ids.push(id);
+                        }
                     }
+                    Some(TieBreaker::List(ids))
                 }
-                Some(TieBreaker::List(ids))
-            }
-        });
-        let (numbers, ports) = (text("link_numbers")?, text("former_ports")?);
+            });
+        let numbers = text("link_numbers")?;
         Some(Self {
             link_numbers: numbers.split(' ').filter_map(|it| it.parse().ok()).collect(),
-            former_ports: ports.split(' ').filter_map(|it| it.parse().ok()).collect(),
             ip_version: IpVersion::parse(&text("ip_version")?)?,
             dscp: text("dscp").and_then(|dscp| dscp.parse().ok()).unwrap_or(0),
             consensus: Duration::from_millis(text("corosync_consensus")?.parse().ok()?),
-            former_rules: Rules {
-                wait_for_all: text("former_wait_for_all").is_some(),
-                tie_breaker: former_tie_breaker,
+            written_rules: Rules {
+                wait_for_all: text("written_wait_for_all").is_some(),
+                tie_breaker: written_tie_breaker,
                 ..cluster.voting.rules.clone()
             },
         })

@@ -275,14 +275,6 @@ pub const ALL: &[Difference] = &[
         scope: Scope::All,
     },
     Difference {
-        name: "former-links",
-        subject: "a node does not answer, and release 0.3 used another port or address",
-        corosync: "uses one port and address for each link",
-        clusterd: "also uses those of release 0.3",
-        reason: "an upgrade does not split the cluster",
-        scope: Scope::All,
-    },
-    Difference {
         name: "unsupported-section",
         subject: "`nozzle`, or `resources` with a watchdog",
         corosync: "runs",

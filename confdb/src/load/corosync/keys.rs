@@ -150,3 +150,15 @@ pub(super) const SYSTEM: [&str; 6] = [
     "sched_rr",
     "state_dir",
 ];
+
+/// Address keys, by link number.
+pub(super) const ADDRESSES: [&str; 8] = [
+    "ring0_addr",
+    "ring1_addr",
+    "ring2_addr",
+    "ring3_addr",
+    "ring4_addr",
+    "ring5_addr",
+    "ring6_addr",
+    "ring7_addr",
+];

@@ -4,10 +4,9 @@
 //! ignores other lines; here they cause a warning. The last value of a duplicate key is used.
 //! Sections with the same name are merged, except those in [`REPEATED`].
 
-use std::collections::BTreeSet;
-
 use super::keys::SECTIONS;
 use crate::error::{Fault, Location, Problems, Severity, TreeError, quoted};
+use crate::load::encoding::REMEDY;
 use crate::path::is_name;
 use crate::tree::{Handle, Key, Position, Tree};
 
@@ -45,7 +44,12 @@ pub(super) fn read(source: &str, text: &str, problems: &mut Problems) -> (Tree, 
         }
         let blanks = line.chars().take_while(|c| c.is_whitespace()).count();
         let column = u32::try_from(blanks + 1).unwrap_or(u32::MAX);
-        if let Err(Full) = reader.line(Position { line: number, column }, content) {
+        let position = Position { line: number, column };
+        if content.contains([char::REPLACEMENT_CHARACTER, '\0']) {
+            reader.error(position, Fault::new(format!("this line is not UTF-8 text: {REMEDY}")));
+            return (reader.tree, false);
+        }
+        if let Err(Full) = reader.line(position, content) {
             reader.well_formed = false;
             break;
         }
@@ -57,12 +61,6 @@ pub(super) fn read(source: &str, text: &str, problems: &mut Problems) -> (Tree, 
 /// Trimmed lines, without empty ones and comments.
 pub(super) fn significant(text: &str) -> impl Iterator<Item = &str> {
     split(text).map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'))
-}
-
-/// Numbers of the lines that open a section with a dot in its name.
-pub(super) fn dotted(text: &str) -> BTreeSet<u32> {
-    let is_dotted = |line: &str| line.trim_end().ends_with('{') && line.contains('.');
-    (1..).zip(split(text)).filter(|(_, line)| is_dotted(line)).map(|(number, _)| number).collect()
 }
 
 /// Splits a text at the line endings of Linux, Windows or old versions of Mac OS.

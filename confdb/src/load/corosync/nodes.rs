@@ -6,24 +6,12 @@
 use core::net::Ipv4Addr;
 use std::collections::BTreeMap;
 
-use super::keys::NODE;
+use super::keys::{ADDRESSES, NODE};
 use super::ring::{PORT, link_number};
 use super::translation::{Translation, Written, is_true};
 use crate::cluster::nodes::{MAX_COROSYNC_VOTES, is_node_name};
 use crate::error::quoted;
 use crate::tree::{Handle, Position};
-
-/// Address keys, by link number.
-pub(super) const ADDRESSES: [&str; 8] = [
-    "ring0_addr",
-    "ring1_addr",
-    "ring2_addr",
-    "ring3_addr",
-    "ring4_addr",
-    "ring5_addr",
-    "ring6_addr",
-    "ring7_addr",
-];
 
 /// Default of `knet_link_priority`, which also replaces 0.
 const PRIORITY: u32 = 1;

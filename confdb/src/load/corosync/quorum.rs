@@ -43,7 +43,7 @@ pub(super) fn translate(it: &mut Translation<'_>) {
     }
     let votes = votes(it);
     let has_provider = provider(it, quorum, &votes);
-    former(it, &written, has_provider && votes == [1, 1]);
+    store_written(it, &written, has_provider && votes == [1, 1]);
     let mut rules = in_force(it, quorum, written, &votes);
     // Without a provider, Corosync treats every partition as quorate, as with two_node.
     rules.two_node |= !has_provider && votes == [1, 1] && rules.tie_breaker.is_none();
@@ -83,15 +83,15 @@ fn votes(it: &Translation<'_>) -> Vec<u64> {
     nodes.iter().map(|node| votes(node).unwrap_or(1).into()).collect()
 }
 
-/// Stores the rules as release 0.3.0 reads them, which apply beside nodes of that release.
-fn former(it: &mut Translation<'_>, written: &Rules, is_pair: bool) {
+/// Stores the rules for [`super::Details::written_rules`].
+fn store_written(it: &mut Translation<'_>, written: &Rules, is_pair: bool) {
     let two_node = written.two_node && is_pair && written.tie_breaker.is_none();
     let lowers = written.last_man_standing || written.allow_downscale;
     if lowers || written.wait_for_all.unwrap_or(two_node) {
-        it.put(it.cman, "former_wait_for_all", "1", None);
+        it.put(it.cman, "written_wait_for_all", "1", None);
     }
     if let Some(node) = &written.tie_breaker {
-        it.put(it.cman, "former_tie_breaker", node.clone(), None);
+        it.put(it.cman, "written_tie_breaker", node.clone(), None);
     }
 }
 

@@ -4,8 +4,7 @@
 //! is the sum of both, and a host can be paused as long as with Corosync.
 
 use super::details::IpVersion;
-use super::keys::{INTERFACE, MEASURED, TOTEM};
-use super::nodes::ADDRESSES;
+use super::keys::{ADDRESSES, INTERFACE, MEASURED, TOTEM};
 use super::translation::Translation;
 use crate::cluster::ring::{MAX_KEY_LEN, MAX_TIMEOUT, MIN_TOKEN_TIMEOUT};
 use crate::error::quoted;

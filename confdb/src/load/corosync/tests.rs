@@ -176,7 +176,7 @@ fn the_file_may_have_been_edited_anywhere() {
 }
 
 #[test]
-fn each_line_has_its_own_encoding() {
+fn only_comments_may_have_another_encoding() {
     let text = PCS_TWO.replace("hacluster", "b\u{fc}ro");
     let mixed = [b"# M\xfcnchen\n", text.as_bytes()].concat();
     assert_eq!(configuration("f", &mixed).expect("it is valid").cluster.name, "b\u{fc}ro");
@@ -185,10 +185,11 @@ fn each_line_has_its_own_encoding() {
         .chain(PCS_TWO.chars().map(u32::from))
         .flat_map(u32::to_le_bytes)
         .collect();
-    let problems = configuration("corosync.conf", &wide).expect_err("UTF-32");
+    let refusal = |text: &[u8]| lines(&configuration("corosync.conf", text).expect_err("refused"));
     let expected =
-        "corosync.conf:1: encoded in UTF-32, which is not supported: save the file in UTF-8";
-    assert_eq!(lines(&problems), [expected]);
+        |line| format!("corosync.conf:{line}: this line is not UTF-8 text: save the file in UTF-8");
+    assert_eq!(refusal(&wide), [expected(1)]);
+    assert_eq!(refusal(b"totem {\ncluster_name: b\xfcro\n}\n"), [expected(2)]);
 }
 
 #[test]
@@ -365,22 +366,6 @@ fn timeouts_of_the_file_give_the_full_tolerance_for_pauses() {
     assert_eq!(times("consensus: 20000"), (3000, 23_000));
     assert_eq!(times("token: 5000\nconsensus: 0"), (5000, 11_000), "0 is the default");
     assert_eq!(times("token: 0"), (3000, 6600));
-}
-
-#[test]
-fn the_ports_of_release_0_3_are_known() {
-    let ports = |totem: &str, links: &[u8]| {
-        let address = |link: &u8| format!("ring{link}_addr: 192.0.2.{}\n", link + 1);
-        let node: String = links.iter().map(address).collect();
-        let text = format!("totem {{\n{totem}\n}}\nnodelist {{\nnode {{\nnodeid: 1\n{node}}}\n}}");
-        let read = configuration("corosync.conf", text.as_bytes()).expect("valid");
-        Details::of(&read.tree, &read.cluster).expect("a corosync.conf").former_ports
-    };
-    let ring = "interface {\nringnumber: 1\nmcastport: 7001\n}";
-    assert_eq!(ports("", &[0, 5]), [5405, 5410]);
-    assert_eq!(ports("", &[2, 3]), [5405, 5408]);
-    assert_eq!(ports(ring, &[0, 1]), [5405, 7001]);
-    assert_eq!(ports("transport: udpu\ninterface {\nmcastport: 6001\n}", &[0, 1]), [6001; 2]);
 }
 
 #[test]

@@ -29,8 +29,6 @@ fn common_encodings_are_decoded() {
         let marked = text(label);
         assert_read(&utf16(&format!("\u{feff}{marked}"), u16::to_le_bytes), label);
         assert_read(&utf16(&format!("\u{feff}{marked}"), u16::to_be_bytes), label);
-        assert_read(&utf16(&marked, u16::to_le_bytes), label);
-        assert_read(&utf16(&marked, u16::to_be_bytes), label);
         assert_read(marked.as_bytes(), label);
         assert_read(format!("\u{feff}{marked}").as_bytes(), label);
     }
@@ -44,5 +42,15 @@ fn utf8_is_not_copied() {
             panic!("{text}")
         };
         assert_eq!(read, text);
+    }
+}
+
+#[test]
+fn a_declaration_may_be_long_or_be_followed_by_other_characters_at_once() {
+    for blanks in [0, 100] {
+        let head = format!("<?xml version='1.0'{} encoding='latin1'?>", " ".repeat(blanks));
+        let bytes = [head.as_bytes(), b"<\xfc/>"].concat();
+        let Ok(Decoded { text, invalid: None }) = decode(&bytes) else { panic!("{head}") };
+        assert_eq!(text, head.replace("latin1", "UTF-8") + "<\u{fc}/>");
     }
 }

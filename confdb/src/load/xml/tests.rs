@@ -52,16 +52,18 @@ fn empty_documents_have_their_own_error() {
 fn encoding_errors_suggest_a_solution() {
     let remedy = "save the file in UTF-8";
     let undeclared = lines(b"<a>\n<b x=\"M\xfcller\"/></a>");
-    assert!(undeclared[0].starts_with("f:2: byte 0xfc is not UTF-8: save"), "{undeclared:?}");
+    assert!(undeclared[0].starts_with("f:2: these bytes are not UTF-8: save"), "{undeclared:?}");
     assert!(undeclared[0].contains("encoding=\"ISO-8859-1\""), "{undeclared:?}");
     assert_only(
         "<?xml version=\"1.0\" encoding=\"EBCDIC-XX\"?><a/>",
         &format!("f:1: encoding \"EBCDIC-XX\" is not supported: {remedy}"),
     );
-    let wide = b"\xff\xfe\0\0<\0\0\0";
-    assert_eq!(lines(wide), [format!("f:1: encoded in UTF-32, which is not supported: {remedy}")]);
+    for wide in [&b"\xff\xfe\0\0<\0\0\0"[..], b"<\0a\0/\0>\0"] {
+        let cause = "f:1: character \\u{0} is not allowed in XML";
+        assert_eq!(lines(wide), [format!("{cause}: remove it, or {remedy}")]);
+    }
     let broken = b"<?xml version=\"1.0\" encoding=\"Shift_JIS\"?>\n<a x=\"\xff\"/>";
-    assert_eq!(lines(broken), [format!("f:2: these bytes are not Shift_JIS: {remedy}")]);
+    assert!(lines(broken)[0].starts_with(&format!("f:2: these bytes are not Shift_JIS: {remedy}")));
     assert_eq!(lines(b"<?xml version=\"1.0\" encoding=\"utf-8\"?><a/>"), [""; 0]);
 }
 

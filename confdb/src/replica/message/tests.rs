@@ -31,8 +31,9 @@ fn message() -> impl Strategy<Value = Message> {
                 key_fingerprint
             }
         ),
-        (any::<u32>(), any::<u32>(), ".{0,100}")
-            .prop_map(|(proposer, number, reason)| Message::Refuse { proposer, number, reason }),
+        (any::<u32>(), any::<u32>(), ".{0,100}").prop_map(|(proposer, number, text)| {
+            Message::Refuse { proposer, number, reason: Rejection::decode(&text) }
+        }),
     ]
 }
 
@@ -101,10 +102,10 @@ fn empty_and_too_long_texts_are_refused() {
 
 #[test]
 fn long_reason_is_truncated_between_characters() {
-    let reason = "ä".repeat(MAX_REASON_LEN);
+    let reason = Rejection::Unusable("ä".repeat(MAX_REASON_LEN));
     let bytes = Message::Refuse { proposer: 1, number: 1, reason }.encode();
     let Ok(Message::Refuse { reason, .. }) = Message::decode(&bytes) else {
         panic!("not a refusal");
     };
-    assert_eq!(reason.len(), MAX_REASON_LEN);
+    assert_eq!(reason.to_string().len(), MAX_REASON_LEN);
 }
