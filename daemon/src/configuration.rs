@@ -1,7 +1,7 @@
 //! The typed configuration of embedded nodes, and the document that the node derives from it.
 //!
 //! Nodes compare the document by its digest and send it to each other, and clients can read it. It
-//! must stay that of release 0.4, byte for byte.
+//! must stay the same in all releases, byte for byte.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -52,7 +52,7 @@ impl Configuration {
     pub fn text(&self) -> Result<String, TreeError> {
         let tree = self.tree()?;
         let xml = to_xml(&tree, tree.children(Handle::ROOT)[0])?;
-        // Release 0.4 wrote no declaration, and indented with blanks. Tabs in values are escaped.
+        // The document has no declaration, and is indented with blanks. Tabs in values are escaped.
         Ok(xml.split_inclusive('\n').skip(1).map(|line| line.replace('\t', "  ")).collect())
     }
 

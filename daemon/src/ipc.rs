@@ -16,19 +16,19 @@
 //! - [`Ipc::resume`] when the ring may have room again;
 //! - [`Ipc::close`] before the shell ends, so that the last replies are still sent.
 
-pub mod connection_limits;
-pub mod credentials;
+pub(crate) mod connection_limits;
+pub(crate) mod credentials;
 pub mod flow;
 #[doc(hidden)]
 pub mod fuzz;
-pub mod listener;
+pub(crate) mod listener;
 mod log_limit;
 mod naming;
 mod notice_frame;
 mod notice_routes;
-pub mod session;
+pub(crate) mod session;
 mod subsystems;
-pub mod translate;
+pub(crate) mod translate;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::path::PathBuf;
@@ -52,8 +52,8 @@ use self::notice_routes::NoticeRoutes;
 use self::session::Key;
 use self::subsystems::Subsystems;
 use self::translate::Origin;
+use self::translate::context::LinkEvent;
 use self::translate::context::{ReplyContext, ShellStatus};
-use self::translate::history::LinkEvent;
 use crate::stack::command::{Command, RequestId, SessionId};
 use crate::stack::connections::Connections;
 use crate::stack::effect::{Admitted, Notice, Refusal, Reply};
@@ -79,7 +79,7 @@ pub struct Settings {
 /// Limits on the resources that programs can take up in the daemon.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Limits {
-    /// Maximum number of concurrent sessions; usually [`connection_limits::possible`]. Half of
+    /// Maximum number of concurrent sessions; usually `connection_limits::possible`. Half of
     /// them are reserved for programs that may change things.
     pub sessions: usize,
     /// Largest frame from a program that may change things, and largest frame to any program,
@@ -200,7 +200,7 @@ impl Ipc {
         let (sender, events) = mpsc::channel(EVENTS);
         let Settings { socket: _, policy, limits, context } = settings;
         let (policy, current) = watch::channel(policy);
-        let listener = Listener::optional(listening.as_ref(), current, limits)?;
+        let listener = Listener::new(listening.as_ref(), current, limits)?;
         Ok(Self {
             events,
             requests: VecDeque::new(),

@@ -13,8 +13,6 @@ pub mod configuration;
 pub mod demo;
 #[cfg(target_os = "linux")]
 pub mod directory;
-#[cfg(target_os = "linux")]
-pub mod embedded;
 mod group_notices;
 #[cfg(target_os = "linux")]
 pub mod ipc;
@@ -35,4 +33,6 @@ mod transport;
 pub use self::group_notices::notice as group_notice;
 pub use self::refusals::refusal_for_program;
 pub use self::settings::addresses::split_port;
+#[cfg(target_os = "linux")]
+pub use self::shell::start::embedded;
 pub use stack;

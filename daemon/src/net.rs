@@ -23,7 +23,6 @@ mod broadcast;
 pub mod cipher;
 mod epoll;
 pub mod errors;
-mod former_links;
 pub(crate) mod host_addresses;
 pub(crate) mod identity;
 mod interfaces;
@@ -117,11 +116,8 @@ struct Ports {
 /// Network interface of one node.
 #[derive(Debug)]
 pub struct Net {
-    /// The configured links, followed by the open former ones. There is always a first link.
+    /// The configured links. There is always a first link.
     links: Vec<Link>,
-    configured_links: usize,
-    /// The links of release 0.3.0, whether open or not.
-    former: Vec<LinkConfig>,
     transport: totem::Transport<Quick>,
     /// Sockets of all links except the first.
     bundle: Option<LinkPoller>,
@@ -181,8 +177,6 @@ impl Net {
         paths.set_nodes(&addresses.nodes());
         let mut net = Self {
             links: vec![first],
-            configured_links: 1,
-            former: Vec::new(),
             transport: totem::Transport::new(Links::new(paths), seal),
             bundle: None,
             turn: false,
@@ -435,7 +429,7 @@ impl Net {
     fn note_refusals(&mut self, at: usize) {
         let Some(link) = self.links.get(at) else { return };
         let Some(sockets) = &link.sockets else { return };
-        // Older releases listen at the data port only for multicast, so a closed data port proves
+        // A node may listen at the data port only for multicast, so a closed data port proves
         // nothing.
         let most = match link.config.transport {
             Transport::Unicast => u16::MAX,

@@ -2,31 +2,30 @@
 //! the resulting effects.
 //!
 //! The shell decides nothing about the cluster. The loop waits only for the next event: blocking
-//! work runs on helper threads, and its result returns as a [`event::LoopEvent`]. Effects of the
+//! work runs on helper threads, and its result returns as a `LoopEvent`. Effects of the
 //! stack are executed in their order.
 //!
 //! Encryption has no thread of its own: where three daemons share two processors, none of them uses
 //! more than 55 % of one. This was not measured with more processors.
 
 mod addresses;
-pub mod alarm;
+mod alarm;
 pub mod clock;
 mod corosync;
 pub(crate) mod directory;
 mod directory_updates;
-pub mod disk;
-pub mod event;
-mod former_links;
+mod disk;
+mod event;
 mod heap;
-pub mod logging;
+mod logging;
 mod lookup;
-pub mod ready;
-pub mod realtime;
+mod ready;
+mod realtime;
 mod rejoin;
 mod reload;
-pub mod report;
-pub mod signals;
-pub mod sources;
+mod report;
+mod signals;
+mod sources;
 pub mod start;
 mod versions;
 
@@ -41,7 +40,6 @@ use self::clock::Clock;
 use self::corosync::Corosync;
 use self::directory::follower::Follower;
 use self::event::LoopEvent;
-use self::former_links::FormerLinks;
 use self::logging::Logging;
 use self::ready::Readiness;
 use self::report::{Line, Reporter};
@@ -50,8 +48,8 @@ use self::sources::Sources;
 use crate::configuration::InUse;
 use crate::ipc::Incoming;
 use crate::ipc::listener::ListeningSocket;
+use crate::ipc::translate::context::LinkEvent;
 use crate::ipc::translate::context::{NetworkStatus, ShellStatus};
-use crate::ipc::translate::history::LinkEvent;
 use crate::net::{Arrival, Limiter, Look, PathEvent};
 use crate::stack::command::{Command, RequestId, SessionId};
 use crate::stack::effect::{Effect, Exit, Reply};
@@ -104,7 +102,6 @@ pub struct Shell {
     proposed: Option<(Edition, Vec<u8>)>,
     errors: Limiter,
     corosync: Corosync,
-    former_links: FormerLinks,
     wall: Duration,
     end: Option<End>,
     stopping: Option<Instant>,
@@ -380,7 +377,7 @@ impl Shell {
                 }
                 Effect::Reply { to, reply } if to.session == OWN => self.answered(&reply),
                 Effect::Reply { to, reply: Reply::Reload(Err(why)) } if self.embedded => {
-                    let reply = Reply::Reload(Err(self.refusal_for_program(why)));
+                    let reply = Reply::Reload(Err(Self::refusal_for_program(why)));
                     self.sources.ipc.reply(to, &reply);
                 }
                 Effect::Reply { to, reply } => {
@@ -454,7 +451,14 @@ impl Shell {
         let Sources { disk, names, net, .. } = &self.sources;
         let outside = disk.trouble().map(str::to_owned).into_iter().chain(names.trouble());
         let lost = net.lost().map(|(link, address)| names.lost(link, address));
-        outside.chain(lost).chain(names.outdated()).chain(self.reporter.waits()).collect()
+        let old = self.stack.old_nodes().iter().map(|(node, release)| {
+            format!("an upgrade: {}", self.reporter.old_release(*node, *release))
+        });
+        old.chain(outside)
+            .chain(lost)
+            .chain(names.outdated())
+            .chain(self.reporter.waits())
+            .collect()
     }
 
     fn follow_wall_clock(&mut self) {

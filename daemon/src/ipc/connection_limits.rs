@@ -61,7 +61,7 @@ impl ConnectionLimits {
 /// Maximum number of connections on this host. Raises the descriptor limit of this process, because
 /// each client needs one or two descriptors and the default limit is low.
 #[must_use]
-pub fn possible() -> usize {
+pub(crate) fn possible() -> usize {
     let memory = sysinfo().map_or(0, |info| info.ram_total());
     usize::try_from(max_connections(raise(), memory)).unwrap_or(usize::MAX)
 }

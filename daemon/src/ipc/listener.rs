@@ -56,7 +56,7 @@ pub struct ListeningSocket {
 
 /// Accepts connections of programs.
 #[derive(Debug)]
-pub struct Listener {
+pub(crate) struct Listener {
     socket: Option<UnixListener>,
     path: PathBuf,
     /// Read for each new connection.
@@ -100,19 +100,11 @@ impl ListeningSocket {
 }
 
 impl Listener {
-    /// Creates a listener on an open socket.
+    /// Creates a listener, on an open socket if there is one.
     ///
     /// # Errors
     /// A system call fails.
-    pub fn new(
-        listening: &ListeningSocket,
-        policy: watch::Receiver<Policy>,
-        limits: Limits,
-    ) -> Result<Self, ListenError> {
-        Self::optional(Some(listening), policy, limits)
-    }
-
-    pub(super) fn optional(
+    pub(super) fn new(
         listening: Option<&ListeningSocket>,
         policy: watch::Receiver<Policy>,
         limits: Limits,

@@ -1,6 +1,6 @@
 //! Names of clients: `fenced`, or `libcpg:fenced` if the program uses a client library.
 //!
-//! Every name is accepted. Libraries of older releases send `libcpg` without the program.
+//! Every name is accepted. A library may send `libcpg` without the program.
 
 /// Libraries whose clients do not count as CMAN subsystems, because CMAN had separate sockets for
 /// them. `libcman-wait` is the second connection of a client that is counted already.

@@ -30,7 +30,7 @@ use super::{Event, Incoming, Limits};
 use crate::stack::command::{RequestId, SessionId};
 
 /// Version of the client protocol.
-pub const VERSION: u32 = 1;
+pub(crate) const VERSION: u32 = 1;
 
 /// Maximum size of a write and of a read buffer in bytes.
 const BATCH: usize = 64 << 10;

@@ -3,9 +3,9 @@
 //! This module makes no decisions: every function is total and stateless. Structs of the stack are
 //! destructured field by field, so that a new field cannot be forgotten here.
 
-pub mod context;
+pub(crate) mod context;
 mod groups;
-pub mod history;
+pub(crate) mod history;
 mod managers;
 mod map;
 mod ports;
@@ -22,7 +22,7 @@ use quorum::{DeviceRefused, FaultTolerance, RegisteredDevice, Tally, Votes, What
 use totem::{Configuration, Evidence, Guarantee, Instant, Kind, NodeId, NodeSet};
 
 use self::context::ReplyContext;
-pub use self::tree::Origin;
+pub(crate) use self::tree::Origin;
 use super::session::{Key, VERSION};
 pub(super) use crate::group_notices::group_message;
 use crate::group_notices::{self, guarantee, ids};
@@ -476,11 +476,6 @@ fn refused_by_stack(refusal: &Refusal) -> reply::What {
         }
         Refusal::Disallowed => {
             let text = "votes cannot be set while nodes with state are excluded (disallowed)";
-            refused(Reason::Invalid, text.to_owned())
-        }
-        Refusal::NotUnderstood => {
-            let text = "votes can be forced only while all members run release 0.3.0 or later, \
-                        and set to 0 only with 0.5.0 or later";
             refused(Reason::Invalid, text.to_owned())
         }
         Refusal::Votes(why) => refused(votes_reason(why), votes_refused(why)),

@@ -184,11 +184,6 @@ impl Addresses {
         self.with_link_number(other.link_number)
     }
 
-    /// Takes the link number and the interface name of another table.
-    pub(crate) fn on_link_of(self, other: &Self) -> Self {
-        self.numbered_like(other).with_interface_name(other.zone.clone())
-    }
-
     /// Interface name in the configured address of this node.
     pub(super) const fn zone(&self) -> Option<&String> {
         self.zone.as_ref()

@@ -28,14 +28,12 @@ impl Net {
         let own = away.map(|(at, _)| (at, me));
         let is_unheard = |row: &Row| !row.way.inbound || self.addresses().is_pinned(row.way.node);
         let silent = self.rows_by_position().filter(|row| !row.way.answers && is_unheard(row));
-        let all = silent.map(|row| (row.link, row.way.node)).chain(own);
-        all.filter(|(at, _)| !self.is_former(*at)).collect()
+        silent.map(|row| (row.link, row.way.node)).chain(own).collect()
     }
 
     /// Addresses of this node that no interface has any more, with their link numbers.
     pub fn lost(&self) -> impl Iterator<Item = (usize, IpAddr)> {
-        let configured = self.links.iter().take(self.configured_links);
-        let lost = configured.enumerate().filter(|(_, link)| link.away);
+        let lost = self.links.iter().enumerate().filter(|(_, link)| link.away);
         lost.map(|(at, link)| (at, link.config.addresses.local().ip()))
     }
 

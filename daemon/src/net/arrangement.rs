@@ -4,7 +4,7 @@
 //! any position. So the first link can be removed without an interruption. Operators know a link by
 //! its number, which is its position except with a `corosync.conf` that leaves out numbers.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 
 use totem::NodeSet;
 use totem::links::MAX_LINKS;
@@ -104,8 +104,6 @@ impl Net {
 
     /// Does not change anything if it fails.
     fn replace_links(&mut self, links: Vec<LinkConfig>, staying: &NodeSet) -> Result<(), NetError> {
-        let configured = links.len();
-        let links = [links, self.needed_former_links(configured)].concat();
         let mut origins: Vec<Option<usize>> = Vec::new();
         for config in &links {
             let origin = self.links.iter().position(|link| link.config.shares_sockets(config));
@@ -128,13 +126,12 @@ impl Net {
         let staying_link = |(at, link)| origins.contains(&Some(at)).then_some(link);
         let mut old: Vec<_> = self.links.drain(..).enumerate().map(staying_link).collect();
         self.transport.links.rearrange(paths);
-        self.configured_links = configured;
         for (at, (config, origin)) in links.into_iter().zip(&origins).enumerate() {
             let watcher = self.bundle.as_ref().filter(|_| at > 0).map(|bundle| (bundle, at));
             let number = config.addresses.link_number(at);
             let mut link = match origin.and_then(|from| old.get_mut(from)?.take()) {
                 Some(link) => readdressed(link, &config, number, staying),
-                None => opened(config, number, watcher, at >= configured),
+                None => opened(config, number, watcher),
             };
             if is_moved
                 && origin.is_some_and(|from| (from, at) != (0, 0))
@@ -167,15 +164,9 @@ fn readdressed(mut link: Link, config: &LinkConfig, number: usize, staying: &Nod
 }
 
 /// A new link, which waits for its address if the sockets cannot be opened.
-fn opened(config: LinkConfig, number: usize, watcher: Watcher<'_>, is_former: bool) -> Link {
+fn opened(config: LinkConfig, number: usize, watcher: Watcher<'_>) -> Link {
     let own = config.addresses.own();
     match Link::open(config.clone(), watcher) {
-        Ok(link) if is_former => {
-            let at = SocketAddr::new(own, config.addresses.port());
-            let text = "as release 0.3.0 does, until all nodes answer on the configured one";
-            info!(subsystem = "TOTEM", link = number, "link {number} also uses {at}, {text}");
-            link
-        }
         Ok(link) => {
             info!(subsystem = "TOTEM", link = number, "link {number} at {own}");
             link

@@ -93,14 +93,14 @@ impl Net {
         if self.dscp != 0 {
             self.mark_packets();
         }
-        let several = self.configured_links > 1;
+        let several = self.links.len() > 1;
         if !several && self.links.first().is_none_or(|link| !link.bound) {
             return Vec::new();
         }
         let (all, routes) = (interfaces::all(), Routes::open());
         let mut found = Vec::new();
         let mut places: Vec<Option<LinkAddress>> = Vec::new();
-        for (number, link) in self.links.iter_mut().take(self.configured_links).enumerate() {
+        for (number, link) in self.links.iter_mut().enumerate() {
             let interface = interfaces::of(&all, &link.config.addresses).filter(|it| !it.loopback);
             let place = interface.filter(|_| !link.away).map(|it| &it.attachment);
             places.push(place.map(|it| {

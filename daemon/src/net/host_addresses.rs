@@ -69,7 +69,7 @@ pub(crate) fn presence(address: IpAddr) -> AddressState {
 /// The flags of an address in the kernel's list, whose lines are: address, interface, prefix
 /// length, scope, flags, all hexadecimal, and the name of the interface.
 fn flags(list: &str, address: Ipv6Addr) -> u8 {
-    let digits: String = address.octets().iter().map(|byte| format!("{byte:02x}")).collect();
+    let digits = const_hex::encode(address.octets());
     let mut lines = list.lines().filter(|line| line.starts_with(&digits));
     let flags = lines.next().and_then(|line| line.split_whitespace().nth(4));
     // Newer kernels have more flags than fit into a byte; those matter here.

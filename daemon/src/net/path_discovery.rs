@@ -138,16 +138,12 @@ impl Net {
             }
         }
         self.confirm_warnings(now);
-        let has_round_ended = self.transport.links.tick(now);
-        self.judged |= has_round_ended;
+        self.judged |= self.transport.links.tick(now);
         while let Some(change) = {
             let (transport, mut outgoing) = self.split();
             transport.poll(&mut outgoing)
         } {
             self.apply(change);
-        }
-        if has_round_ended {
-            self.update_former_links();
         }
         self.flush();
     }
@@ -156,8 +152,6 @@ impl Net {
         match change {
             Change::Moved { link, node, to } => self.moved(link, node, to),
             Change::Detour { node, via } => self.report(PathEvent::Detour { node, via }),
-            Change::Link { link, node, .. } | Change::Path { link, node, .. }
-                if self.answers_on_twin(link, node) => {}
             Change::Link { link, node, up } => {
                 let Some(config) = self.links.get(link).map(|link| &link.config) else { return };
                 let between = (config.addresses.own(), config.addresses.of(node));
@@ -204,15 +198,9 @@ impl Net {
         self.rows().take_while(move |row| row.link == first).map(|row| row.way)
     }
 
-    /// State of the paths on all links. A former link stands in for a path that does not work.
+    /// State of the paths on all links.
     pub fn rows(&self) -> impl Iterator<Item = Row> {
-        self.rows_by_position().filter(|row| !self.is_former(row.link)).map(|row| {
-            let twin = self.twin(row.link).into_iter().flat_map(|twin| self.rows_at(twin));
-            let twin = twin.into_iter().find(|it| it.way.node == row.way.node && it.way.answers);
-            let carries = row.carries || twin.is_some_and(|twin| twin.carries);
-            let shown = twin.filter(|_| !row.way.answers).unwrap_or(row);
-            Row { link: self.number(row.link), carries, ..shown }
-        })
+        self.rows_by_position().map(|row| Row { link: self.number(row.link), ..row })
     }
 
     /// Like [`Net::rows`], with the positions of the links instead of their numbers.

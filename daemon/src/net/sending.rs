@@ -34,10 +34,10 @@ impl Net {
         self.count_sent(links, to.node(), packet);
     }
 
-    /// The same without a mark. Retransmissions are recognized by their content.
-    pub fn send(&mut self, to: Destination, packet: &[u8]) {
-        let attempt = self.transport.links.guess_attempt(to, packet);
-        self.send_marked(to, packet, attempt);
+    /// Sends the first copy of a packet.
+    #[cfg(test)]
+    pub(crate) fn send(&mut self, to: Destination, packet: &[u8]) {
+        self.send_marked(to, packet, Attempt::FIRST);
     }
 
     /// Sends the collected frames.

@@ -51,7 +51,7 @@ impl Net {
     #[must_use]
     pub fn traffic(&self) -> Vec<LinkTraffic> {
         let mut all = Vec::new();
-        for (at, link) in self.links.iter().take(self.configured_links).enumerate() {
+        for (at, link) in self.links.iter().enumerate() {
             let Some(paths) = self.transport.links.paths(at) else { continue };
             let Traffic { to_all, nodes } = &link.traffic;
             for node in paths.status().map(|status| status.node) {

@@ -26,9 +26,9 @@ pub(super) fn config(
     let expected = asked.or(cluster.voting.expected_votes_configured).map(Votes::new);
     let two_node = cluster.voting.two_node || overrides.two_node;
     let (me, own) = (node_id(me.id), rules(&cluster.voting.rules));
-    let config = match details.map(|details| rules(&details.former_rules)) {
-        Some(former) => quorum::Config::new(me, votes, expected, false)?
-            .with_corosync_rules(two_node, own, former),
+    let config = match details.map(|details| rules(&details.written_rules)) {
+        Some(written) => quorum::Config::new(me, votes, expected, false)?
+            .with_corosync_rules(two_node, own, &written),
         None => quorum::Config::new(me, votes, expected, two_node)?.with_rules(own)?,
     };
     let in_file = details.and(cluster.voting.expected_votes_configured).map(Votes::new);

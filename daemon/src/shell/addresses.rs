@@ -106,7 +106,6 @@ impl Shell {
         if used != u64::from(evaluation.settings.cluster.config_version) {
             return;
         }
-        self.sources.net.set_former_links(self.former_links.follow(&evaluation));
         let Evaluation { settings, further, names, .. } = evaluation;
         self.stack.locate(&settings.nodes);
         let net = &mut self.sources.net;

@@ -25,7 +25,7 @@ const FAR: Duration = Duration::from_millis(5);
 
 /// A kernel timer (`timerfd`) on the clock of [`super::clock::Clock`].
 #[derive(Debug)]
-pub struct Alarm {
+pub(super) struct Alarm {
     timer: AsyncFd<OwnedFd>,
     wanted: Option<Instant>,
     armed: Option<Instant>,
@@ -36,7 +36,7 @@ impl Alarm {
     ///
     /// # Errors
     /// The kernel cannot create a timer.
-    pub fn new() -> io::Result<Self> {
+    pub(super) fn new() -> io::Result<Self> {
         let flags = TimerfdFlags::NONBLOCK | TimerfdFlags::CLOEXEC;
         let timer = timerfd_create(TimerfdClockId::Boottime, flags)?;
         #[expect(
@@ -49,24 +49,24 @@ impl Alarm {
     }
 
     /// Sets the deadline of [`Alarm::due`]. With `None` it never returns.
-    pub fn set(&mut self, wanted: Option<Instant>) {
+    pub(super) fn set(&mut self, wanted: Option<Instant>) {
         self.wanted = wanted;
     }
 
     /// Whether the deadline has passed at `now`.
     #[must_use]
-    pub fn is_due(&self, now: Instant) -> bool {
+    pub(super) fn is_due(&self, now: Instant) -> bool {
         self.wanted.is_some_and(|wanted| wanted <= now)
     }
 
     /// Time left until the deadline.
     #[must_use]
-    pub fn left(&self, now: Instant) -> Option<Duration> {
+    pub(super) fn left(&self, now: Instant) -> Option<Duration> {
         self.wanted.map(|wanted| wanted.since(now))
     }
 
     /// Returns at the deadline or slightly before it. Cancel safe.
-    pub async fn due(&mut self) {
+    pub(super) async fn due(&mut self) {
         let Some(wanted) = self.wanted else { return std::future::pending().await };
         let stale = self.armed.is_none_or(|armed| wanted < armed || wanted > armed + FAR);
         if stale && self.arm(wanted).is_err() {

@@ -21,6 +21,7 @@ use quorum::Votes;
 use totem::Instant;
 use tracing::{error, info};
 
+use super::reload::ReloadError;
 use super::start::evaluate::Evaluation;
 use super::{OWN, Shell};
 use crate::options::Options;
@@ -139,14 +140,14 @@ impl Shell {
         &mut self,
         ticket: Ticket,
         new: Box<Evaluation>,
-    ) -> Result<Box<Evaluation>, String> {
+    ) -> Result<Box<Evaluation>, ReloadError> {
         let is_proposed = self.sources.reload.text(ticket).is_some_and(|text| !text.in_use);
         let current = self.sources.net.keys().current().clone();
         let is_known = self.corosync.can_use_key(&new.settings);
         if new.details.is_some() && is_proposed && is_known && new.keys.current != current {
             let next = Some(new.keys.current.clone());
             let accepted = self.sources.net.apply_configured_keys(&current, next);
-            accepted.map_err(|why| format!("the new key cannot be used: {why}"))?;
+            accepted.map_err(ReloadError::NewKey)?;
             self.corosync.new_key = Some(ticket);
         }
         Ok(new)
@@ -196,7 +197,7 @@ impl Shell {
 
     /// Answers the requests for [`UNUSED`]. An error could quote a file, so its text is left out.
     /// Votes have a third line if they differ, since a reload keeps them.
-    pub(super) fn on_compared(&mut self, new: Result<Option<Box<Evaluation>>, String>) {
+    pub(super) fn on_compared(&mut self, new: Result<Option<Box<Evaluation>>, ReloadError>) {
         let text = match new {
             Ok(Some(new)) => {
                 let mut lines = vec![self.unused(&new), new.postponed.join("; ")];
@@ -230,7 +231,7 @@ impl Shell {
         &mut self,
         request: RequestId,
         text: &[u8],
-        new: Result<Box<Evaluation>, String>,
+        new: Result<Box<Evaluation>, ReloadError>,
     ) {
         let is_applied = new.is_ok_and(|mut new| {
             let is_user = |(key, _): &(String, Value)| key.starts_with("uidgid.");
@@ -297,8 +298,8 @@ impl Shell {
     pub(super) fn on_file_proposed(&mut self, now: Instant, reply: &Reply) {
         let Reply::Reload(result) = reply else { return };
         match result {
-            // Normally the switch has kept the expected votes, but not beside a release before 0.5,
-            // with a new quorum device, or if another node has proposed its file instead.
+            // Normally the switch has kept the expected votes, but not with a new quorum device,
+            // or if another node has proposed its file instead.
             Ok(_) => self.stack.restore_expected_votes(now, self.corosync.former_expected),
             Err(NotReloaded::Unchanged) => {}
             Err(NotReloaded::Interrupted | NotReloaded::NotCurrent) => {

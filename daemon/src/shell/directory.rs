@@ -36,7 +36,7 @@ type Answer = Result<Vec<u8>, FetchError>;
 
 /// An event of the directory.
 #[derive(Debug)]
-pub enum DirectoryEvent {
+pub(crate) enum DirectoryEvent {
     /// The polling interval is over, or a server has announced a change.
     PollDue,
     /// A query has finished. The ids are those of the requests that it answers, if any.
@@ -46,7 +46,7 @@ pub enum DirectoryEvent {
 /// Client of the directory. If the configuration comes from a file, it has no child process to
 /// start and never reports an event.
 #[derive(Debug)]
-pub struct Directory {
+pub(crate) struct Directory {
     child: Option<Child>,
     answers: mpsc::Receiver<Answer>,
     answered: mpsc::Sender<Answer>,
@@ -61,7 +61,7 @@ pub struct Directory {
 impl Directory {
     /// Creates the client for the configuration source that the options select.
     #[must_use]
-    pub fn new(options: &Options) -> Self {
+    pub(crate) fn new(options: &Options) -> Self {
         let asked = options.loader() == Loader::Directory;
         let (answered, answers) = mpsc::channel(1);
         Self {
@@ -78,7 +78,7 @@ impl Directory {
     /// Until the next poll, waits for a server to announce another version than `known`. Does
     /// nothing if the servers do not support change notifications, or if the last announcement led
     /// to the same version.
-    pub fn listen(&mut self, known: u64) {
+    pub(crate) fn listen(&mut self, known: u64) {
         let Some(((every, _), child)) = self.pace.as_ref().zip(self.child.as_ref()) else { return };
         if let Some(sender) = self.notifications.begin(known) {
             start(child.clone().for_change(known, *every), &sender);
@@ -87,12 +87,12 @@ impl Directory {
 
     /// Whether the configuration comes from a directory.
     #[must_use]
-    pub const fn is_there(&self) -> bool {
+    pub(crate) const fn is_there(&self) -> bool {
         self.child.is_some()
     }
 
     /// Sets the polling interval; `None` stops polling. Must be called inside a tokio runtime.
-    pub fn set_pace(&mut self, every: Option<Duration>) {
+    pub(crate) fn set_pace(&mut self, every: Option<Duration>) {
         let now = self.pace.as_ref().map(|(every, _)| *every);
         if !self.is_there() || now == every {
             return;
@@ -108,7 +108,7 @@ impl Directory {
     ///
     /// # Errors
     /// Too many requests are waiting.
-    pub fn fetch(&mut self, request: RequestId) -> Result<(), String> {
+    pub(crate) fn fetch(&mut self, request: RequestId) -> Result<(), String> {
         if self.waiting.len() >= MAX_WAITING {
             return Err(format!(
                 "{MAX_WAITING} requests are waiting for the directory: try again later"
@@ -120,14 +120,14 @@ impl Directory {
     }
 
     /// Starts a query unless one is running.
-    pub fn query(&mut self) {
+    pub(crate) fn query(&mut self) {
         let Some(child) = self.child.clone().filter(|_| self.asking.is_none()) else { return };
         self.asking = Some(std::mem::take(&mut self.waiting));
         start(child, &self.answered);
     }
 
     /// Waits for the next event. Cancel safe.
-    pub async fn next(&mut self) -> DirectoryEvent {
+    pub(crate) async fn next(&mut self) -> DirectoryEvent {
         let tick = async {
             match &mut self.pace {
                 Some((_, interval)) => drop(interval.tick().await),

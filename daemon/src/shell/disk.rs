@@ -20,7 +20,7 @@ use thiserror::Error;
 use totem::seal::epoch;
 use totem::{NodeId, RingSeq};
 
-pub use self::writer::Disk;
+pub(super) use self::writer::Disk;
 
 /// The digits of `u64::MAX`.
 const MAX_DIGITS: usize = 20;
@@ -50,7 +50,7 @@ pub enum DiskError {
 
 /// Directory with the persistent state of one node.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Store {
+pub(super) struct Store {
     dir: PathBuf,
     ring: PathBuf,
     format: Format,
@@ -68,7 +68,7 @@ enum Format {
 impl Store {
     /// Paths for node `me` in `dir`. The directory is created by the first write.
     #[must_use]
-    pub fn new(dir: &Path, me: NodeId) -> Self {
+    pub(super) fn new(dir: &Path, me: NodeId) -> Self {
         Self { dir: dir.to_owned(), ring: dir.join(format!("ringid_{me}")), format: Format::Plain }
     }
 
@@ -81,7 +81,7 @@ impl Store {
     /// the file is unreadable, returns a higher number derived from the wall clock `wall`, and the
     /// error.
     #[must_use]
-    pub fn ring_seq(&self, wall: Duration) -> (RingSeq, Option<DiskError>) {
+    pub(super) fn ring_seq(&self, wall: Duration) -> (RingSeq, Option<DiskError>) {
         match read(&self.ring, RingSeq::MAX.get()) {
             Ok(seq) => (RingSeq::new(seq.unwrap_or(0)), None),
             Err(why) => (RingSeq::from_clock(wall), Some(why)),
@@ -92,7 +92,7 @@ impl Store {
     ///
     /// # Errors
     /// The operating system reported an error. The previous number is still stored.
-    pub fn store_ring_seq(&self, seq: RingSeq) -> Result<(), DiskError> {
+    pub(super) fn store_ring_seq(&self, seq: RingSeq) -> Result<(), DiskError> {
         make_dir(&self.dir)?;
         replace(&self.ring, seq.get(), self.format)
     }
@@ -101,7 +101,7 @@ impl Store {
     /// nanoseconds, so that it grows even if the disk was replaced or the file is lost. In the
     /// second case the error is returned as well.
     #[must_use]
-    pub fn next_boot(&self, wall: Duration, random: u32) -> (u64, Option<DiskError>) {
+    pub(super) fn next_boot(&self, wall: Duration, random: u32) -> (u64, Option<DiskError>) {
         let nanos = u64::try_from(wall.as_nanos()).unwrap_or(0);
         let (last, lost) = match read(&self.boot(), u64::MAX - 1) {
             Ok(last) => (last.unwrap_or(0), None),
@@ -110,20 +110,19 @@ impl Store {
         (epoch::next(last.max(nanos), random).unwrap_or(nanos), lost)
     }
 
-    /// Stores a boot epoch, rounded up so that it covers all renewals of this epoch: release 0.1.0,
-    /// which may run on this host after a downgrade, adds 1 to the stored number. Returns after it
-    /// has reached stable storage.
+    /// Stores a boot epoch, rounded up so that it covers all renewals of this epoch.
+    /// Returns after it has reached stable storage.
     ///
     /// # Errors
     /// The operating system reported an error. The previous number is still stored.
-    pub fn store_boot(&self, boot: u64) -> Result<(), DiskError> {
+    pub(super) fn store_boot(&self, boot: u64) -> Result<(), DiskError> {
         make_dir(&self.dir)?;
         replace(&self.boot(), boot | u64::from(u32::MAX), self.format)
     }
 
     /// Whether this node has been in a ring on this host.
     #[must_use]
-    pub fn is_used(&self) -> bool {
+    pub(super) fn is_used(&self) -> bool {
         self.ring.exists()
     }
 
@@ -133,7 +132,7 @@ impl Store {
 
     /// Directory of the persistent state.
     #[must_use]
-    pub fn dir(&self) -> &Path {
+    pub(super) fn dir(&self) -> &Path {
         &self.dir
     }
 }
@@ -142,7 +141,7 @@ impl Store {
 ///
 /// # Errors
 /// The directory cannot be created.
-pub fn make_dir(dir: &Path) -> Result<(), DiskError> {
+pub(super) fn make_dir(dir: &Path) -> Result<(), DiskError> {
     fs::create_dir_all(dir).map_err(fail("create directory", dir))
 }
 

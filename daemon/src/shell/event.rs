@@ -11,7 +11,7 @@ use crate::ipc::Incoming;
 
 /// Why the main loop woke up.
 #[derive(Debug)]
-pub enum LoopEvent {
+pub(super) enum LoopEvent {
     /// A socket may be readable.
     Network,
     /// The protocol deadline may have passed.

@@ -27,6 +27,9 @@ use tracing_subscriber::{Layer, Registry, reload};
 use self::writer::Writer;
 use super::clock;
 
+/// Program name in log lines.
+const PROGRAM: &str = "clusterd";
+
 /// Capacity of the queue to the writer thread, lines.
 const QUEUE: usize = 1024;
 
@@ -34,10 +37,10 @@ const QUEUE: usize = 1024;
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Socket of the syslog daemon.
-pub const SYSLOG: &str = "/dev/log";
+pub(super) const SYSLOG: &str = "/dev/log";
 
 /// Name of the event field that overrides the subsystem, for code that logs on behalf of several.
-pub const SUBSYSTEM: &str = "subsystem";
+pub(super) const SUBSYSTEM: &str = "subsystem";
 
 /// Fields that tell subscribers what an event is about. Events with a [`SUBSYSTEM`] name it in
 /// their message as well, so it is not printed again.
@@ -45,7 +48,7 @@ const SUBJECT: [&str; 3] = ["node", "link", "ring"];
 
 /// Destinations of log lines, and their minimum levels.
 #[derive(Clone, Debug)]
-pub struct Plan {
+pub(super) struct Plan {
     /// Settings for subsystems without their own.
     pub common: LogSettings,
     /// Settings of subsystems that have their own, by name.
@@ -72,7 +75,7 @@ impl Plan {
 
     /// All log files in use, without duplicates.
     #[must_use]
-    pub fn files(&self) -> Vec<PathBuf> {
+    pub(super) fn files(&self) -> Vec<PathBuf> {
         let parts = self.subsystems.iter().map(|(_, settings)| settings);
         let written = parts.chain([&self.common]).filter(|settings| settings.to_logfile);
         let mut files: Vec<PathBuf> = written.map(|settings| self.file(settings)).collect();
@@ -143,7 +146,7 @@ enum LogCommand {
 
 /// Handle for the logging system.
 #[derive(Clone, Debug)]
-pub struct Logging {
+pub(super) struct Logging {
     orders: SyncSender<LogCommand>,
     shared: Arc<Shared>,
     /// Level filter in front of everything, so that lines below the level are not even formatted.
@@ -155,7 +158,7 @@ impl Logging {
     ///
     /// # Errors
     /// A subscriber is already installed, or no thread can be started.
-    pub fn start(plan: Plan) -> Result<Self, String> {
+    pub(super) fn start(plan: Plan) -> Result<Self, String> {
         let (logging, queue, filter) = Self::new(plan, QUEUE);
         let mut writer = Writer::new(Arc::clone(&logging.shared));
         std::thread::Builder::new()
@@ -177,14 +180,14 @@ impl Logging {
     }
 
     /// Turns debug logging on, or returns to the configured level.
-    pub fn set_debug(&self, on: bool) {
+    pub(super) fn set_debug(&self, on: bool) {
         self.shared.debug.store(on, Ordering::Relaxed);
         self.refilter();
     }
 
     /// Applies new settings, also to lines that are already queued. The settings of the command
     /// line stay in force.
-    pub fn apply(&self, common: LogSettings, subsystems: Vec<(String, LogSettings)>) {
+    pub(super) fn apply(&self, common: LogSettings, subsystems: Vec<(String, LogSettings)>) {
         {
             let mut plan = self.shared.plan.lock().unwrap_or_else(PoisonError::into_inner);
             let old = Plan::clone(&plan);
@@ -201,18 +204,18 @@ impl Logging {
     }
 
     /// Reopens the log files.
-    pub fn reopen(&self) {
+    pub(super) fn reopen(&self) {
         self.send(LogCommand::Reopen);
     }
 
     /// Reports that startup has succeeded, which releases the log lines held back from standard
     /// error. If startup fails, they appear only in the file and in syslog.
-    pub fn started(&self) {
+    pub(super) fn started(&self) {
         self.send(LogCommand::Started);
     }
 
     /// Waits until all lines are written, with a short timeout.
-    pub fn finish(&self) {
+    pub(super) fn finish(&self) {
         let (done, wait) = sync_channel(1);
         self.send(LogCommand::Flush(done));
         // The process ends now, with or without a reply.
@@ -228,12 +231,12 @@ impl Logging {
 
 /// Prints to standard error why the daemon could not start. The journal adds the program name
 /// itself and receives the line with error priority.
-pub fn print_startup_error(line: &str) {
+pub(super) fn print_startup_error(line: &str) {
     let line = text::printable_lines(line);
     if terminal::is_journal() {
         eprintln!("<{}>{line}", syslog::severity(Level::ERROR));
     } else {
-        eprintln!("{}: {line}", writer::PROGRAM);
+        eprintln!("{}: {line}", PROGRAM);
     }
 }
 

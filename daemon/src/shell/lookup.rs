@@ -33,7 +33,7 @@ const URGENT_TIMEOUT: Duration = Duration::from_secs(7);
 
 /// Result of a lookup.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Found {
+pub(super) struct Found {
     /// All configured nodes, if a node without an address was resolved.
     pub nodes: Option<Vec<NodeEntry>>,
     /// Nodes whose previous addresses are void, because a pinned node has taken over an address.
@@ -47,7 +47,7 @@ pub struct Found {
 
 /// Node names, and which of them have to be looked up.
 #[derive(Debug)]
-pub struct Lookup {
+pub(super) struct Lookup {
     me: NodeId,
     /// Address of this node. Addresses of another family reach no node.
     own: IpAddr,
@@ -80,7 +80,7 @@ impl Lookup {
     /// Creates the lookup for a node with these settings and names. Its use requires a tokio
     /// runtime.
     #[must_use]
-    pub fn new(settings: &Settings, names: Answers) -> Self {
+    pub(super) fn new(settings: &Settings, names: Answers) -> Self {
         let mut lookup = Self::of(settings.me, settings.address);
         lookup.follow(settings, names);
         lookup
@@ -111,7 +111,7 @@ impl Lookup {
     }
 
     /// Adopts another configuration and its names.
-    pub fn follow(&mut self, settings: &Settings, mut names: Answers) {
+    pub(super) fn follow(&mut self, settings: &Settings, mut names: Answers) {
         // The address in use comes first, whatever other addresses the name has.
         let own = names.entry(settings.host().to_owned()).or_default();
         own.retain(|address| *address != self.own);
@@ -128,7 +128,7 @@ impl Lookup {
     }
 
     /// Sets the address of this node on a new first link. Call this before [`Lookup::follow`].
-    pub const fn set_own(&mut self, address: IpAddr) {
+    pub(super) const fn set_own(&mut self, address: IpAddr) {
         self.own = address;
     }
 
@@ -139,19 +139,19 @@ impl Lookup {
 
     /// Names and addresses that this node uses.
     #[must_use]
-    pub const fn known(&self) -> &Known {
+    pub(super) const fn known(&self) -> &Known {
         &self.known
     }
 
     /// Warns once about names that would change this node at its next start.
-    pub fn review(&mut self) {
+    pub(super) fn review(&mut self) {
         self.review = true;
         self.set_pace();
     }
 
     /// Records a new address of this node in one of its networks. Returns all configured nodes if
     /// it is the first network.
-    pub fn moved(&mut self, link: usize, to: IpAddr) -> Option<Vec<NodeEntry>> {
+    pub(super) fn moved(&mut self, link: usize, to: IpAddr) -> Option<Vec<NodeEntry>> {
         let name = self.name(link, self.me).map(str::to_owned);
         name.into_iter().for_each(|name| self.known.moved(&name, to));
         if link > 0 {
@@ -172,13 +172,13 @@ impl Lookup {
     /// The addresses that this node must not take on a link where the configuration names it by an
     /// address; `None` if it has a name there, which leads to its next address.
     #[must_use]
-    pub fn assigned(&self, link: usize) -> Option<&BTreeSet<IpAddr>> {
+    pub(super) fn assigned(&self, link: usize) -> Option<&BTreeSet<IpAddr>> {
         let name = self.name(link, self.me)?;
         name.parse::<IpAddr>().is_ok().then_some(&self.assigned)
     }
 
     /// Outdated addresses of this node in the configuration: it has other ones now.
-    pub fn outdated(&self) -> impl Iterator<Item = String> {
+    pub(super) fn outdated(&self) -> impl Iterator<Item = String> {
         (0..=self.links.len()).filter_map(|link| {
             let name = self.name(link, self.me)?;
             let (configured, used) = (name.parse::<IpAddr>().ok()?, self.known.names.get(name)?);
@@ -188,7 +188,7 @@ impl Lookup {
     }
 
     /// Records that another node moved from one address to another. Returns all configured nodes.
-    pub fn relocated(&mut self, node: NodeId, from: IpAddr, to: IpAddr) -> Vec<NodeEntry> {
+    pub(super) fn relocated(&mut self, node: NodeId, from: IpAddr, to: IpAddr) -> Vec<NodeEntry> {
         for link in 0..=self.links.len() {
             let Some(name) = self.name(link, node).map(str::to_owned) else { continue };
             let known = self.known.names.get(&name).and_then(|addresses| addresses.first());
@@ -203,7 +203,7 @@ impl Lookup {
     }
 
     /// Sets the nodes that do not respond at the addresses in use.
-    pub fn doubt(&mut self, silent: &BTreeSet<LinkNode>) {
+    pub(super) fn doubt(&mut self, silent: &BTreeSet<LinkNode>) {
         self.suspects.set(silent);
         // Without its address, this node is about to drop out of the ring.
         let lost = silent.iter().any(|(_, node)| *node == self.me);
@@ -264,7 +264,7 @@ impl Lookup {
 
     /// Names that do not resolve yet, for status requests.
     #[must_use]
-    pub fn trouble(&self) -> Option<String> {
+    pub(super) fn trouble(&self) -> Option<String> {
         let names: Vec<&str> = self.missing().collect();
         (!names.is_empty()).then(|| {
             format!(
@@ -278,13 +278,13 @@ impl Lookup {
 
     /// Why this node has no network, and what to correct.
     #[must_use]
-    pub fn lost(&self, link: usize, address: IpAddr) -> String {
+    pub(super) fn lost(&self, link: usize, address: IpAddr) -> String {
         let name = self.name(link, self.me).unwrap_or(&self.known.me);
         hosts::absent(name, address, hosts::RUNNING)
     }
 
     /// Waits until a lookup has a new result. Can be cancelled at any time without loss.
-    pub async fn found(&mut self) -> Found {
+    pub(super) async fn found(&mut self) -> Found {
         loop {
             tokio::select! {
                 Some(answers) = self.answers.recv() => {

@@ -11,7 +11,7 @@ const STARTUP_EXTENSION: Duration = Duration::from_secs(90);
 
 /// Receivers of startup notifications.
 #[derive(Debug, Default)]
-pub struct Readiness {
+pub(super) struct Readiness {
     descriptor: Option<u32>,
     /// The status text that the service manager shows for this node.
     shown: String,
@@ -21,7 +21,7 @@ pub struct Readiness {
 impl Readiness {
     /// `descriptor` is the write end of a pipe whose reader waits for the result of the startup.
     #[must_use]
-    pub const fn new(descriptor: Option<u32>) -> Self {
+    pub(super) const fn new(descriptor: Option<u32>) -> Self {
         Self { descriptor, shown: String::new(), silent: false }
     }
 
@@ -31,19 +31,19 @@ impl Readiness {
     }
 
     /// Startup is complete, and the daemon accepts requests.
-    pub fn ready(&mut self) {
+    pub(super) fn ready(&mut self) {
         self.send_result("ready");
         self.notify("READY=1");
     }
 
     /// Startup has failed.
-    pub fn failed(&mut self, why: &str) {
+    pub(super) fn failed(&mut self, why: &str) {
         self.send_result(why);
         self.notify(&format!("STATUS={why}"));
     }
 
     /// Updates the status line of the service manager.
-    pub fn shows(&mut self, state: String) {
+    pub(super) fn shows(&mut self, state: String) {
         if self.shown != state {
             self.notify(&format!("STATUS={state}"));
             self.shown = state;
@@ -51,24 +51,24 @@ impl Readiness {
     }
 
     /// Startup waits for `what`. Extends the startup timeout of the service manager.
-    pub fn waits(&mut self, what: String) {
+    pub(super) fn waits(&mut self, what: String) {
         self.notify(&format!("EXTEND_TIMEOUT_USEC={}", STARTUP_EXTENSION.as_micros()));
         self.shows(what);
     }
 
     /// The daemon is shutting down.
-    pub fn stopping(&self) {
+    pub(super) fn stopping(&self) {
         self.notify("STOPPING=1");
     }
 
     /// Resets the watchdog of the service manager.
-    pub fn alive(&self) {
+    pub(super) fn alive(&self) {
         self.notify("WATCHDOG=1");
     }
 
     /// Interval for [`Readiness::alive`]: half of the watchdog timeout. `None` without a watchdog.
     #[must_use]
-    pub fn pulse() -> Option<Duration> {
+    pub(super) fn pulse() -> Option<Duration> {
         service_manager::watchdog_timeout().map(|timeout| timeout / 2)
     }
 

@@ -23,7 +23,7 @@ use tracing::{info, warn};
 const PRIORITY: u8 = 40;
 
 /// Locks memory and raises the priority of the calling thread, or logs why that failed.
-pub fn enter() {
+pub(super) fn enter() {
     let problems: Vec<String> =
         [lock_memory(), raise()].into_iter().filter_map(Result::err).collect();
     if problems.is_empty() {
@@ -34,7 +34,7 @@ pub fn enter() {
 }
 
 /// Returns the calling thread to normal scheduling, which it may have inherited otherwise.
-pub fn leave() {
+pub(super) fn leave() {
     let nice = getpriority_process(None).unwrap_or(0);
     // This sets the policy, and then the lowest nice value if that is permitted. From any other
     // value, the way back could need a permission.

@@ -5,6 +5,7 @@
 //! limited time. Jobs on the file run one at a time, in the order of the requests.
 
 mod corosync;
+mod error;
 pub(super) mod files;
 pub(super) mod memory;
 pub(super) mod revision;
@@ -24,9 +25,10 @@ use totem::seal::Keyring;
 use tracing::{error, info};
 
 use self::corosync::{FirstLink, Standing};
+pub(super) use self::error::ReloadError;
 use self::files::ConfigFile;
 use super::start::StartError;
-use super::start::evaluate::{Evaluation, fits, understand, understand_with_key};
+use super::start::evaluate::{Evaluation, NeedsRestart, fits, understand, understand_with_key};
 use crate::names::Known;
 use crate::options::{Loader, Options};
 use crate::settings::{KeySource, Network, Settings};
@@ -48,9 +50,9 @@ const JOBS: usize = 1024;
 
 /// Results of the jobs.
 #[derive(Debug)]
-pub enum Done {
+pub(super) enum Done {
     /// Name and text of this node's file.
-    Fetched(RequestId, Result<(String, Vec<u8>), String>),
+    Fetched(RequestId, Result<(String, Vec<u8>), ReloadError>),
     /// Facts about the `corosync.conf` of the next [`Done::Fetched`].
     FileRead {
         /// The text in use, and its settings with the present key file and `uidgid.d`.
@@ -61,20 +63,20 @@ pub enum Done {
         before_restore: Option<u64>,
     },
     /// Settings from this `corosync.conf`, with the keys that programs have set.
-    Overridden(RequestId, Arc<[u8]>, Result<Box<Evaluation>, String>),
+    Overridden(RequestId, Arc<[u8]>, Result<Box<Evaluation>, ReloadError>),
     /// Settings from the present files; `None` if `corosync.conf` is not the text in use.
-    Compared(Result<Option<Box<Evaluation>>, String>),
+    Compared(Result<Option<Box<Evaluation>>, ReloadError>),
     /// Settings that this node would have with another text.
-    Tried(RequestId, Result<Box<Evaluation>, String>),
+    Tried(RequestId, Result<Box<Evaluation>, ReloadError>),
     /// Settings of this node with another text, which is now on disk.
-    Staged(Ticket, Result<Box<Evaluation>, String>),
+    Staged(Ticket, Result<Box<Evaluation>, ReloadError>),
     /// Whether a text has become the file in use.
-    Activated(Ticket, Result<(), String>),
+    Activated(Ticket, Result<(), ReloadError>),
     /// The file in use has the text of the cluster, which this node can use only from a start on,
     /// for this reason.
-    Adopted(Ticket, String),
+    Adopted(Ticket, NeedsRestart),
     /// Settings from the text in use, now that more names resolve.
-    Evaluation(Result<Box<Evaluation>, String>),
+    Evaluation(Result<Box<Evaluation>, ReloadError>),
 }
 
 #[derive(Clone, Debug)]
@@ -100,7 +102,7 @@ enum Job {
 
 /// A text that this node may use later.
 #[derive(Clone, Debug)]
-pub struct Text {
+pub(super) struct Text {
     pub ticket: Ticket,
     pub version: u64,
     pub text: Arc<[u8]>,
@@ -110,7 +112,7 @@ pub struct Text {
 
 /// Runs jobs on the configuration file, one at a time.
 #[derive(Debug)]
-pub struct Reload {
+pub(super) struct Reload {
     jobs: mpsc::Sender<Job>,
     done: mpsc::Receiver<Done>,
     /// Texts that are staged or being staged.
@@ -148,7 +150,12 @@ impl Reload {
     /// Starts the task for the node with these options, settings, text and names. Requires a tokio
     /// runtime.
     #[must_use]
-    pub fn new(options: &Options, running: &Settings, text: Arc<[u8]>, known: &Known) -> Self {
+    pub(super) fn new(
+        options: &Options,
+        running: &Settings,
+        text: Arc<[u8]>,
+        known: &Known,
+    ) -> Self {
         let (jobs, mut queue) = mpsc::channel(JOBS);
         let (done_sender, done) = mpsc::channel(JOBS);
         let (known, current) = watch::channel(known.clone());
@@ -187,34 +194,34 @@ impl Reload {
     }
 
     /// Updates the names and addresses that this node uses.
-    pub fn set_known_names(&self, known: &Known) {
+    pub(super) fn set_known_names(&self, known: &Known) {
         self.known.send_replace(known.clone());
     }
 
     /// Starts to read this node's own file.
-    pub fn fetch(&mut self, request: RequestId) {
+    pub(super) fn fetch(&mut self, request: RequestId) {
         self.ask(Job::Fetch(request));
     }
 
     /// Starts to check whether this node could apply a text.
-    pub fn try_out(&mut self, request: RequestId, text: Arc<[u8]>) {
+    pub(super) fn try_out(&mut self, request: RequestId, text: Arc<[u8]>) {
         self.ask(Job::Try(request, text));
     }
 
     /// Starts to check whether this node can apply a text, and to write it to disk.
-    pub fn stage(&mut self, text: Text) {
+    pub(super) fn stage(&mut self, text: Text) {
         self.texts.insert(text.ticket, text.clone());
         self.ask(Job::Stage(text));
     }
 
     /// A text that is staged or being staged.
     #[must_use]
-    pub fn text(&self, ticket: Ticket) -> Option<&Text> {
+    pub(super) fn text(&self, ticket: Ticket) -> Option<&Text> {
         self.texts.get(&ticket)
     }
 
     /// Drops a staged text.
-    pub fn unstage(&mut self, ticket: Ticket) {
+    pub(super) fn unstage(&mut self, ticket: Ticket) {
         self.evaluations.remove(&ticket);
         if let Some(text) = self.texts.remove(&ticket) {
             self.ask(Job::Unstage(text.version));
@@ -223,7 +230,7 @@ impl Reload {
 
     /// Starts to make a staged text the file in use. Returns the settings of the node with this
     /// text.
-    pub fn activate(&mut self, ticket: Ticket, from: u64) -> Option<Box<Evaluation>> {
+    pub(super) fn activate(&mut self, ticket: Ticket, from: u64) -> Option<Box<Evaluation>> {
         if let Some(text) = self.texts.remove(&ticket) {
             self.ask(Job::Activate { text, from, old: None });
         }
@@ -231,32 +238,32 @@ impl Reload {
     }
 
     /// Starts to evaluate the text in use again, now that more names resolve.
-    pub fn understand(&self) {
+    pub(super) fn understand(&self) {
         self.ask(Job::Understand);
     }
 
     /// Starts to store that a quorate cluster uses this `corosync.conf` as `version`.
-    pub fn share(&self, version: u64, text: Arc<[u8]>) {
+    pub(super) fn share(&self, version: u64, text: Arc<[u8]>) {
         self.ask(Job::Share(version, text));
     }
 
     /// Starts to evaluate the `corosync.conf` in use with another value of a key.
-    pub fn set_key(&self, request: RequestId, key: String, value: String) {
+    pub(super) fn set_key(&self, request: RequestId, key: String, value: String) {
         self.ask(Job::Override(request, key, value));
     }
 
     /// Drops the values of [`Self::set_key`].
-    pub fn clear_keys(&self) {
+    pub(super) fn clear_keys(&self) {
         self.ask(Job::ClearOverrides);
     }
 
     /// Starts to read all files, for a comparison with the settings in use.
-    pub fn compare(&self) {
+    pub(super) fn compare(&self) {
         self.ask(Job::Compare);
     }
 
     /// Waits for the next result. Can be cancelled at any time without loss.
-    pub async fn next(&mut self) -> Done {
+    pub(super) async fn next(&mut self) -> Done {
         loop {
             let again = self.retry;
             tokio::select! {
@@ -276,12 +283,12 @@ impl Reload {
     ///
     /// # Errors
     /// This node cannot use the text.
-    pub fn keep(
+    pub(super) fn keep(
         &mut self,
         ticket: Ticket,
-        staged: Result<Box<Evaluation>, String>,
+        staged: Result<Box<Evaluation>, ReloadError>,
         held: &Keyring,
-    ) -> Result<Box<Reconfiguration>, String> {
+    ) -> Result<Box<Reconfiguration>, ReloadError> {
         match Self::fitting(staged, held) {
             Ok(evaluation) => {
                 let new = Self::reconfiguration(&evaluation);
@@ -303,16 +310,18 @@ impl Reload {
     ///
     /// # Errors
     /// This node cannot apply the text.
-    pub fn fitting(
-        found: Result<Box<Evaluation>, String>,
+    pub(super) fn fitting(
+        found: Result<Box<Evaluation>, ReloadError>,
         held: &Keyring,
-    ) -> Result<Box<Evaluation>, String> {
-        found.and_then(|mut evaluation| evaluation.fit_keys(held).map(|()| evaluation))
+    ) -> Result<Box<Evaluation>, ReloadError> {
+        let mut evaluation = found?;
+        evaluation.fit_keys(held)?;
+        Ok(evaluation)
     }
 
     /// Converts the settings to the form that the stack takes.
     #[must_use]
-    pub fn reconfiguration(evaluation: &Evaluation) -> Box<Reconfiguration> {
+    pub(super) fn reconfiguration(evaluation: &Evaluation) -> Box<Reconfiguration> {
         let cluster = &evaluation.settings.cluster;
         let keys = evaluation.keys.mark(cluster.id.into(), cluster.config_version);
         Box::new(evaluation.settings.reconfiguration(keys))
@@ -353,7 +362,7 @@ impl Worker {
                 let staged = self.stage(text.clone()).await;
                 if staged.is_err()
                     && text.in_use
-                    && let Ok(why) = self.adopt(text.clone()).await
+                    && let Some(why) = self.adopt(text.clone()).await
                 {
                     return Some(Done::Adopted(text.ticket, why));
                 }
@@ -383,7 +392,7 @@ impl Worker {
 
     async fn fetch(&self, request: RequestId) -> Done {
         let file = self.file.clone();
-        let read = match limited("read", move || file.read()).await {
+        let read = match limited("read", move || Ok(file.read()?)).await {
             Ok(text) => self.read_local_inputs(text).await,
             Err(why) => Err(why),
         };
@@ -393,11 +402,10 @@ impl Worker {
 
     /// Refuses the job on a node without a configuration, which has no file to read or write.
     fn refuse(&self, job: Job) -> Option<Done> {
-        let why = || "this node was started without a configuration".to_owned();
         match job {
-            Job::Fetch(request) => Some(Done::Fetched(request, Err(why()))),
-            Job::Try(request, _) => Some(Done::Tried(request, Err(why()))),
-            Job::Stage(text) => Some(Done::Staged(text.ticket, Err(why()))),
+            Job::Fetch(request) => Some(Done::Fetched(request, Err(ReloadError::NoConfiguration))),
+            Job::Try(request, _) => Some(Done::Tried(request, Err(ReloadError::NoConfiguration))),
+            Job::Stage(text) => Some(Done::Staged(text.ticket, Err(ReloadError::NoConfiguration))),
             Job::Unstage(_)
             | Job::Activate { .. }
             | Job::Understand
@@ -412,7 +420,7 @@ impl Worker {
     fn check(
         &self,
         text: Arc<[u8]>,
-    ) -> impl FnOnce() -> Result<Box<Evaluation>, String> + Send + use<> {
+    ) -> impl FnOnce() -> Result<Box<Evaluation>, ReloadError> + Send + use<> {
         self.check_with_key(text, None)
     }
 
@@ -421,7 +429,7 @@ impl Worker {
         &self,
         text: Arc<[u8]>,
         key: Option<KeySource>,
-    ) -> impl FnOnce() -> Result<Box<Evaluation>, String> + Send + use<> {
+    ) -> impl FnOnce() -> Result<Box<Evaluation>, ReloadError> + Send + use<> {
         let (options, mut running) = (self.options.clone(), self.running.clone());
         let (mut known, number) = (self.known.borrow().clone(), self.first_link);
         move || {
@@ -434,7 +442,11 @@ impl Worker {
             let is_removed =
                 |why: &StartError| matches!(why, StartError::Local(LocalError::Unknown { .. }));
             let mut evaluation = evaluation.map_err(|why| {
-                if is_removed(&why) { removed(&running.name) } else { why.to_string() }
+                if is_removed(&why) {
+                    ReloadError::Removed(running.name.clone())
+                } else {
+                    why.into()
+                }
             })?;
             evaluation.postpone(&running, keeps_first_link);
             if !keeps_first_link {
@@ -445,7 +457,7 @@ impl Worker {
         }
     }
 
-    async fn stage(&self, text: Text) -> Result<Box<Evaluation>, String> {
+    async fn stage(&self, text: Text) -> Result<Box<Evaluation>, ReloadError> {
         let checked = self.check(Arc::clone(&text.text));
         let (file, own_file) = (self.versions.clone(), self.own_file());
         let late = Arc::new(AtomicBool::new(false));
@@ -458,13 +470,13 @@ impl Worker {
                     evaluation.has_newer_file =
                         it.standing(&own, text.version, &text.text) == Standing::Newer;
                 }
-                Some(it) => it.check_writable(&text).map_err(|why| why.to_string())?,
+                Some(it) => it.check_writable(&text)?,
                 None => {}
             }
             if too_late.load(Ordering::Relaxed) {
-                return Err("it took too long".to_owned());
+                return Err(ReloadError::Timeout { what: "check", limit: CHECK_TIMEOUT });
             }
-            file.stage(text.version, &text.text).map_err(|why| why.to_string())?;
+            file.stage(text.version, &text.text)?;
             Ok(evaluation)
         };
         let staged = limited("check and write", check).await;
@@ -473,32 +485,29 @@ impl Worker {
     }
 
     /// Makes the text of the cluster the file in use if this node can use it only from a start on,
-    /// because it has another name or id there. Returns the reason.
-    async fn adopt(&self, adopted: Text) -> Result<String, String> {
+    /// because it has another name or id there. Returns the reason if it has done so.
+    async fn adopt(&self, adopted: Text) -> Option<NeedsRestart> {
         // A start would read the directory again, which may have another version.
         if self.options.loader() == Loader::Directory {
-            return Err("the configuration comes from a directory".to_owned());
+            return None;
         }
         let (options, running) = (self.options.clone(), self.running.clone());
         let (file, own_file) = (self.file.clone(), self.own_file());
         let adopt = move || {
             let Text { version, text, .. } = adopted.clone();
             let source = file.path().display().to_string();
-            let new = understand(&options, &source, &text, None).map_err(|why| why.to_string())?;
-            match fits(&running, &new.settings) {
-                Err(why) if new.settings.network == running.network => {
-                    match own_file {
-                        Some(own_file) if own_file.update(&adopted).unwrap_or(false) => {}
-                        Some(_) => return Err(why),
-                        None => file.adopt(version, &text).map_err(|why| why.to_string())?,
-                    }
-                    Ok(why)
-                }
-                Err(why) => Err(why),
-                Ok(()) => Err("a start would not help".to_owned()),
-            }
+            let new = understand(&options, &source, &text, None)?;
+            let restart = fits(&running, &new.settings).err();
+            let Some(why) = restart.filter(|_| new.settings.network == running.network) else {
+                return Ok(None);
+            };
+            let is_adopted = match own_file {
+                Some(own_file) => own_file.update(&adopted)?,
+                None => file.adopt(version, &text).map(|()| true)?,
+            };
+            Ok(is_adopted.then_some(why))
         };
-        limited("adopt", adopt).await
+        limited("adopt", adopt).await.ok().flatten()
     }
 
     /// Retries until the text is written to the file in use, or another version replaces it.
@@ -528,7 +537,7 @@ impl Worker {
                 Some(own_file) => own_file.activate(&new, from, &before),
                 None => file.activate(version, &new.text, from, &before),
             };
-            written.map_err(|why| why.to_string())
+            Ok(written?)
         };
         let written = limited("write", write).await;
         let path = self.file.path().display();
@@ -561,15 +570,6 @@ impl Worker {
     }
 }
 
-/// Why a running node cannot use a version that does not contain it.
-fn removed(name: &str) -> String {
-    format!(
-        "{name} is running, and this version does not contain it: run cluster stop {} first, \
-         or add it again",
-        text::quote(name)
-    )
-}
-
 /// Waits for the next attempt to use a text; forever if there is none.
 async fn retry(again: Option<(Instant, Ticket)>) -> Ticket {
     match again {
@@ -584,11 +584,11 @@ async fn retry(again: Option<(Instant, Ticket)>) -> Ticket {
 /// Runs slow work on a helper thread, with a timeout.
 async fn limited<T: Send + 'static>(
     what: &'static str,
-    job: impl FnOnce() -> Result<T, String> + Send + 'static,
-) -> Result<T, String> {
+    job: impl FnOnce() -> Result<T, ReloadError> + Send + 'static,
+) -> Result<T, ReloadError> {
     match tokio::time::timeout(CHECK_TIMEOUT, tokio::task::spawn_blocking(job)).await {
         Ok(Ok(result)) => result,
-        Ok(Err(why)) => Err(format!("cannot {what} the configuration: {why}")),
-        Err(_) => Err(format!("cannot {what} the configuration within {CHECK_TIMEOUT:?}")),
+        Ok(Err(source)) => Err(ReloadError::Panicked { what, source }),
+        Err(_) => Err(ReloadError::Timeout { what, limit: CHECK_TIMEOUT }),
     }
 }

@@ -17,7 +17,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use quorum::Tally;
-use totem::{Cause, Configuration, Evidence, NodeId, NodeSet, RingId};
+use totem::{Cause, Configuration, Evidence, NodeId, NodeSet, Release, RingId};
 use tracing::Level;
 
 use self::waits::Waits;
@@ -27,7 +27,7 @@ use crate::stack::effect::{Conflict, Disallowed, KillReason, Report};
 
 /// A line for the log.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Line {
+pub(super) struct Line {
     pub level: Level,
     /// Name of the component, as in Corosync.
     pub subsystem: &'static str,
@@ -38,7 +38,7 @@ pub struct Line {
 /// Subject of a log line, as fields of the event for programs. The text contains the same for
 /// people.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct Subject {
+pub(super) struct Subject {
     pub node: Option<NodeId>,
     pub link: Option<usize>,
     pub ring: Option<RingId>,
@@ -47,7 +47,7 @@ pub struct Subject {
 impl Line {
     /// Creates a line without a subject.
     #[must_use]
-    pub fn new(level: Level, subsystem: &'static str, text: impl Into<String>) -> Self {
+    pub(super) fn new(level: Level, subsystem: &'static str, text: impl Into<String>) -> Self {
         Self { level, subsystem, text: text.into(), subject: Subject::default() }
     }
 
@@ -66,7 +66,7 @@ impl Line {
 
 /// Renders reports, and keeps the state that later reports need.
 #[derive(Debug)]
-pub struct Reporter {
+pub(super) struct Reporter {
     me: NodeId,
     nodes: BTreeMap<NodeId, (String, Option<IpAddr>)>,
     /// Name of the cluster, and whether it has a key of its own.
@@ -86,7 +86,7 @@ pub struct Reporter {
 impl Reporter {
     /// Creates the reporter of node `me`, with the names and addresses of these nodes.
     #[must_use]
-    pub fn new(me: NodeId, nodes: &[NodeEntry]) -> Self {
+    pub(super) fn new(me: NodeId, nodes: &[NodeEntry]) -> Self {
         let nodes = named(nodes);
         Self {
             me,
@@ -104,7 +104,7 @@ impl Reporter {
 
     /// Sets the name of the cluster, and whether it has a key of its own.
     #[must_use]
-    pub fn of_cluster(self, name: &str, has_key: bool) -> Self {
+    pub(super) fn of_cluster(self, name: &str, has_key: bool) -> Self {
         Self { cluster: (name.to_owned(), has_key), ..self }
     }
 
@@ -113,17 +113,17 @@ impl Reporter {
     }
 
     /// Gives advice for a `corosync.conf` from now on.
-    pub const fn set_corosync(&mut self) {
+    pub(super) const fn set_corosync(&mut self) {
         self.is_corosync = true;
     }
 
     /// Replaces the configured nodes.
-    pub fn set_nodes(&mut self, nodes: &[NodeEntry]) {
+    pub(super) fn set_nodes(&mut self, nodes: &[NodeEntry]) {
         self.nodes = named(nodes);
     }
 
     /// Returns the lines of a report, in order.
-    pub fn lines(&mut self, report: &Report) -> Vec<Line> {
+    pub(super) fn lines(&mut self, report: &Report) -> Vec<Line> {
         let mut lines = self.lines_for(report);
         if self.is_embedded {
             lines = embedded::lines(self, report, lines);
@@ -134,8 +134,18 @@ impl Reporter {
 
     /// Reported conditions that this node is waiting for, as text for people.
     #[must_use]
-    pub fn waits(&self) -> Vec<String> {
+    pub(super) fn waits(&self) -> Vec<String> {
         self.waits.words()
+    }
+
+    /// Why a node is ignored, and how to upgrade it.
+    pub(super) fn old_release(&self, node: NodeId, release: Release) -> String {
+        let Release { major, minor, .. } = Release::MIN_SUPPORTED;
+        format!(
+            "{} runs release {release} and is ignored: upgrade it to {major}.{minor} first, or \
+             stop the cluster and upgrade all nodes (docs/upgrade.md)",
+            self.name(node)
+        )
     }
 
     fn lines_for(&mut self, report: &Report) -> Vec<Line> {
@@ -179,6 +189,9 @@ impl Reporter {
                 vec![warning(text).about_ring(*ring)]
             }
             Report::Silence(silence) => vec![pauses::line(self, silence)],
+            Report::OldRelease { node, release } => {
+                vec![error(self.old_release(*node, *release)).about_node(*node)]
+            }
             Report::DeviceLost => vec![info("CMAN", "lost contact with quorum device")],
             Report::NotReloaded { why, later } => {
                 let line = |why: &str| {
@@ -199,7 +212,7 @@ impl Reporter {
 
     /// Returns the line for a change of the path to a node.
     #[must_use]
-    pub fn path(&self, event: &PathEvent) -> Line {
+    pub(super) fn path(&self, event: &PathEvent) -> Line {
         let line = paths::line(self, event);
         let text = self.is_embedded.then(|| embedded::path_text(self, event)).flatten();
         Line { text: text.unwrap_or(line.text), ..line }
@@ -207,7 +220,7 @@ impl Reporter {
 
     /// Reports whether the cluster is quorate, and which nodes are missing, in one line.
     #[must_use]
-    pub fn state(&self) -> String {
+    pub(super) fn state(&self) -> String {
         let quorate = if self.quorate { "quorate" } else { "not quorate" };
         let missing = self.nodes.keys().filter(|node| !self.members.contains(node));
         let missing: Vec<String> = missing.map(|&node| self.name(node)).collect();
@@ -468,7 +481,7 @@ fn error(text: String) -> Line {
 
 /// Why this node ends when another node has killed it, in Corosync's words.
 #[must_use]
-pub fn killed(by: NodeId, reason: KillReason) -> String {
+pub(super) fn killed(by: NodeId, reason: KillReason) -> String {
     let because = match reason {
         KillReason::Rejected => "our membership application was rejected".to_owned(),
         KillReason::Operator => "we were killed by cman_tool or other application".to_owned(),

@@ -9,7 +9,7 @@ use tokio::sync::oneshot;
 
 /// Meaning of a signal.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Request {
+pub(super) enum Request {
     /// Leave the cluster and exit.
     Stop,
     /// Reload the configuration.
@@ -19,7 +19,7 @@ pub enum Request {
 /// Unblocks the signals that this process handles. A parent process may have blocked them, and the
 /// signal mask is inherited, so that the daemon could not be stopped. Must be called before a
 /// second thread starts.
-pub fn unblock() {
+pub(super) fn unblock() {
     let mut signals = SigSet::empty();
     for signal in [Signal::SIGTERM, Signal::SIGINT, Signal::SIGHUP] {
         signals.add(signal);
@@ -31,7 +31,7 @@ pub fn unblock() {
 
 /// Handlers for the signals of this process.
 #[derive(Debug)]
-pub struct Signals(Source);
+pub(super) struct Signals(Source);
 
 #[derive(Debug)]
 enum Source {
@@ -44,7 +44,7 @@ impl Signals {
     ///
     /// # Errors
     /// The operating system refuses a handler.
-    pub fn new() -> io::Result<Self> {
+    pub(super) fn new() -> io::Result<Self> {
         Ok(Self(Source::Process {
             terminate: signal(SignalKind::terminate())?,
             interrupt: signal(SignalKind::interrupt())?,
@@ -58,7 +58,7 @@ impl Signals {
     }
 
     /// Waits for the next signal. Cancel safe.
-    pub async fn next(&mut self) -> Request {
+    pub(super) async fn next(&mut self) -> Request {
         match &mut self.0 {
             Source::Process { terminate, interrupt, hangup } => tokio::select! {
                 Some(()) = terminate.recv() => Request::Stop,

@@ -25,7 +25,7 @@ const TURNS_TO_READ: usize = 2;
 
 /// Everything that can wake the main loop.
 #[derive(Debug)]
-pub struct Sources {
+pub(super) struct Sources {
     /// Packets of other nodes.
     pub net: Net,
     /// Requests of local clients.
@@ -48,13 +48,13 @@ pub struct Sources {
 
 /// A periodic timer, or one that never fires.
 #[derive(Debug)]
-pub struct WatchdogTimer(Option<Interval>);
+pub(super) struct WatchdogTimer(Option<Interval>);
 
 impl WatchdogTimer {
     /// A timer with this interval; `None` or zero disables it. Must be called inside a tokio
     /// runtime.
     #[must_use]
-    pub fn new(every: Option<Duration>) -> Self {
+    pub(super) fn new(every: Option<Duration>) -> Self {
         Self(every.filter(|every| !every.is_zero()).map(|every| {
             let mut interval = interval(every);
             interval.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -72,7 +72,7 @@ impl WatchdogTimer {
 
 impl Sources {
     /// Waits for the next event of any source.
-    pub async fn next(&mut self) -> LoopEvent {
+    pub(super) async fn next(&mut self) -> LoopEvent {
         tokio::select! {
             () = self.net.ready() => LoopEvent::Network,
             () = self.alarm.due() => LoopEvent::Deadline,
@@ -87,19 +87,19 @@ impl Sources {
     }
 
     /// Lets the client sessions read their sockets, unless a request is already pending.
-    pub async fn read_requests(&self) {
+    pub(super) async fn read_requests(&self) {
         read_requests(&self.ipc).await;
     }
 
     /// Sends pending replies, and waits for packets only, for at most `span`. This batches
     /// requests: a client that sends one message after the other would otherwise wake this thread
     /// for each. Requests that arrive in the meantime are available afterwards.
-    pub async fn wait_for_packets(&mut self, span: Duration) {
+    pub(super) async fn wait_for_packets(&mut self, span: Duration) {
         wait_for_packets(&self.net, span).await;
     }
 
     /// Returns a client request if one is already pending.
-    pub async fn client(&mut self) -> Option<Incoming> {
+    pub(super) async fn client(&mut self) -> Option<Incoming> {
         tokio::select! {
             biased;
             incoming = self.ipc.next() => Some(incoming),

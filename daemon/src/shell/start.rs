@@ -44,7 +44,6 @@ use super::corosync::Corosync;
 use super::directory::Directory;
 use super::directory::follower::Follower;
 use super::disk::{Disk, DiskError, Store};
-use super::former_links::FormerLinks;
 use super::logging::{self, Logging, Plan, SYSLOG};
 use super::lookup::Lookup;
 use super::ready::Readiness;
@@ -151,7 +150,6 @@ struct Prepared {
     settings: Settings,
     addresses: Addresses,
     further: Vec<LinkConfig>,
-    former: (FormerLinks, Vec<LinkConfig>),
     keys: Keys,
     boot: u64,
     last: RingSeq,
@@ -313,8 +311,6 @@ fn prepare_in_time(
 fn prepare(options: &Options, logging: &mut Option<Logging>) -> Result<Prepared, StartError> {
     let (Found { source: _, text, copy, fresh }, evaluation) = missing::read(options)?;
     let origins = evaluation.origins();
-    let mut former_links = FormerLinks::default();
-    let former = former_links.follow(&evaluation);
     let Evaluation { settings, addresses, further, keys, warnings, local, names, .. } = evaluation;
     super::disk::make_dir(&options.run_dir)?;
     let lock = Lock::take(&options.run_dir)?;
@@ -357,7 +353,6 @@ fn prepare(options: &Options, logging: &mut Option<Logging>) -> Result<Prepared,
         settings,
         addresses,
         further,
-        former: (former_links, former),
         keys,
         boot,
         last,
@@ -455,7 +450,6 @@ fn open(
     let mut net = Net::open(addresses, settings.network.transport, seal, settings.limits.packet)?;
     net.set_cluster(&settings.cluster.name, settings.cluster.id, options.no_config);
     net.set_embedded(program.is_some());
-    net.set_former_links(prepared.former.1);
     net.follow(further, &NodeSet::new());
     net.set_priorities(settings.link_priorities);
     let (text, corosync) = (Arc::clone(&held.text), Corosync::new(options, &settings, &held.text));
@@ -475,7 +469,7 @@ fn open(
     let sources = Sources {
         net,
         ipc,
-        disk: Disk::optional(prepared.store),
+        disk: Disk::new(prepared.store),
         reload,
         names,
         directory: Directory::new(options),
@@ -495,7 +489,6 @@ fn open(
         proposed: None,
         errors: Limiter::default(),
         corosync,
-        former_links: prepared.former.0,
         end: None,
         stopping: None,
         outgrown: false,

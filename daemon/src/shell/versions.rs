@@ -2,10 +2,10 @@
 //! sockets, the names and the logs.
 
 use confdb::replica::Ticket;
-use totem::{NodeSet, Release};
+use totem::NodeSet;
 use tracing::{error, info, warn};
 
-use super::reload::{Done, Reload, Text};
+use super::reload::{Done, Reload, ReloadError, Text};
 use super::start::evaluate::{Evaluation, first_addresses};
 use super::{OWN, Shell};
 use crate::configuration::InUse;
@@ -13,12 +13,6 @@ use crate::refusals::refusal_for_program;
 use crate::stack::command::{Command, NodeEntry, RequestId};
 use crate::stack::effect::{FileJob, NotReloaded};
 use crate::stack::reconfigure::Reconfiguration;
-
-/// The first release that counts the vote of a witness.
-const WITNESS_RELEASE: Release = Release { major: 0, minor: 5, patch: 0 };
-
-/// The first release whose embedded nodes accept a port in a name, and refuse in their own words.
-const PORTS_RELEASE: Release = Release { major: 0, minor: 5, patch: 0 };
 
 impl Shell {
     /// Handles the result of a job on a text of the configuration.
@@ -28,7 +22,7 @@ impl Shell {
             self.sources.net.expect_nodes(&new.settings.nodes);
         }
         match done {
-            Done::Fetched(request, fetched) => self.stack.fetched(now, request, fetched),
+            Done::Fetched(request, fetched) => self.stack.fetched(now, request, as_text(fetched)),
             Done::FileRead { text, new, is_outdated, before_restore } => {
                 self.stack.set_version_before_restore(before_restore);
                 self.on_file_read(text, new, is_outdated);
@@ -36,26 +30,26 @@ impl Shell {
             Done::Overridden(request, text, new) => self.on_overridden(request, &text, new),
             Done::Compared(new) => self.on_compared(new),
             Done::Tried(request, evaluation) => {
-                let separates = evaluation.as_ref().ok().and_then(|new| self.objection(new));
+                let separates = evaluation.as_ref().ok().and_then(|new| self.separation(new));
                 let result = Reload::fitting(evaluation, self.sources.net.keys());
                 let result = result.map(|evaluation| Reload::reconfiguration(&evaluation));
                 let result = result.map(|new| Box::new(Reconfiguration { separates, ..*new }));
-                self.stack.tried(now, request, result);
+                self.stack.tried(now, request, as_text(result));
             }
             Done::Staged(ticket, staged) => {
                 let staged = staged.and_then(|new| self.accept_key(ticket, new));
-                let separates = staged.as_ref().ok().and_then(|new| self.objection(new));
+                let separates = staged.as_ref().ok().and_then(|new| self.separation(new));
                 let keys = self.sources.net.keys();
                 let result = self.sources.reload.keep(ticket, staged, keys);
                 let result = result.map(|new| Box::new(Reconfiguration { separates, ..*new }));
-                self.stack.staged(now, ticket, result);
+                self.stack.staged(now, ticket, as_text(result));
             }
-            Done::Activated(ticket, result) => self.stack.activated(now, ticket, result),
+            Done::Activated(ticket, result) => self.stack.activated(now, ticket, as_text(result)),
             // The managers of services may run without quorum, and stop first.
             Done::Adopted(ticket, why) if self.stack.has_group_members() => {
-                let why = format!("{why}, which follows once fenced and rgmanager have stopped");
+                let why = ReloadError::RestartPostponed(why);
                 let result = self.sources.reload.keep(ticket, Err(why), self.sources.net.keys());
-                self.stack.staged(now, ticket, result);
+                self.stack.staged(now, ticket, as_text(result));
             }
             Done::Adopted(_, why) => {
                 info!(target: "MAIN", "restarting to use the version of the cluster: {why}");
@@ -71,52 +65,9 @@ impl Shell {
         self.drain(now);
     }
 
-    /// Why this node refuses a configuration unless the change is forced.
-    fn objection(&self, new: &Evaluation) -> Option<String> {
-        let unsupported = self.unsupported_witness(new).or_else(|| self.unsupported_ports(new));
-        unsupported.or_else(|| self.separation(new))
-    }
-
-    /// Refuses a list of voters with ports while a member could neither use nor store it.
-    fn unsupported_ports(&self, new: &Evaluation) -> Option<String> {
-        let has_ports = new.node_ports().values().any(Option::is_some);
-        let older = self.stack.ring_members().iter().copied().find(|it| self.is_older(it.get()));
-        older.filter(|_| has_ports).map(|node| {
-            format!("a voter with a port needs release {PORTS_RELEASE}: upgrade node {node} first")
-        })
-    }
-
-    fn is_older(&self, node: u32) -> bool {
-        self.stack.releases().iter().any(|(id, it)| id.get() == node && *it < PORTS_RELEASE)
-    }
-
     /// Replaces advice that a program cannot follow. The result has the same kind of reply.
-    pub(super) fn refusal_for_program(&self, why: NotReloaded) -> NotReloaded {
-        if let NotReloaded::Refused { node, .. } = why
-            && self.is_older(node)
-        {
-            let reason = "it is not in the new list, or cannot use an address in it".to_owned();
-            return NotReloaded::Refused { node, reason };
-        }
+    pub(super) fn refusal_for_program(why: NotReloaded) -> NotReloaded {
         refusal_for_program(&why).map_or(why, |text| NotReloaded::Restart(text.to_owned()))
-    }
-
-    /// Refuses to add a witness while a member would ignore it.
-    fn unsupported_witness(&self, new: &Evaluation) -> Option<String> {
-        if new.settings.voting.witness().is_none() || self.stack.has_witness() {
-            return None;
-        }
-        let releases = self.stack.releases();
-        let is_older =
-            |node: &&NodeEntry| releases.get(&node.id).is_some_and(|it| *it < WITNESS_RELEASE);
-        let names: Vec<&str> =
-            new.settings.nodes.iter().filter(is_older).map(|node| node.name.as_str()).collect();
-        (!names.is_empty()).then(|| {
-            format!(
-                "a witness needs release {WITNESS_RELEASE} on all members: upgrade {} first",
-                names.join(", "),
-            )
-        })
     }
 
     /// Why this node would lose the connection to members with another configuration.
@@ -124,7 +75,7 @@ impl Shell {
         let net = &self.sources.net;
         let lost = match new.first_link() {
             Some(first) => {
-                let links = [vec![first], new.further.clone(), self.former_links.of(new)];
+                let links = [vec![first], new.further.clone()];
                 net.separated_by_links(&links.concat())
             }
             None => net.separated_by(&new.further),
@@ -172,7 +123,6 @@ impl Shell {
         }
         let (first, ports) = (evaluation.first_link(), evaluation.node_ports().clone());
         self.sources.names.set_ports(&ports);
-        self.sources.net.set_former_links(self.former_links.follow(&evaluation));
         self.sources.ipc.set_origins(evaluation.origins());
         let Evaluation { settings, keys, further, names, postponed, details, .. } = *evaluation;
         for what in postponed {
@@ -209,4 +159,9 @@ impl Shell {
             error!(target: "TOTEM", "keeping the old key: {why}");
         }
     }
+}
+
+/// The stack only passes the reason on to clients and other nodes.
+fn as_text<T>(result: Result<T, ReloadError>) -> Result<T, String> {
+    result.map_err(|why| why.to_string())
 }

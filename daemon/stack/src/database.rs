@@ -28,10 +28,10 @@ use std::sync::Arc;
 use bytes::Bytes;
 use confdb::Replica;
 use confdb::replica::{
-    Digest, Edition, Event, Message, Outcome, Output, ProposalOptions, ReplicaState, Ticket,
-    VersionStatus,
+    Digest, Edition, Event, Message, Outcome, Output, ProposalOptions, Rejection, ReplicaState,
+    Ticket, VersionStatus,
 };
-use totem::{Features, Guarantee, NodeId, NodeSet, Plant, RingId, RingSeq, planted};
+use totem::{Guarantee, NodeId, NodeSet, Plant, RingId, RingSeq, planted};
 
 use self::arbiter::Arbitration;
 use self::files::{FILES, Files};
@@ -82,12 +82,6 @@ pub(crate) struct Database {
     blinds: NodeSet,
     /// Whether this node may propose a version without being forced to.
     may_propose: bool,
-    /// Whether all nodes of the ring support guarded proposals.
-    guards: bool,
-    /// Whether all nodes of the ring support [`Features::OWN_FILES`].
-    reads_files: bool,
-    /// Whether they support [`Features::FILE_DIGESTS`].
-    compares_files: bool,
     files: Files,
     /// Whether the last reload of a `corosync.conf` has found a new key on any member.
     has_new_key: bool,
@@ -150,9 +144,6 @@ impl Database {
             blind: false,
             blinds: NodeSet::new(),
             may_propose: false,
-            guards: false,
-            reads_files: false,
-            compares_files: false,
             files: Files::new(version),
             has_new_key: false,
             written: version,
@@ -222,13 +213,6 @@ impl Database {
     pub(crate) const fn set_quorate(&mut self, quorate: bool, correctable: bool) {
         self.may_propose = quorate || correctable;
         self.replica.set_quorate(quorate);
-    }
-
-    /// Sets the features that all nodes of the ring support. Call this before a proposal.
-    pub(crate) const fn set_common(&mut self, common: Features) {
-        self.guards = common.contains(Features::GUARDED_CHANGES);
-        self.reads_files = common.contains(Features::OWN_FILES);
-        self.compares_files = common.contains(Features::FILE_DIGESTS);
     }
 
     /// Sets whether the key file differs from the key in use. A reload then proposes the text even
@@ -377,7 +361,11 @@ impl Database {
     // -- the shell ------------------------------------------------------------------------------
 
     /// Handles the result of the shell's check whether this node can apply a text.
-    pub(crate) fn staged(&mut self, ticket: Ticket, result: Result<Box<Reconfiguration>, String>) {
+    pub(crate) fn staged(
+        &mut self,
+        ticket: Ticket,
+        result: Result<Box<Reconfiguration>, Rejection>,
+    ) {
         let result = result.map(|revision| {
             let mark = revision.keys;
             self.staged = Some((ticket, revision));
@@ -494,11 +482,12 @@ impl Database {
     }
 }
 
-fn refused(node: u32, reason: String) -> NotReloaded {
-    if quorum_check::is_about_votes(&reason) {
-        NotReloaded::CostsQuorum(reason)
-    } else {
-        NotReloaded::Refused { node, reason }
+fn refused(node: u32, reason: Rejection) -> NotReloaded {
+    match reason {
+        Rejection::Unusable(reason) => NotReloaded::Refused { node, reason },
+        Rejection::CostsQuorum(_) | Rejection::SplitsQuorum(_) => {
+            NotReloaded::CostsQuorum(reason.to_string())
+        }
     }
 }
 

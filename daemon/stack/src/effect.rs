@@ -9,7 +9,8 @@ use bytes::Bytes;
 use confdb::replica::{Event, Ticket};
 use quorum::Tally;
 use totem::{
-    Configuration, Deadline, Destination, Guarantee, NodeId, NodeSet, PauseEvent, RingId, RingSeq,
+    Configuration, Deadline, Destination, Guarantee, NodeId, NodeSet, PauseEvent, Release, RingId,
+    RingSeq,
 };
 
 pub use super::api::groups::{
@@ -194,9 +195,6 @@ pub enum Refusal {
     NotThere(NodeId),
     /// Some nodes are disallowed. Vote settings cannot change until that is resolved.
     Disallowed,
-    /// Some members run an earlier release that does not support the request, or the members have
-    /// not announced their features yet.
-    NotUnderstood,
     /// The vote counter rejected the request.
     Votes(quorum::Refused),
     /// Invalid request for a quorum device.
@@ -334,6 +332,8 @@ pub enum Report {
     },
     /// Members stopped responding, or were paused for a while.
     Silence(PauseEvent),
+    /// A node is ignored, because it runs a release that cannot share a ring with this one.
+    OldRelease { node: NodeId, release: Release },
     /// The quorum device timed out, or its program exited.
     DeviceLost,
     /// A `corosync.conf` was not activated.

@@ -183,8 +183,7 @@ impl Groups {
         let along = self.along.take().unwrap_or_default();
         let kept = planted!(self.plant, GroupsKeepTheDead);
         self.remove_members(|node| kept || along.contains(&node), outbox);
-        let ignored = planted!(self.plant, GroupsIgnoreLists);
-        let lists = if ignored { BTreeMap::new() } else { self.lists(states, outbox) };
+        let lists = self.lists(states, outbox);
         let peers = self.peers.clone();
         self.remove_members(|node| peers.contains(&node), outbox);
         self.remove_unlisted(&lists, outbox);
@@ -233,9 +232,7 @@ impl Groups {
                 self.registry.members_of_node(node).map(move |(session, _)| (node, session))
             })
             .collect();
-        let mistaken = planted!(self.plant, GroupsMistakeReasons);
-        let why = if mistaken { GroupReason::ProcessDown } else { GroupReason::NodeDown };
-        self.remove(gone, why, outbox);
+        self.remove(gone, GroupReason::NodeDown, outbox);
     }
 
     /// Removes members that are missing in the list of their own node. Their leave was sent on a
@@ -333,7 +330,6 @@ impl Groups {
         let Fragment { guarantee, part, payload } = fragment;
         let delivery = self.registry.on_fragment(node, session, part, self.me);
         let Some(Delivery { pid, good, to }) = delivery else { return };
-        let good = good || planted!(self.plant, GroupsTellHalves);
         if good {
             let from = Address { node, pid };
             let transitional = !self.survivors.is_empty();
@@ -399,11 +395,6 @@ impl Groups {
             return false;
         };
         local.standing = JoinState::Leaving;
-        planted!(self.plant, GroupsForgetTheKilled => {
-            if why == GroupReason::ProcessDown {
-                return true;
-            }
-        });
         outbox.multicast(Lane::Data, Message::Leave { session, why }.encode());
         true
     }

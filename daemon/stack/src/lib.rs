@@ -29,6 +29,7 @@ pub mod map;
 mod members;
 mod nodes;
 pub mod objects;
+mod old_nodes;
 mod outbox;
 mod pending_requests;
 mod ports;
@@ -42,8 +43,11 @@ mod sync;
 mod voting;
 mod wire;
 
+use std::collections::BTreeMap;
+
 use totem::{
-    Deadline, Event, Input, Instant, Lane, Output, PacketError, Refused, Ring, Timer, Tuning,
+    Deadline, Event, Input, Instant, Lane, NodeId, Output, PacketError, Refused, Release, Ring,
+    Timer, Tuning,
 };
 
 use self::command::{Command, RequestId, SessionId};
@@ -68,6 +72,8 @@ pub struct Stack {
     tuning: Option<Tuning>,
     /// Next timeout of the ring.
     deadline: Option<Deadline>,
+    /// The refused nodes that were reported last.
+    old_nodes: BTreeMap<NodeId, Release>,
 }
 
 impl Stack {
@@ -88,6 +94,7 @@ impl Stack {
             outbox: Outbox::default(),
             tuning: None,
             deadline: None,
+            old_nodes: BTreeMap::new(),
             ring: Ring::new(config.ring, config.last, now),
         };
         stack.services.lookup.show_configuration(config.shown, &mut stack.outbox);
@@ -111,6 +118,7 @@ impl Stack {
         });
         let is_timeout = matches!(input, Input::Timeout);
         let result = self.ring.handle(now, input);
+        self.follow_old_nodes();
         if is_timeout {
             self.services.lookup.probe_for_silence(now, &mut self.ring);
         }

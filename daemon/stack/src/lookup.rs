@@ -137,7 +137,6 @@ impl Lookup {
         match self.objects.command(context.request.session, command, context.outbox) {
             Ok(Answer::Found(found)) => context.reply(Reply::Objects(Ok(found))),
             Ok(Answer::Written(edit)) => {
-                context.members.database.set_common(context.ring.common_features());
                 context.members.write(context.request, edit, context.outbox);
             }
             Err(why) => context.reply(Reply::Objects(Err(why))),

@@ -11,6 +11,7 @@ mod admission;
 mod device_delay;
 mod event;
 
+use confdb::replica::Rejection;
 use confdb::replica::Ticket;
 use quorum::restart;
 use totem::{Instant, NodeId, NodeSet, Plant, RingId};
@@ -241,7 +242,7 @@ impl Members {
     pub(super) fn tried(
         &mut self,
         request: RequestId,
-        result: Result<Box<Reconfiguration>, String>,
+        result: Result<Box<Reconfiguration>, Rejection>,
         outbox: &mut Outbox,
     ) {
         let terms = self.database.terms_of_trial(request);
@@ -253,7 +254,7 @@ impl Members {
     pub(super) fn staged(
         &mut self,
         ticket: Ticket,
-        result: Result<Box<Reconfiguration>, String>,
+        result: Result<Box<Reconfiguration>, Rejection>,
         outbox: &mut Outbox,
     ) {
         let terms = self.database.terms_of(ticket);
@@ -276,7 +277,7 @@ impl Members {
         &self,
         mut new: Box<Reconfiguration>,
         Terms { options, able }: Terms,
-    ) -> Result<Box<Reconfiguration>, String> {
+    ) -> Result<Box<Reconfiguration>, Rejection> {
         let keeps_votes = options.keeps_votes;
         if options.forced {
             new.keeps_votes = keeps_votes;
@@ -289,7 +290,7 @@ impl Members {
             }
         }
         if let Some(why) = &new.separates {
-            return Err(why.clone());
+            return Err(Rejection::Unusable(why.clone()));
         }
         new.keeps_votes = keeps_votes;
         Ok(new)
@@ -320,7 +321,7 @@ impl Members {
         mut leave: Leave,
         outbox: &mut Outbox,
     ) {
-        // A member of release 0.4 ignores the witness, and would lower its expected votes.
+        // The votes stay expected beside a witness, which decides for the remaining members.
         leave.remove &= self.voting.quorum().config().witness().is_none();
         if !self.refuses(request, outbox) {
             let agreed = self.shutdown.begin(now, request, leave, outbox);

@@ -60,14 +60,6 @@ impl<T: PartialEq> PendingRequests<T> {
         Returned { request, lost: requests }
     }
 
-    /// Removes the requests whose messages are lost. The caller must refuse them.
-    pub(crate) fn give_up_if(&mut self, lost: impl Fn(&T) -> bool) -> Vec<RequestId> {
-        let (lost, kept): (VecDeque<_>, _) =
-            std::mem::take(&mut self.0).into_iter().partition(|(message, _)| lost(message));
-        self.0 = kept;
-        lost.into_iter().map(|(_, request)| request).collect()
-    }
-
     /// Removes all requests when no more messages will come back. The caller must refuse them.
     pub(crate) fn give_up(&mut self) -> impl Iterator<Item = RequestId> {
         std::mem::take(&mut self.0).into_iter().map(|(_, request)| request)

@@ -7,9 +7,9 @@
 
 use totem::Ring;
 
-use super::command::{Command, VoteCommand};
+use super::command::Command;
 use super::config::Config;
-use super::effect::{Effect, Refusal, Reply, Status};
+use super::effect::{Effect, Reply, Status};
 use super::evs::Evs;
 use super::groups::Groups;
 use super::history::History;
@@ -92,9 +92,6 @@ impl Services {
             Command::Agree(agrees) => context.members.agree(request, agrees, context.outbox),
             Command::Kill(node) => context.members.kill(request, node, context.outbox),
             Command::Reload(wanted) => context.members.reload(request, wanted, context.outbox),
-            Command::Vote(command) if !is_supported(&command, context) => {
-                context.reply(Reply::Refused(Refusal::NotUnderstood));
-            }
             Command::Vote(command) => context.members.vote(now, request, command, context.outbox),
             Command::Attach => {
                 context.reply(Reply::Done);
@@ -138,10 +135,4 @@ impl Services {
             pace: ring.gauges(),
         }
     }
-}
-
-/// Whether all members can decode the message for this request.
-fn is_supported(command: &VoteCommand, context: &RequestContext<'_>) -> bool {
-    let required = command.required_features(context.members.database.is_corosync());
-    context.ring.common_features().contains(required)
 }

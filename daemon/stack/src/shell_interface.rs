@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use confdb::replica::Rejection;
 use confdb::replica::{Edition, Ticket};
 use totem::links::RelayPeers;
 use totem::{ConfigError, Features, Instant, Lane, NodeId, NodeSet, Release};
@@ -182,7 +183,6 @@ impl Stack {
         fetched: Result<(String, Vec<u8>), String>,
     ) {
         if !self.members.has_left() {
-            self.members.database.set_common(self.ring.common_features());
             self.members.database.fetched(request, fetched, &mut self.outbox);
             self.settle(now);
         }
@@ -213,7 +213,6 @@ impl Stack {
     ) {
         if !self.members.has_left() {
             let result = self.acceptable(result);
-            self.members.database.set_common(self.ring.common_features());
             self.members.staged(ticket, result, &mut self.outbox);
             self.settle(now);
         }
@@ -223,11 +222,11 @@ impl Stack {
     fn acceptable(
         &self,
         result: Result<Box<Reconfiguration>, String>,
-    ) -> Result<Box<Reconfiguration>, String> {
-        result.and_then(|new| match self.ring.accepts(new.tuning) {
-            Ok(()) => Ok(new),
-            Err(why) => Err(format!("totem: {why}")),
-        })
+    ) -> Result<Box<Reconfiguration>, Rejection> {
+        let new = result.map_err(Rejection::Unusable)?;
+        let tuned = self.ring.accepts(new.tuning);
+        tuned.map_err(|why| Rejection::Unusable(format!("totem: {why}")))?;
+        Ok(new)
     }
 
     /// Result of `FileJob::Activate`: the text in use is now the configuration file of this node,

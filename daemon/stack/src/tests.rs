@@ -57,8 +57,6 @@ struct World {
     next: File,
     /// Node that cannot use another text.
     refuser: Option<NodeId>,
-    /// Node that runs release 0.1.0.
-    old: Option<NodeId>,
 }
 
 impl World {
@@ -75,7 +73,6 @@ impl World {
             file: 6,
             next: THREE,
             refuser: None,
-            old: None,
         }
     }
 
@@ -103,8 +100,6 @@ impl World {
             let stack = self.stacks.get_mut(&me).expect("started");
             match stack.poll() {
                 Effect::Send { to, packet } => {
-                    let is_old = self.old == Some(me);
-                    let packet = if is_old { links::as_the_first_release(packet) } else { packet };
                     let others = self.stacks.keys().copied().filter(|&other| other != me);
                     for to in others.filter(|&other| to.node().is_none_or(|node| node == other)) {
                         let input = Input::Packet { from: me, bytes: packet.clone() };

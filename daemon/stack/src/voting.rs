@@ -7,7 +7,6 @@
 
 mod device;
 mod handover;
-mod releases;
 mod restart;
 
 use std::collections::BTreeMap;
@@ -16,7 +15,6 @@ use quorum::{Departure, DeviceRefused, Message, Output, Quorum, State, Votes, lo
 use totem::{Instant, Lane, NodeId, NodeSet, RingId};
 
 use self::handover::Confirmations;
-use self::releases::OlderNodes;
 use super::command::{NodeEntry, RequestId, SessionId, VoteCommand};
 use super::effect::{Node, NodeState, Notice, Refusal, Reply, Report};
 use super::nodes::Departed;
@@ -43,7 +41,6 @@ pub(crate) struct Voting {
     ring: Option<RingId>,
     /// The ring has lost a node, a member of the cluster or not, and no exchange has followed yet.
     has_shrunk: bool,
-    older: OlderNodes,
     /// `None` until the states of the ring are exchanged.
     confirmations: Option<Confirmations>,
 }
@@ -84,7 +81,6 @@ impl Voting {
             muted: false,
             ring: None,
             has_shrunk: false,
-            older: OlderNodes::default(),
             confirmations: None,
         }
     }
@@ -117,37 +113,37 @@ impl Voting {
         found
     }
 
-    /// Starts a new ring. Changes that need a feature apply only to members of the previous ring,
-    /// so they are refused.
+    /// Starts a new ring.
     pub(crate) fn on_ring(&mut self, ring: RingId, outbox: &mut Outbox) {
         self.ring = Some(ring);
         self.confirmations = None;
-        for request in self.pending.give_up_if(needs_feature) {
-            outbox.reply(request, Reply::Refused(Refusal::TryAgain));
-        }
         self.quorum.end_deferral();
         self.publish(outbox);
     }
 
-    /// Pieces of the state for the exchange on a new ring, for rules that older releases lack.
+    /// Pieces of the state for the exchange on a new ring. The first one is empty. A peer that
+    /// misses either piece counts by other rules.
     pub(crate) fn release_state(&self) -> Vec<Vec<u8>> {
         let rules = self.quorum.rules();
         let lowers = rules.last_man_standing.is_some() || rules.allow_downscale;
         if self.quorum.config().is_corosync() || rules.tie_breaker.is_some() || lowers {
-            vec![self.older.encode(), handover::SUPPORT.to_vec()]
+            vec![Vec::new(), handover::SUPPORT.to_vec()]
         } else {
             Vec::new()
         }
     }
 
-    /// Selects the rules that all nodes support. Call this before the votes of a ring are counted.
+    /// Finds out whether all nodes send confirmations. Call this before a ring's votes are counted.
     pub(crate) fn select_rules(&mut self, states: &States) {
         self.has_shrunk = false;
-        let config = self.quorum.config();
-        let is_supported = self.older.merge(states, |node| config.has(node));
-        self.quorum.set_corosync_rules_supported(is_supported);
         self.confirmations =
             self.ring.map(|ring| Confirmations::begin(&mut self.quorum, ring, states));
+    }
+
+    /// Sets the running nodes that the ring refuses.
+    pub(crate) fn set_refused_nodes(&mut self, nodes: NodeSet, outbox: &mut Outbox) {
+        self.quorum.set_refused_nodes(nodes);
+        self.publish(outbox);
     }
 
     /// Holds back all outputs until [`Voting::unmute`], which publishes them together.
@@ -493,13 +489,8 @@ impl Voting {
                 let body = change.encode();
                 let mut message = ServiceId::Voting.message(body.len());
                 message.extend(body);
-                match self.ring.filter(|_| needs_feature(&change)) {
-                    // A node that joins later may not support this message.
-                    Some(ring) => outbox.send_on_ring(ring, message),
-                    // Sent behind the synchronization barrier, so that a joining node does not miss
-                    // it.
-                    None => outbox.multicast(Lane::Data, message),
-                }
+                // Sent behind the synchronization barrier, so that a joining node does not miss it.
+                outbox.multicast(Lane::Data, message);
             }
             Output::VerdictChanged(verdict) => {
                 if verdict.quorate != self.quorate {
@@ -514,11 +505,6 @@ impl Voting {
             Output::DeviceLost => outbox.report(Report::DeviceLost),
         }
     }
-}
-
-const fn needs_feature(message: &Message) -> bool {
-    matches!(message, Message::ForcedExpected(_) | Message::ForcedVotes { .. })
-        || matches!(message, Message::SetVotes { votes: Votes::ZERO, .. })
 }
 
 fn is_disallowed(node: &Node) -> bool {

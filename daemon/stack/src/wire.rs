@@ -40,7 +40,7 @@ pub(crate) enum ServiceId {
     Groups,
     /// Ports, messages to them, and barriers.
     Ports,
-    /// Link status reports. Since release 0.2.0, and only if all members support
+    /// Link status reports. Sent once all members have announced
     /// [`Features::LINKS`](totem::Features::LINKS).
     Links,
 }

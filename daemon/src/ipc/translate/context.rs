@@ -6,11 +6,24 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use totem::paths::PathStatus;
-use totem::{NodeId, Release};
+use totem::{Instant, NodeId, Release};
 
 use super::Origin;
-use super::history::LinkEvent;
 use crate::net::Row;
+
+/// One of several links to a node has failed or works again.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct LinkEvent {
+    pub at: Instant,
+    /// Link number.
+    pub link: usize,
+    /// The other node.
+    pub node: NodeId,
+    /// Whether the link works.
+    pub up: bool,
+    /// The member that relays the packets, if no link reaches the node.
+    pub via: Option<NodeId>,
+}
 
 /// Data for replies that the stack does not have.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]

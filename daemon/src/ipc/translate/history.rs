@@ -1,25 +1,11 @@
 //! Converts membership events and their history to the client protocol.
 
 use client::proto::{self, reply};
-use totem::{Instant, NodeId};
+use totem::NodeId;
 
-use super::context::ReplyContext;
+use super::context::{LinkEvent, ReplyContext};
 use super::{departure, ids, narrow, unix_seconds};
 use crate::stack::effect::MembershipEvent;
-
-/// One of several links to a node has failed or works again.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct LinkEvent {
-    pub at: Instant,
-    /// Link number.
-    pub link: usize,
-    /// The other node.
-    pub node: NodeId,
-    /// Whether the link works.
-    pub up: bool,
-    /// The member that relays the packets, if no link reaches the node.
-    pub via: Option<NodeId>,
-}
 
 /// Notice for clients that subscribe to membership changes.
 pub(super) fn membership(event: &MembershipEvent) -> proto::Membership {

@@ -139,7 +139,7 @@ fn the_status_reply_contains_fields_of_the_stack_and_the_shell() {
             offline: false,
             network: NetworkStatus {
                 paths: vec![path],
-                releases: [(NodeId::new(2).unwrap(), Release::FIRST)].into(),
+                releases: [(NodeId::new(2).unwrap(), Release::MIN_SUPPORTED)].into(),
                 ..NetworkStatus::default()
             },
         },
@@ -165,7 +165,7 @@ fn the_status_reply_contains_fields_of_the_stack_and_the_shell() {
     assert_eq!(told.quorum.as_ref().unwrap().why, verdict().why.to_string());
     assert_eq!(told.me.as_ref().unwrap().joined, Some(1_795_171_190));
     assert_eq!(told.me.as_ref().unwrap().departure, None);
-    assert_eq!(told.releases, [proto::Release { node: 2, release: "0.1.0".to_owned() }]);
+    assert_eq!(told.releases, [proto::Release { node: 2, release: "0.5.0".to_owned() }]);
     for (name, value) in [("rings", 3), ("rotation_nanos", 150_000), ("foreign_packets", 9)] {
         let counter = told.counters.iter().find(|counter| counter.name == name).unwrap();
         assert!(counter.value == value && !counter.meaning.is_empty(), "{counter:?}");

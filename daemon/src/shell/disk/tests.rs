@@ -125,7 +125,7 @@ fn a_directory_that_cannot_be_created_is_named() {
 #[tokio::test]
 async fn the_highest_ring_sequence_remains_stored() {
     let scratch = Scratch::new("newest");
-    let mut disk = Disk::new(scratch.store());
+    let mut disk = Disk::new(Some(scratch.store()));
     for seq in [4, 12, 8] {
         disk.store(RingSeq::new(seq));
     }
@@ -139,7 +139,7 @@ async fn a_failed_write_is_retried_until_it_succeeds() {
     let scratch = Scratch::new("refused");
     let in_the_way = scratch.0.join("lib");
     fs::write(&in_the_way, b"").expect("writable");
-    let mut disk = Disk::new(scratch.store());
+    let mut disk = Disk::new(Some(scratch.store()));
     disk.store(RingSeq::new(4));
     let soon = tokio::time::timeout(Duration::from_millis(300), disk.stored()).await;
     assert!(soon.is_err(), "{soon:?}");

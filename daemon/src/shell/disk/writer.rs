@@ -28,7 +28,7 @@ type Written = (RingSeq, Result<(), DiskError>);
 
 /// Handle for the writer thread, and health of the disk.
 #[derive(Debug)]
-pub struct Disk {
+pub(crate) struct Disk {
     /// `None` if the node stores nothing.
     store: Option<Store>,
     place: String,
@@ -53,14 +53,10 @@ struct Trouble {
 
 impl Disk {
     /// Starts the writer thread. Must be called inside a tokio runtime.
-    #[must_use]
-    pub fn new(store: Store) -> Self {
-        Self::optional(Some(store))
-    }
-
+    ///
     /// Without a store, every write succeeds and is forgotten. Such a node takes its numbers from
     /// the wall clock at each start.
-    pub(in crate::shell) fn optional(store: Option<Store>) -> Self {
+    pub(in crate::shell) fn new(store: Option<Store>) -> Self {
         let (jobs, queue) = channel();
         let (done, results) = mpsc::channel(RESULT_QUEUE);
         let place = store.as_ref().map(|it| it.dir.display().to_string()).unwrap_or_default();
@@ -82,7 +78,7 @@ impl Disk {
     }
 
     /// Requests that a sequence is written. It replaces lower ones that are still queued.
-    pub fn store(&mut self, seq: RingSeq) {
+    pub(crate) fn store(&mut self, seq: RingSeq) {
         self.wanted = self.wanted.max(seq);
         self.watch.get_or_insert_with(|| (interval(HANG_TIMEOUT), 0));
         // Fails only if the thread could not be started, which has been logged.
@@ -90,7 +86,7 @@ impl Disk {
     }
 
     /// Stores a boot epoch in the background. If the write fails, peers report the epoch again.
-    pub fn store_boot(&self, boot: u64) {
+    pub(crate) fn store_boot(&self, boot: u64) {
         let Some(store) = self.store.clone() else { return };
         tokio::task::spawn_blocking(move || {
             if let Err(why) = store.store_boot(boot) {
@@ -100,7 +96,7 @@ impl Disk {
     }
 
     /// Waits for the next successful write and returns its sequence. Cancel safe.
-    pub async fn stored(&mut self) -> RingSeq {
+    pub(crate) async fn stored(&mut self) -> RingSeq {
         loop {
             tokio::select! {
                 written = self.results.recv() => match written {
@@ -123,7 +119,7 @@ impl Disk {
 
     /// The current problem of the disk, for status queries.
     #[must_use]
-    pub fn trouble(&self) -> Option<&str> {
+    pub(crate) fn trouble(&self) -> Option<&str> {
         self.trouble.as_ref().map(|trouble| trouble.text.as_str())
     }
 

@@ -8,8 +8,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::time::{Duration, Instant};
 
+use super::PROGRAM;
 use super::file::LogFile;
-use super::writer::PROGRAM;
 use crate::shell::clock;
 
 /// Capacity of the queue to one file, lines.

@@ -9,7 +9,7 @@ use rustix::io::Errno;
 use socket2::{Domain, SockAddr, Socket, Type};
 use tracing::Level;
 
-use super::writer::PROGRAM;
+use super::PROGRAM;
 
 /// Maximum length of a message, bytes. Receivers accept this size without truncation (RFC 5426,
 /// section 3.2, and common practice).

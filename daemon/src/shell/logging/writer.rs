@@ -19,10 +19,7 @@ use tracing::level_filters::LevelFilter;
 use super::file_writer::FileWriter;
 use super::syslog::{Syslog, severity};
 use super::terminal::{Terminal, is_journal};
-use super::{LogCommand, Plan, QueuedLine, Shared, priority};
-
-/// Program name in log lines.
-pub(super) const PROGRAM: &str = "clusterd";
+use super::{LogCommand, PROGRAM, Plan, QueuedLine, Shared, priority};
 
 /// Interval for checking log files that are being written.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);

@@ -17,7 +17,7 @@ use confdb::replica::version::{has_revision, number, rank, shown};
 use tracing::{info, warn};
 
 use super::files::ConfigFile;
-use super::{Done, Text, Worker, limited, revision};
+use super::{Done, ReloadError, Text, Worker, limited, revision};
 use crate::settings::{KeySource, Settings};
 use crate::shell::disk::DiskError;
 use crate::stack::command::RequestId;
@@ -166,7 +166,7 @@ impl Worker {
     /// Stores the version in use as that of the file, if the file has its text.
     pub(super) async fn share(&self) {
         let (Some(file), (version, text)) = (self.own_file(), self.newest.clone()) else { return };
-        let record = move || file.record(version, &text).map_err(|why| why.to_string());
+        let record = move || Ok(file.record(version, &text)?);
         if let Err(why) = limited("write", record).await {
             warn!(target: "confdb", "cannot store the version of corosync.conf: {why}");
         }
@@ -174,7 +174,7 @@ impl Worker {
 
     /// Reads the other inputs of a reload, which may change while the file `own` does not: the key,
     /// the files in `uidgid.d`, and the ids of the users. Returns `own`, and applies nothing.
-    pub(super) async fn read_local_inputs(&self, own: Vec<u8>) -> Result<Vec<u8>, String> {
+    pub(super) async fn read_local_inputs(&self, own: Vec<u8>) -> Result<Vec<u8>, ReloadError> {
         let Some(file) = self.own_file() else { return Ok(own) };
         self.share().await;
         let (version, text) = self.newest.clone();
@@ -219,13 +219,16 @@ impl Worker {
 
     /// The text in use with these keys.
     fn text_with(&self, keys: &BTreeMap<String, String>) -> Arc<[u8]> {
-        let text = decoded(&self.newest.1).unwrap_or_default();
-        let end = if text.contains('\n') { "\n" } else { "\r" };
+        // Only UTF-16 is converted. Comments in another encoding keep their bytes.
+        let text = &self.newest.1;
+        let wide = decoded(text).filter(|_| text.contains(&0));
+        let text = wide.map_or_else(|| text.to_vec(), String::into_bytes);
+        let end = if text.contains(&b'\n') { "\n" } else { "\r" };
         // Sections with one name are merged, and the last value of a key counts.
         let sections = keys.iter().filter_map(|(key, value)| {
             let (section, name) = key.split_once('.')?;
             Some(format!("{end}{section} {{{end}{name}: {value}{end}}}"))
         });
-        std::iter::once(text).chain(sections).collect::<String>().into_bytes().into()
+        text.into_iter().chain(sections.flat_map(String::into_bytes)).collect()
     }
 }

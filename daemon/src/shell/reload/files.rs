@@ -110,13 +110,12 @@ impl ConfigFile {
     }
 
     /// Reads the text in use.
-    pub(in crate::shell) fn read(&self) -> Result<Vec<u8>, String> {
-        let path = self.path.display();
-        let text = bounded(&self.path)
-            .map_err(|why| format!("cannot read the configuration {path}: {why}"))?;
+    pub(in crate::shell) fn read(&self) -> Result<Vec<u8>, ReadError> {
+        let path = || self.path.clone();
+        let text = bounded(&self.path).map_err(|source| ReadError::Io { path: path(), source })?;
         let text = complete(&self.path, text)?;
         if text.len() > MAX_TEXT_LEN {
-            return Err(format!("{path} is larger than {MAX_TEXT_LEN} bytes"));
+            return Err(ReadError::TooLarge(path()));
         }
         Ok(text)
     }
@@ -353,18 +352,32 @@ enum Kind {
     Old(u64),
 }
 
+/// Why the file in use cannot be read.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ReadError {
+    #[error("cannot read the configuration {}: {source}", path.display())]
+    Io { path: PathBuf, source: io::Error },
+    #[error("{} is larger than {MAX_TEXT_LEN} bytes", .0.display())]
+    TooLarge(PathBuf),
+    /// The file that contains the element `files` cannot be read.
+    #[error("{}", own_file::unreadable(name, why))]
+    IncludedIo { name: String, why: io::Error },
+    /// That file is invalid.
+    #[error("{}", .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n"))]
+    Included(Vec<confdb::Problem>),
+}
+
 fn bounded(path: &Path) -> io::Result<Vec<u8>> {
     text::read_file(path, MAX_TEXT_LEN)
 }
 
 /// Inserts the element `files` into a `cluster.conf` that names another file for it.
-pub(in crate::shell) fn complete(path: &Path, text: Vec<u8>) -> Result<Vec<u8>, String> {
+pub(in crate::shell) fn complete(path: &Path, text: Vec<u8>) -> Result<Vec<u8>, ReadError> {
     let Some(name) = own_file::reference(&text) else { return Ok(text) };
     let path = path.canonicalize().as_deref().unwrap_or(path).with_file_name(name);
     let source = path.display().to_string();
-    let part = bounded(&path).map_err(|why| own_file::unreadable(&source, &why))?;
-    own_file::include(&text, &source, &part)
-        .map_err(|problems| problems.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n"))
+    let part = bounded(&path).map_err(|why| ReadError::IncludedIo { name: source.clone(), why })?;
+    own_file::include(&text, &source, &part).map_err(ReadError::Included)
 }
 
 fn fail(what: &'static str, path: &Path) -> impl FnOnce(io::Error) -> DiskError + use<> {

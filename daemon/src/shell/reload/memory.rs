@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use tokio::sync::{mpsc, watch};
 
-use super::{Done, JOBS, Job, Reload, limited};
+use super::{Done, JOBS, Job, Reload, ReloadError, limited};
 use crate::configuration::SOURCE;
 use crate::names::Known;
 use crate::settings::Settings;
@@ -62,11 +62,10 @@ struct Checker {
 
 impl Checker {
     /// Evaluates a text for this node, with the key that the program has passed.
-    async fn check(self: &Arc<Self>, text: Arc<[u8]>) -> Result<Box<Evaluation>, String> {
+    async fn check(self: &Arc<Self>, text: Arc<[u8]>) -> Result<Box<Evaluation>, ReloadError> {
         let (this, known) = (Arc::clone(self), self.names.borrow().clone());
         let check = move || {
-            let new = this.voter.evaluate(&text, Some((this.running.me, &known)));
-            let new = new.map_err(|why| why.to_string())?;
+            let new = this.voter.evaluate(&text, Some((this.running.me, &known)))?;
             fits(&this.running, &new.settings)?;
             Ok(Box::new(new))
         };

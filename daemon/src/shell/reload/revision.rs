@@ -82,7 +82,7 @@ pub(super) fn store(
 /// The stored version, if this is the last text that this node shared with a cluster.
 pub(super) fn of_shared(lib_dir: &Path, text: &[u8]) -> Option<u64> {
     let (last, _) = last(lib_dir)?;
-    // Release 0.3.0 has stored no base.
+    // A stored revision may have no base.
     let base = base(lib_dir).unwrap_or(last.digest);
     [common_digest(text), Digest::of(text)].contains(&base).then_some(last.version)
 }
@@ -104,21 +104,17 @@ fn last(lib_dir: &Path) -> Option<(Edition, u32)> {
     let mut words = text.split_whitespace();
     let version = parse(words.next()?).filter(|version| has_revision(*version))?;
     let edition = Edition { version, digest: unhex(words.next()?)? };
-    // Releases before 0.5.0 neither write nor read the third word.
+    // The third word may be missing in a stored file.
     let written = words.next().and_then(|word| word.parse().ok());
     Some((edition, written.unwrap_or_else(|| highest(version))))
 }
 
 fn hex(digest: Digest) -> String {
-    digest.bytes().iter().map(|byte| format!("{byte:02x}")).collect()
+    const_hex::encode(digest.bytes())
 }
 
 fn unhex(text: &str) -> Option<Digest> {
-    let mut bytes = [0; 32];
-    for (at, byte) in bytes.iter_mut().enumerate() {
-        *byte = u8::from_str_radix(text.get(2 * at..2 * at + 2)?, 16).ok()?;
-    }
-    Some(Digest::from_bytes(bytes))
+    const_hex::decode_to_array(text).ok().map(Digest::from_bytes)
 }
 
 fn fail(path: &Path) -> impl FnOnce(io::Error) -> DiskError {

@@ -67,6 +67,7 @@ fn text(reporter: &Reporter, report: &Report) -> Option<String> {
         | Report::AwaitsDevice(_)
         | Report::DeviceSilent(_)
         | Report::DeviceLost
+        | Report::OldRelease { .. }
         | Report::Silence(PauseEvent::Waiting { .. } | PauseEvent::Resumed { .. })
         | Report::Malformed { .. } => return None,
     })
@@ -105,7 +106,7 @@ fn change_of_voters(event: &Event) -> String {
         Event::CatchUpFailed { reason, .. } => format!(
             "cannot use the voters and settings of the cluster, which may have removed or never \
              added this node: {}",
-            reason.replace('\n', "; ")
+            reason.to_string().replace('\n', "; ")
         ),
     }
 }

@@ -29,9 +29,8 @@ pub(super) fn text(
         }
         IdentityProblem::Behind => format!(
             "{} at {at} sends packets older than those already received from it: its host was \
-             reset to a snapshot, or its clock was ahead; asked it to start over, which releases \
-             before 0.2.0 do not understand: restart clusterd there, and if that does not help, on \
-             all others",
+             reset to a snapshot, or its clock was ahead; asked it to start over. If this \
+             continues, restart clusterd there, and if that does not help, on all others",
             reporter.name(node)
         ),
     }

@@ -100,7 +100,7 @@ fn by_link(
     let there = there.map_or_else(|| "its address".to_owned(), |there| there.to_string());
     let text = format!(
         "link {link} to {name} failed ({here} to {there}), messages use the others: check \
-         cables, switches and firewalls there; a node before release 0.2.0 has link 0 only"
+         cables, switches and firewalls there"
     );
     (Level::WARN, text)
 }

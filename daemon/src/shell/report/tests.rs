@@ -181,7 +181,7 @@ fn applied_and_refused_versions_are_logged() {
     let lines = reporter().lines(&Report::Version { me: node(1), event });
     assert!(text(&lines).contains("Now got config information version 6, continuing"));
     assert!(text(&lines).contains("config version 5 -> 6, by node 2 (iscsi2)"));
-    let why = Outcome::Refused { node: 2, reason: "a\nb".to_owned() };
+    let why = Outcome::Refused { node: 2, reason: confdb::replica::Rejection::decode("a\nb") };
     let event = Event::Aborted { version: 6, by: 1, why };
     let lines = reporter().lines(&Report::Version { me: node(1), event });
     assert_eq!(lines.len(), 1);
@@ -292,7 +292,10 @@ fn reasons_for_waiting_are_listed_until_they_are_resolved() {
     let other = Event::VersionMismatch { node: 2, status, held: 6, wanted: 5 };
     reporter.lines(&Report::Version { me, event: other });
     assert_eq!(reporter.waits(), Vec::<String>::new(), "waits of other nodes are not listed");
-    let event = Event::CatchUpFailed { version: 6, reason: "no such key file".to_owned() };
+    let event = Event::CatchUpFailed {
+        version: 6,
+        reason: confdb::replica::Rejection::decode("no such key file"),
+    };
     reporter.lines(&Report::Version { me, event });
     let [apart] = &reporter.waits()[..] else { panic!("one reason") };
     assert!(

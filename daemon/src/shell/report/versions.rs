@@ -33,7 +33,11 @@ pub(super) fn lines(reporter: &Reporter, me: NodeId, event: &Event) -> Vec<Line>
             let by = name(*by);
             let why = match why {
                 Outcome::Refused { node, reason } => {
-                    format!("refused by {}: {}", name(*node), reason.replace('\n', "; "))
+                    format!(
+                        "refused by {}: {}",
+                        name(*node),
+                        reason.to_string().replace('\n', "; ")
+                    )
                 }
                 Outcome::Interrupted => {
                     "a node joined or left before all had accepted it".to_owned()
@@ -60,7 +64,7 @@ pub(super) fn lines(reporter: &Reporter, me: NodeId, event: &Event) -> Vec<Line>
             "Can't get updated config version {}: {}. Activity suspended on this node until that \
              is put right; cluster check names the remedy",
             shown(*version),
-            reason.replace('\n', "; ")
+            reason.to_string().replace('\n', "; ")
         ))],
     }
 }

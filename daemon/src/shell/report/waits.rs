@@ -45,6 +45,7 @@ impl Waits {
             | Report::Differs { .. }
             | Report::VotesSet { .. }
             | Report::DeviceLost
+            | Report::OldRelease { .. }
             | Report::Silence(PauseEvent::Paused { .. })
             | Report::NotReloaded { .. }
             | Report::Malformed { .. } => {}

@@ -1,8 +1,6 @@
 //! Runs the shell inside another program, on the runtime of that program. It installs no signal
 //! handler and no subscriber, reads no environment variable, and needs no file. A process can have
 //! several such nodes.
-//!
-//! The public items are those of release 0.4. The crate `clusterd` uses `internal::embedded`.
 
 use std::io;
 use std::net::SocketAddr;
@@ -10,8 +8,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use confdb::Configuration;
 use confdb::cluster::local::LocalError;
+use confdb::{Cluster, Reading, TreeError};
 use tokio::net::UnixStream;
 use tokio::sync::{mpsc, oneshot, watch};
 use totem::RingSeq;
@@ -23,7 +21,7 @@ use super::evaluate::Evaluation;
 use super::persistent_state::{PersistentState, recall};
 use super::voter::Voter;
 use super::{Lock, Prepared, StartError, announce, open};
-use crate::configuration::SOURCE;
+use crate::configuration::{Configuration, InUse, SOURCE};
 use crate::ipc::credentials::Policy;
 use crate::ipc::listener::ListeningSocket;
 use crate::ipc::translate::context::ReplyContext;
@@ -34,12 +32,11 @@ use crate::net::identity;
 use crate::options::{Before, Loader, Measure, Options};
 use crate::settings::{KeySource, Settings};
 use crate::shell::disk::{Store, make_dir};
-use crate::shell::former_links::FormerLinks;
 use crate::shell::ready::Readiness;
 use crate::shell::reload::Reload;
 use crate::shell::signals::Signals;
 use crate::shell::{Shell, clock};
-use crate::stack::StoredConfiguration;
+use crate::stack::{Arbiter, StoredConfiguration};
 
 /// Interval between lookups of the node's own name, while it does not resolve.
 const LOOKUP_INTERVAL: Duration = Duration::from_secs(1);
@@ -50,11 +47,12 @@ const BACKLOG: usize = 64;
 /// Everything that the daemon reads from its command line and its files.
 #[derive(Clone, Debug)]
 pub struct Setup {
-    /// The configuration, in the format of `cluster.conf`.
-    pub text: Arc<[u8]>,
-    /// Name of this node in the configuration.
+    pub configuration: Configuration,
+    /// The entry of this node in the list of voters.
     pub name: String,
     pub key: KeySource,
+    /// Local address for data, with a port of at least 2.
+    pub bind: Option<SocketAddr>,
     /// Directory for the ring sequence and the boot epoch. Without it they come from the clock.
     pub state_dir: Option<PathBuf>,
     /// Directory for a socket that the tools can connect to.
@@ -66,6 +64,7 @@ pub struct Setup {
 pub struct Handle {
     connections: mpsc::Sender<UnixStream>,
     candidate: watch::Sender<Arc<[u8]>>,
+    in_use: watch::Receiver<InUse>,
 }
 
 /// The shell's side of an embedded node.
@@ -86,22 +85,18 @@ pub async fn start(
     setup: Setup,
     stop: oneshot::Receiver<()>,
 ) -> Result<(Shell, Handle), StartError> {
-    let loaded = confdb::load::configuration(SOURCE, &setup.text);
-    start_loaded(setup, loaded.map_err(StartError::Configuration)?, None, stop).await
-}
-
-/// Like [`start`], without parsing the text. The port of `bind` is at least 2.
-pub(crate) async fn start_loaded(
-    setup: Setup,
-    loaded: Configuration,
-    bind: Option<SocketAddr>,
-    stop: oneshot::Receiver<()>,
-) -> Result<(Shell, Handle), StartError> {
-    let voter = Voter { options: options(&setup), key: setup.key.clone(), bind };
+    let invalid = |why: TreeError| StartError::Unconfigured(why.to_string());
+    let tree = setup.configuration.tree().map_err(invalid)?;
+    let Reading { cluster, warnings } = Cluster::read(&tree).map_err(StartError::Configuration)?;
+    let loaded = confdb::Configuration { tree, cluster, warnings };
+    let text: Arc<[u8]> = setup.configuration.text().map_err(invalid)?.into_bytes().into();
+    let voter = Voter { options: options(&setup), key: setup.key.clone(), bind: setup.bind };
     let mut attempts = 0_u32;
     let prepared = loop {
         let (setup, loaded, voter) = (setup.clone(), loaded.clone(), voter.clone());
-        let prepared = tokio::task::spawn_blocking(move || prepare(&setup, loaded, &voter)).await;
+        let text = Arc::clone(&text);
+        let job = move || prepare(&setup, text, loaded, &voter);
+        let prepared = tokio::task::spawn_blocking(job).await;
         match prepared.map_err(|why| StartError::System("start", why.to_string()))? {
             Err(StartError::Local(LocalError::Unresolved(name))) => {
                 attempts += 1;
@@ -115,10 +110,18 @@ pub(crate) async fn start_loaded(
     };
     let options = voter.options.clone();
     let (connect, connections) = mpsc::channel(BACKLOG);
-    let (propose, candidate) = watch::channel(setup.text);
+    let (propose, candidate) = watch::channel(text);
     let program = Some(Program { voter, connections, candidate, stop });
-    let shell = open(&options, Prepared { program, ..prepared })?(Readiness::silent());
-    Ok((shell, Handle { connections: connect, candidate: propose }))
+    let mut shell = open(&options, Prepared { program, ..prepared })?(Readiness::silent());
+    let (activated, in_use) = watch::channel(InUse::Embedded(setup.configuration));
+    shell.activated = Some(activated);
+    Ok((shell, Handle { connections: connect, candidate: propose, in_use }))
+}
+
+/// Makes an embedded node use the latest arbiter of its program on each new ring.
+pub fn follow_arbiter(shell: &mut Shell, mut arbiter: watch::Receiver<Option<Arbiter>>) {
+    arbiter.mark_changed();
+    shell.arbiter = Some(arbiter);
 }
 
 impl Handle {
@@ -132,9 +135,20 @@ impl Handle {
         Ok(ours)
     }
 
-    /// Sets the text that the next reload request proposes to the cluster.
-    pub fn set_candidate(&self, text: Arc<[u8]>) {
-        self.candidate.send_replace(text);
+    /// Sets the version that the next reload request proposes to the cluster.
+    ///
+    /// # Errors
+    /// As [`Configuration::text`].
+    pub fn set_candidate(&self, configuration: &Configuration) -> Result<(), TreeError> {
+        self.candidate.send_replace(configuration.text()?.into_bytes().into());
+        Ok(())
+    }
+
+    /// Subscribes to the configuration in use. The value changes before a client receives any
+    /// message or reply that follows the switch. The channel ends with the shell.
+    #[must_use]
+    pub fn in_use(&self) -> watch::Receiver<InUse> {
+        self.in_use.clone()
     }
 }
 
@@ -158,7 +172,12 @@ impl Program {
 }
 
 /// Does the blocking part of the start: name lookups and files.
-fn prepare(setup: &Setup, loaded: Configuration, voter: &Voter) -> Result<Prepared, StartError> {
+fn prepare(
+    setup: &Setup,
+    text: Arc<[u8]>,
+    loaded: confdb::Configuration,
+    voter: &Voter,
+) -> Result<Prepared, StartError> {
     let evaluation = voter.evaluate_loaded(loaded, None)?;
     let Evaluation { settings, addresses, further, keys, names, .. } = evaluation;
     let (mut lock, mut listening) = (None, None);
@@ -179,12 +198,11 @@ fn prepare(setup: &Setup, loaded: Configuration, voter: &Voter) -> Result<Prepar
     troubles.iter().for_each(|trouble| warn!(target: "TOTEM", "{trouble}"));
     announce(&settings);
     let mark = keys.mark(settings.cluster.id.into(), settings.cluster.config_version);
-    let held = StoredConfiguration { text: Arc::clone(&setup.text), mark, ..Default::default() };
+    let held = StoredConfiguration { text, mark, ..Default::default() };
     Ok(Prepared {
         settings,
         addresses,
         further,
-        former: (FormerLinks::default(), Vec::new()),
         keys,
         boot,
         last,

@@ -15,7 +15,7 @@ use confdb::{Configuration, Problem, Severity};
 use totem::NodeId;
 use totem::seal::Keyring;
 
-use super::keys::Keys;
+use super::keys::{Keys, UnusableKey};
 use super::{LOG_FILE, StartError, files, names, origins, users};
 use crate::ipc::translate::Origin;
 use crate::names::{Answers, Known};
@@ -41,7 +41,7 @@ const FIXED: [&str; 5] = [
 
 /// Result of the evaluation of a configuration text for this host.
 #[derive(Debug)]
-pub struct Evaluation {
+pub(crate) struct Evaluation {
     pub settings: Settings,
     /// Addresses of the nodes.
     pub(super) addresses: Addresses,
@@ -57,8 +57,6 @@ pub struct Evaluation {
     pub(super) start: Vec<Origin>,
     /// Addresses of the names in the configuration.
     pub(in crate::shell) names: Answers,
-    /// The same before `ip_version` has selected among those of new names.
-    pub(in crate::shell) all_addresses: Answers,
     /// Only for a `corosync.conf`, whose changes are postponed if they need a restart.
     pub(in crate::shell) details: Option<Details>,
     /// Postponed changes, one line each.
@@ -97,7 +95,6 @@ pub(in crate::shell) fn understand_with_key(
     }
     let details = Details::of(tree, cluster);
     let mut resolved = names::resolve(cluster, known);
-    let all_addresses = resolved.clone();
     if let Some(details) = &details {
         names::select_family(&mut resolved, details.ip_version, known);
     }
@@ -109,7 +106,7 @@ pub(in crate::shell) fn understand_with_key(
     let moves =
         details.is_some() && running.is_none() && presence(me.address) == AddressState::Usable;
     me.address = known.filter(|_| !moves).and_then(Known::own).unwrap_or(me.address);
-    Ok(Evaluation { all_addresses, ..for_node(options, configuration, &me, resolved, key)? })
+    for_node(options, configuration, &me, resolved, key)
 }
 
 /// Evaluates a configuration for a node whose entry and address are known.
@@ -136,7 +133,6 @@ pub(super) fn for_node(
     let further = further(&mut settings, numbers);
     let keys = Keys::read(&settings.key, settings.next_key.as_deref())?;
     let (local, start) = (origins::local(&tree), origins::start(options, &settings.name));
-    let (all_addresses, names) = (resolved.clone(), resolved);
     Ok(Evaluation {
         settings,
         addresses,
@@ -145,8 +141,7 @@ pub(super) fn for_node(
         warnings,
         local,
         start,
-        names,
-        all_addresses,
+        names: resolved,
         details,
         postponed: Vec::new(),
         has_newer_file: false,
@@ -208,10 +203,10 @@ impl Evaluation {
     ///
     /// # Errors
     /// The node cannot use the keys, and the change may not be postponed.
-    pub(in crate::shell) fn fit_keys(&mut self, held: &Keyring) -> Result<(), String> {
+    pub(in crate::shell) fn fit_keys(&mut self, held: &Keyring) -> Result<(), UnusableKey> {
         match self.keys.fits(held) {
             Err(why) if self.details.is_some() => {
-                self.postponed.push(why);
+                self.postponed.push(why.to_string());
                 self.keys = self.keys.held(held);
                 Ok(())
             }
@@ -220,11 +215,16 @@ impl Evaluation {
     }
 }
 
+/// The changes that a running node cannot make, each with both values.
+#[derive(Debug, thiserror::Error)]
+#[error("{}", .0.join("\n"))]
+pub(crate) struct NeedsRestart(Vec<String>);
+
 /// Refuses changes that a running node cannot make without a restart.
 ///
 /// # Errors
 /// The setting that cannot change, with both values.
-pub(in crate::shell) fn fits(running: &Settings, new: &Settings) -> Result<(), String> {
+pub(in crate::shell) fn fits(running: &Settings, new: &Settings) -> Result<(), NeedsRestart> {
     let differs = |what: &str, from: String, to: String| {
         let text = format!("{what} of this node changes from {from} to {to}: this needs a restart");
         (from != to).then_some(text)
@@ -236,7 +236,7 @@ pub(in crate::shell) fn fits(running: &Settings, new: &Settings) -> Result<(), S
         differs("the network", network(running), network(new)),
     ];
     let texts: Vec<String> = differences.into_iter().flatten().collect();
-    if texts.is_empty() { Ok(()) } else { Err(texts.join("\n")) }
+    if texts.is_empty() { Ok(()) } else { Err(NeedsRestart(texts)) }
 }
 
 fn network(Settings { network, .. }: &Settings) -> String {

@@ -7,7 +7,7 @@
 use std::path::{Path, PathBuf};
 
 use totem::NodeId;
-use totem::seal::{ClusterKey, Keyring, Seal};
+use totem::seal::{ClusterKey, KeyError, Keyring, Seal};
 
 use super::{StartError, files};
 use crate::net::cipher::Quick;
@@ -53,7 +53,8 @@ impl Keys {
         boot: u64,
     ) -> Result<Seal<Quick>, StartError> {
         let mut seal = Seal::with_cipher(self.current.clone(), cluster, me, boot);
-        self.fits(seal.keys()).map_err(|why| StartError::System("seal packets", why))?;
+        self.fits(seal.keys())
+            .map_err(|why| StartError::System("seal packets", why.to_string()))?;
         seal.apply_keys(&self.current, self.next.clone())
             .map_err(|why| StartError::System("seal packets", why.to_string()))?;
         Ok(seal)
@@ -77,13 +78,21 @@ impl Keys {
     ///
     /// # Errors
     /// The key that cannot be used, and the reason.
-    pub(in crate::shell) fn fits(&self, held: &Keyring) -> Result<(), String> {
+    pub(in crate::shell) fn fits(&self, held: &Keyring) -> Result<(), UnusableKey> {
         held.change(&self.current, self.next.as_ref()).map(drop).map_err(|why| {
             let known = self.current == *held.current() || held.next() == Some(&self.current);
             let name = if known { &self.from.1 } else { &self.from.0 };
-            format!("{name}: {why}")
+            UnusableKey { name: name.clone(), why }
         })
     }
+}
+
+/// A running node cannot change to the key with this name.
+#[derive(Debug, thiserror::Error)]
+#[error("{name}: {why}")]
+pub(crate) struct UnusableKey {
+    name: String,
+    why: KeyError,
 }
 
 /// Key files that users other than the owner can read. The daemon warns about them.

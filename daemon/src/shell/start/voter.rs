@@ -63,7 +63,6 @@ impl Voter {
             return Err(StartError::Unconfigured(text.to_owned()));
         };
         let mut resolved = names::resolve(cluster, known);
-        let all_addresses = resolved.clone();
         if let Some(details) = &details {
             names::select_family(&mut resolved, details.ip_version, known);
         }
@@ -83,7 +82,7 @@ impl Voter {
         }
         let new = for_node(&self.options, configuration, &me, resolved, Some(&self.key))?;
         let addresses = new.addresses.with_bind_address(self.bind);
-        Ok(Evaluation { addresses, all_addresses, ..new })
+        Ok(Evaluation { addresses, ..new })
     }
 
     /// Whether an entry is this node. The id is not enough, because a new voter at another address

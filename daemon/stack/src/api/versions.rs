@@ -7,7 +7,6 @@ use core::fmt;
 use std::sync::Arc;
 
 use confdb::diff::Difference;
-use confdb::replica::MAX_TEXT_LEN;
 use confdb::replica::version::{number, shown};
 use confdb::{Problem, Severity};
 
@@ -126,9 +125,7 @@ impl fmt::Display for NotReloaded {
             Self::Unchanged => f.write_str("the cluster uses this configuration already"),
             Self::Size { size: 0, .. } => f.write_str("the configuration is empty"),
             Self::Size { size, most } => {
-                write!(f, "the configuration has {size} bytes, at most {most} are allowed")?;
-                let mixed = if *most < MAX_TEXT_LEN { " until all nodes are upgraded" } else { "" };
-                f.write_str(mixed)
+                write!(f, "the configuration has {size} bytes, at most {most} are allowed")
             }
             Self::NotQuorate => f.write_str(
                 "this side of the cluster is not quorate: start more nodes first, or, if all other \

@@ -3,7 +3,7 @@
 //! This module only defines the types; `voting.rs` executes the requests.
 
 use quorum::{Votes, WhatIfStep};
-use totem::{Features, Instant, NodeId};
+use totem::{Instant, NodeId};
 
 /// A client request to the vote counter.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -70,17 +70,6 @@ impl VoteCommand {
             | Self::ForceVotes { .. }
             | Self::DeviceVotes(_)
             | Self::Device(_) => true,
-        }
-    }
-
-    /// The features that every member must support for this request.
-    pub(in super::super) const fn required_features(&self, is_corosync: bool) -> Features {
-        if matches!(self, Self::ForceExpected(_) | Self::ForceVotes { .. }) {
-            Features::GUARDED_CHANGES
-        } else if is_corosync && matches!(self, Self::Votes { votes: Votes::ZERO, .. }) {
-            Features::FILE_DIGESTS
-        } else {
-            Features::NONE
         }
     }
 }

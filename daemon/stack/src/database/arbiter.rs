@@ -3,7 +3,7 @@
 //! Version numbers are comparable only within one cluster, and only the program can tell two
 //! clusters with the same name and key apart. Its claim travels in the state exchange, so all nodes
 //! judge the same claims before any of them switches. After the state of the replica, a node sends
-//! two more pieces, which older releases ignore: the configured node ids (4 bytes each), and the
+//! two more pieces: the configured node ids (4 bytes each), and the
 //! claim. The arbiter is used only if all nodes of the ring have sent them.
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -22,6 +22,7 @@ use std::collections::{BTreeMap, VecDeque};
 use bytes::Bytes;
 use confdb::Configuration;
 use confdb::load::corosync::common_digest;
+use confdb::replica::Rejection;
 use confdb::replica::version::{after, has_revision, number, rank};
 use confdb::replica::{Digest, Outcome};
 use totem::{Guarantee, NodeId, NodeSet};
@@ -146,8 +147,7 @@ impl Database {
         let accepted = self.replica.state().accepted.into_iter().max();
         let known = [Some(self.replica.edition()), self.target(), accepted];
         let latest = known.into_iter().flatten().max().map_or(0, |edition| edition.version);
-        // Earlier releases require that a text has the number of its version.
-        let former = self.files.before_restore.filter(|_| self.compares_files);
+        let former = self.files.before_restore;
         let latest = former.filter(|it| rank(*it) > rank(latest)).unwrap_or(latest);
         let highest = u32::try_from(number(latest)).unwrap_or(u32::MAX).max(written);
         // Absent nodes may have the later revision that this node has started with.
@@ -209,9 +209,9 @@ impl Database {
             return self.files.waiting.push((author.request, wanted));
         }
         self.files.restart.on_request(request);
-        let (me, asks) = (self.me, self.reads_files);
+        let me = self.me;
         let others = self.replica.current().filter_map(NodeId::new);
-        let missing: NodeSet = others.filter(|node| asks && *node != me).collect();
+        let missing: NodeSet = others.filter(|node| *node != me).collect();
         self.files.surveys = self.files.surveys.wrapping_add(1);
         let (number, answers) = (self.files.surveys, BTreeMap::new());
         if !missing.is_empty() {
@@ -231,7 +231,7 @@ impl Database {
         let has_switched = self.edition().digest != before;
         let is_new = |node: NodeId| node != self.me && !answers.contains_key(&node);
         let has_new_member = self.replica.current().filter_map(NodeId::new).any(is_new);
-        if !self.is_idle() || has_switched || self.reads_files && has_new_member {
+        if !self.is_idle() || has_switched || has_new_member {
             return self.files.waiting.push((author.request, wanted));
         }
         // Nodes that were not asked have unknown files.
@@ -256,17 +256,17 @@ impl Database {
                 return;
             }
             Ok(node) | Err(Objection::Conflict(node)) => {
-                Err(refused(node.get(), CONFLICT.to_owned()))
+                Err(NotReloaded::Refused { node: node.get(), reason: CONFLICT.to_owned() })
             }
-            Err(Objection::Older) => Err(refused(self.me.get(), OLDER.to_owned())),
+            Err(Objection::Older) => {
+                Err(NotReloaded::Refused { node: self.me.get(), reason: OLDER.to_owned() })
+            }
         };
         match proposed {
             Ok(warnings) => self.pending = Some(PendingChange { author, warnings }),
             Err(NotReloaded::Unchanged) => {
                 self.files.is_unchanged = true;
-                if self.compares_files {
-                    self.send_about_files(&FileMessage::Unchanged, outbox);
-                }
+                self.send_about_files(&FileMessage::Unchanged, outbox);
                 author.refuse(NotReloaded::Unchanged, outbox);
             }
             Err(why) => self.refuse(&author, why, outbox),
@@ -341,7 +341,11 @@ impl Database {
                     if why.is_empty() {
                         self.files.waiting.push((pending.author.request, Wanted::default()));
                     } else {
-                        self.refuse(&pending.author, refused(from.get(), why), outbox);
+                        self.refuse(
+                            &pending.author,
+                            refused(from.get(), Rejection::decode(&why)),
+                            outbox,
+                        );
                     }
                 }
                 FileMessage::Postpone { survey, asker, why } if asker == self.me => {
@@ -451,16 +455,14 @@ impl Database {
         let read = read
             .and_then(|(source, text)| self.read(Wanted::default(), source, text).map(|_| text));
         self.note_file(read.as_ref().ok().copied(), outbox);
-        if let Some(digest) = self.files.withdrawn.filter(|_| self.compares_files) {
+        if let Some(digest) = self.files.withdrawn {
             self.send_about_files(&FileMessage::Withdraw(digest), outbox);
         }
         let file = match read.map(|text| self.summary(text)) {
-            Ok(file) if self.compares_files => file,
-            Ok(file) if self.is_newer(&file) => Summary { digest: None, ..file },
-            Ok(_) => Summary::default(),
+            Ok(file) => file,
             Err(why) => {
                 outbox.report(Report::NotReloaded { why: why.to_string(), later: false });
-                if self.compares_files { Summary::unusable() } else { Summary::default() }
+                Summary::unusable()
             }
         };
         self.send_about_files(&FileMessage::Answer { survey, asker, file }, outbox);
@@ -506,8 +508,8 @@ impl Database {
         if let Some((asker, survey)) = self.files.delegated_by.take() {
             let message = match (postponed, outcome) {
                 (Some(why), _) => FileMessage::Postpone { survey, asker, why },
-                (None, Outcome::Refused { reason: why, .. }) => {
-                    FileMessage::Fail { survey, asker, why }
+                (None, Outcome::Refused { reason, .. }) => {
+                    FileMessage::Fail { survey, asker, why: reason.to_string() }
                 }
                 (None, _) => FileMessage::Fail { survey, asker, why: String::new() },
             };

@@ -6,13 +6,9 @@
 //! [guarded](confdb::replica::ProposalOptions::guarded) proposals the result holds until all
 //! members switch.
 
+use confdb::replica::Rejection;
 use quorum::{Config, Quorum, Rivals, Tally, Votes};
 use totem::NodeSet;
-
-/// How refusals by [`check`] begin. The node that has proposed the version recognizes them
-/// whichever member refuses first.
-const COSTS_QUORUM: &str = "this change would leave the cluster without quorum";
-const SPLITS_QUORUM: &str = "this change could make two parts of the cluster quorate";
 
 /// The way to accept what a refusal warns of.
 const FORCE: &str = "write the change into the configuration itself and force it: cman_tool \
@@ -31,7 +27,7 @@ pub(crate) fn check(
     new: &Config,
     keeps: bool,
     able: &NodeSet,
-) -> Result<(), String> {
+) -> Result<(), Rejection> {
     let now = quorum.verdict();
     if !now.quorate && !quorum.lost_by_reconfiguration() {
         return Ok(());
@@ -40,11 +36,11 @@ pub(crate) fn check(
     let verdict = if keeps { *now } else { quorum.what_if_configured(new) };
     let Tally { quorate, present, needed, expected, .. } = verdict;
     if !quorate {
-        return Err(format!(
-            "{COSTS_QUORUM}: {needed} of {expected} votes needed, {present} present. Start more \
+        return Err(Rejection::CostsQuorum(format!(
+            "{needed} of {expected} votes needed, {present} present. Start more \
              nodes first, or leave nodes that are gone for good out of the new version. To accept \
              the loss, {FORCE}"
-        ));
+        )));
     }
     match rivals(quorum, new).filter(|_| !keeps) {
         Some(rivals) => Err(splits(quorum, new, &verdict, rivals)),
@@ -55,7 +51,7 @@ pub(crate) fn check(
 /// Refuses a version that would make members quorate that are not, while nodes that are not members
 /// could be quorate already. Only a `corosync.conf` can be changed without quorum: administrators
 /// repair a cluster that way, for example by removing nodes that are gone for good.
-pub(crate) fn check_gain(quorum: &Quorum, new: &Config, keeps: bool) -> Result<(), String> {
+pub(crate) fn check_gain(quorum: &Quorum, new: &Config, keeps: bool) -> Result<(), Rejection> {
     if quorum.verdict().quorate || keeps {
         return Ok(());
     }
@@ -72,14 +68,14 @@ fn splits(
     config: &Config,
     Tally { present, needed, .. }: &Tally,
     Rivals { votes, needed: theirs }: Rivals,
-) -> String {
+) -> Rejection {
     let counts_device = config.has_device() && quorum.verdict().device == Votes::ZERO;
     let device = if counts_device { ", with the votes of the quorum device" } else { "" };
-    format!(
-        "{SPLITS_QUORUM}: {present} votes are present here and {needed} would be needed, but nodes \
+    Rejection::SplitsQuorum(format!(
+        "{present} votes are present here and {needed} would be needed, but nodes \
          that are not members have {votes} and need {theirs}{device}. If all of them are off for \
          certain, {FORCE}"
-    )
+    ))
 }
 
 /// Nodes that are not members and could be quorate beside them once this version is in force.
@@ -90,9 +86,4 @@ fn rivals(quorum: &Quorum, new: &Config) -> Option<Rivals> {
     }
     let (before, after) = (quorum.rivals(quorum.config()), quorum.rivals(new));
     if quorum.verdict().quorate { after.filter(|_| before.is_none()) } else { before.or(after) }
-}
-
-/// A member has refused a version for this reason because of the votes.
-pub(super) fn is_about_votes(reason: &str) -> bool {
-    [COSTS_QUORUM, SPLITS_QUORUM].iter().any(|begin| reason.starts_with(begin))
 }

@@ -3,6 +3,7 @@
 
 use confdb::edit::batch;
 use confdb::load::normalize::normalize;
+use confdb::replica::Rejection;
 use confdb::replica::version::number;
 use confdb::replica::{Digest, Edition, ProposalError, ProposalOptions};
 use confdb::{Configuration, Problem};
@@ -87,7 +88,7 @@ impl Database {
             if self.is_corosync() && self.is_in_use(&text) {
                 return Err(NotReloaded::Unchanged);
             }
-            // Nodes of the first release may be unable to parse the original text.
+            // All nodes compare and store the normalized text.
             let text = normalize(&text);
             if wanted.dry_run {
                 self.attempt(request, &new, &text, wanted.force)?;
@@ -129,7 +130,7 @@ impl Database {
     pub(crate) fn tried(
         &mut self,
         request: RequestId,
-        result: Result<(), String>,
+        result: Result<(), Rejection>,
         outbox: &mut Outbox,
     ) {
         let Some((difference, _)) = self.trying.remove(&request) else { return };
@@ -194,7 +195,7 @@ impl Database {
         let same = running.is_some_and(|it| {
             it.cluster.counts_votes_like(&new.cluster) && witness(&it.tree) == witness(&new.tree)
         });
-        ProposalOptions { forced, guarded: self.guards, keeps_votes: self.guards && same }
+        ProposalOptions { forced, guarded: true, keeps_votes: same }
     }
 
     /// Rejects a configuration if this side has no quorum, or if the given nodes would have to
@@ -211,7 +212,7 @@ impl Database {
         if !self.may_propose && !terms.forced && !self.is_corosync() {
             return Err(NotReloaded::NotQuorate);
         }
-        review::check(running, new, nodes).map_err(NotReloaded::Restart)
+        review::check(running, new, nodes).map_err(|why| NotReloaded::Restart(why.to_string()))
     }
 
     /// Rejects a text that cannot be proposed now. Returns its edition.

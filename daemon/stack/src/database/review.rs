@@ -8,6 +8,7 @@ use core::num::NonZeroU32;
 
 use confdb::cluster::ring::Key;
 use confdb::load::corosync::is_corosync;
+use confdb::replica::Rejection;
 use confdb::{Configuration, diff};
 use totem::NodeId;
 
@@ -16,9 +17,10 @@ use crate::api::versions::errors;
 
 /// Rejects a text that this node cannot switch to from the text in use. If its id `me` is given,
 /// its name and id must not change.
-pub(super) fn read(current: &[u8], next: &[u8], me: Option<NodeId>) -> Result<(), String> {
+pub(super) fn read(current: &[u8], next: &[u8], me: Option<NodeId>) -> Result<(), Rejection> {
     let name = if is_corosync("", next) { "corosync.conf" } else { "cluster.conf" };
-    let next = confdb::load::configuration(name, next).map_err(|all| errors(&all))?;
+    let next =
+        confdb::load::configuration(name, next).map_err(|all| Rejection::Unusable(errors(&all)))?;
     // The text in use was parsed before, so it is valid.
     let mut current = confdb::load::configuration(RUNNING, current).ok();
     // A node that catches up is on the ring, so it has the key of the cluster. If its text names no
@@ -36,7 +38,7 @@ pub(super) fn check(
     current: Option<&Configuration>,
     next: &Configuration,
     nodes: impl IntoIterator<Item = NodeId>,
-) -> Result<(), String> {
+) -> Result<(), Rejection> {
     let Some(current) = current else { return Ok(()) };
     // As with Corosync, settings that need a restart are stored for the next start.
     if current.tree.original().is_some() && next.tree.original().is_some() {
@@ -44,5 +46,5 @@ pub(super) fn check(
     }
     let ids = nodes.into_iter().filter_map(|node| NonZeroU32::new(node.get()));
     let problems = diff::restart_needed(current, next, ids);
-    if problems.is_empty() { Ok(()) } else { Err(errors(&problems)) }
+    if problems.is_empty() { Ok(()) } else { Err(Rejection::Unusable(errors(&problems))) }
 }

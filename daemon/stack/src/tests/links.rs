@@ -2,15 +2,10 @@
 
 use confdb::Value;
 use totem::paths::PathStatus;
-use totem::wire::{Packet, Signal};
-use totem::{Release, Software};
 
 use super::super::effect::{LinkReport, NodeLinks};
 use super::super::map::{Found, MapCommand, Which};
 use super::*;
-
-/// First byte of the nonce in a probe answer that announces features.
-const PROFILE: u64 = 0xa6;
 
 /// A link to a node with a loss rate of `loss` per thousand packets.
 fn link(to: u32, loss: u32) -> LinkReport {
@@ -129,40 +124,4 @@ fn unchanged_links_cause_no_messages() {
         world.until("a while", |world| world.now >= end);
     }
     assert_eq!(messages(&world), before);
-}
-
-#[test]
-fn no_link_reports_are_sent_while_a_member_runs_the_first_release() {
-    let mut world = World::new();
-    world.old = Some(node(3));
-    world.start(&[1, 2, 3], THREE);
-    world.wait_for_ring(&[1, 2, 3]);
-    let known = |world: &mut World| world.links(1)[2].release == Some(Release::FIRST);
-    world.until("its release is known", known);
-    world.judge(1, vec![link(2, 100)]);
-    let end = world.now + Duration::from_secs(1);
-    world.until("a while", |world| world.now >= end);
-    assert_eq!(world.losses(2)[0], None);
-    let able: Vec<bool> = world.links(1).iter().map(|node| node.able).collect();
-    assert_eq!(able, [true, true, false]);
-    // After it has left, the others exchange link reports in the next round.
-    world.kill(3);
-    world.wait_for_ring(&[1, 2]);
-    all_understand(&mut world, &[1, 2]);
-    world.judge(1, vec![link(2, 100)]);
-    world.until("told", |world| world.losses(2)[0] == Some(100));
-}
-
-/// Replaces a packet by the one that release 0.1.0 would send.
-pub(super) fn as_the_first_release(packet: Bytes) -> Bytes {
-    match Packet::decode(&packet) {
-        Ok(Packet::Signal(Signal::Probe(nonce))) if Software::from_probe(nonce).is_some() => {
-            Packet::Signal(Signal::Probe(Software::FIRST.probe_nonce())).encode()
-        }
-        // Release 0.1.0 echoes the nonce of the probe.
-        Ok(Packet::Signal(Signal::Answer(nonce))) if nonce >> 56 == PROFILE => {
-            Packet::Signal(Signal::Answer(Software::FIRST.probe_nonce())).encode()
-        }
-        _ => packet,
-    }
 }

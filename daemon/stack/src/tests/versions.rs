@@ -76,7 +76,7 @@ fn a_reload_that_one_node_refuses_changes_no_node() {
     assert_eq!(why, NotReloaded::Refused { node: 3, reason: "no room".to_owned() });
     assert_eq!(why.to_string(), "node 3 refuses: no room");
     assert_eq!(versions(&mut world), [5, 5, 5]);
-    let why = Outcome::Refused { node: 3, reason: "no room".to_owned() };
+    let why = Outcome::Refused { node: 3, reason: confdb::replica::Rejection::decode("no room") };
     let event = Event::Aborted { version: 6, by: 1, why };
     world.until("the news", |world| has_reported(world, 2, &event));
 }
@@ -262,7 +262,7 @@ fn creating_a_configuration_object_returns_its_handle() {
     assert!(matches!(wrong, Reply::Objects(Err(found)) if found.to_string() == why));
 }
 
-/// The tools of release 0.3 repeat a change that fails with this text.
+/// Tools repeat a change that fails with this text.
 #[test]
 fn an_interrupted_change_has_the_error_text_that_clients_match() {
     let text = NotReloaded::Interrupted.to_string();

@@ -1,9 +1,8 @@
 //! Carries the confirmations of a tie-breaker node: see [`quorum::handover`].
 //!
 //! A node with a tie-breaker, a rule that lowers the expected votes, or a `corosync.conf` adds a
-//! second piece to the state of the voting service, which releases before 0.5.0 ignore. If all
-//! nodes of the ring have sent it, each member multicasts its selection: the byte [`SELECTION`],
-//! and the id of the node with four bytes.
+//! second piece to the state of the voting service. If all nodes of the ring have sent it, each
+//! member multicasts its selection: the byte [`SELECTION`], and the id of the node with four bytes.
 
 use quorum::{Quorum, handover};
 use totem::{NodeId, RingId};

@@ -34,10 +34,10 @@ fn activation_replaces_the_file_and_keeps_a_backup() {
     let mode = fs::Permissions::from_mode(0o640);
     fs::set_permissions(file.path(), mode).expect("writable");
     file.stage(6, &text(6)).expect("writable");
-    assert_eq!(file.read(), Ok(text(5)));
+    assert_eq!(file.read().ok(), Some(text(5)));
     assert_eq!(names(&scratch), ["cluster.conf", "cluster.conf.6.new"]);
     file.activate(6, &text(6), 5, &text(5)).expect("staged");
-    assert_eq!(file.read(), Ok(text(6)));
+    assert_eq!(file.read().ok(), Some(text(6)));
     assert_eq!(names(&scratch), ["cluster.conf", "cluster.conf.5"]);
     let kept = fs::read(scratch.path().join("cluster.conf.5")).expect("a backup");
     assert_eq!(kept, text(5));
@@ -45,7 +45,7 @@ fn activation_replaces_the_file_and_keeps_a_backup() {
     assert_eq!(mode & 0o777, 0o640);
     // Activation is idempotent.
     file.activate(6, &text(6), 5, &text(5)).expect("no change");
-    assert_eq!(file.read(), Ok(text(6)));
+    assert_eq!(file.read().ok(), Some(text(6)));
 }
 
 #[test]
@@ -64,7 +64,7 @@ fn a_missing_staged_file_is_written_at_activation() {
     file.stage(6, &text(6)).expect("writable");
     file.unstage(6);
     file.activate(6, &text(6), 5, &text(5)).expect("writable");
-    assert_eq!(file.read(), Ok(text(6)));
+    assert_eq!(file.read().ok(), Some(text(6)));
 }
 
 #[test]
@@ -76,15 +76,18 @@ fn the_target_of_a_symbolic_link_is_replaced() {
     linked.stage(6, &text(6)).expect("writable");
     linked.activate(6, &text(6), 5, &text(5)).expect("staged");
     assert!(link.is_symlink());
-    assert_eq!(file.read(), Ok(text(6)));
+    assert_eq!(file.read().ok(), Some(text(6)));
     // The link gets another target.
     let other = scratch.path().join("other.conf");
     fs::write(&other, text(7)).expect("writable");
     fs::remove_file(&link).expect("writable");
     std::os::unix::fs::symlink(&other, &link).expect("writable");
-    assert_eq!(linked.read(), Ok(text(7)));
+    assert_eq!(linked.read().ok(), Some(text(7)));
     linked.activate(8, &text(8), 7, &text(7)).expect("writable");
-    assert_eq!([file.read(), ConfigFile::new(&other).read()], [Ok(text(6)), Ok(text(8))]);
+    assert_eq!(
+        [file.read().ok(), ConfigFile::new(&other).read().ok()],
+        [Some(text(6)), Some(text(8))]
+    );
 }
 
 #[test]
@@ -150,10 +153,10 @@ fn staged_versions_are_found_after_a_restart_and_partial_ones_deleted() {
 fn an_unusable_file_is_refused_by_name() {
     let (_scratch, file) = config_file(5);
     fs::write(file.path(), vec![b' '; MAX_TEXT_LEN + 1]).expect("writable");
-    let error = file.read().expect_err("too large");
+    let error = file.read().expect_err("too large").to_string();
     assert!(error.contains("cluster.conf: it has 1048577 bytes, at most 1048576"), "{error}");
     fs::remove_file(file.path()).expect("writable");
-    let error = file.read().expect_err("no file");
+    let error = file.read().expect_err("no file").to_string();
     assert!(error.starts_with("cannot read the configuration"), "{error}");
     let nowhere = ConfigFile::new(Path::new("/proc/nowhere/cluster.conf"));
     let error = nowhere.stage(6, b"x").expect_err("not writable").to_string();
@@ -172,14 +175,14 @@ fn a_copy_of_the_ldap_configuration_is_private_and_keeps_a_backup() {
     let options = Options::parse_from(["clusterd", "--loader=ldap", "--lib-dir", &lib]);
     let file = ConfigFile::of(&options);
     file.adopt(5, &text(5)).expect("writable");
-    assert_eq!(file.read(), Ok(text(5)));
+    assert_eq!(file.read().ok(), Some(text(5)));
     assert_eq!(names(&scratch), ["cluster.conf"]);
     // Even if the mode was changed in the meantime.
     let path = scratch.path().join("cluster.conf");
     fs::set_permissions(&path, fs::Permissions::from_mode(0o644)).expect("writable");
     fs::write(scratch.path().join("cluster.conf.6.new"), "torn").expect("writable");
     file.adopt(6, &text(6)).expect("writable");
-    assert_eq!(file.read(), Ok(text(6)));
+    assert_eq!(file.read().ok(), Some(text(6)));
     assert_eq!(names(&scratch), ["cluster.conf", "cluster.conf.5"]);
     assert_eq!(mode(&path), 0o600);
     file.adopt(6, &text(6)).expect("no change");

@@ -41,7 +41,7 @@ fn both_key_files_are_read_and_an_invalid_one_is_named() {
 #[test]
 fn a_key_rotation_must_follow_its_two_steps() {
     let mut seal = keys(b'a', None).seal(7, node(), 1).unwrap();
-    let refused = |seal: &Seal<Quick>, keys: &Keys| keys.fits(seal.keys()).unwrap_err();
+    let refused = |seal: &Seal<Quick>, keys: &Keys| keys.fits(seal.keys()).unwrap_err().to_string();
     assert_eq!(
         refused(&seal, &keys(b'b', None)),
         "key file /b: it is neither the key in use nor the next one; name it as the next one first"
@@ -50,7 +50,7 @@ fn a_key_rotation_must_follow_its_two_steps() {
     let both = keys(b'a', Some(b'b'));
     both.fits(seal.keys()).unwrap();
     seal.apply_keys(&both.current, both.next).unwrap();
-    assert_eq!(keys(b'b', None).fits(seal.keys()), Ok(()));
+    keys(b'b', None).fits(seal.keys()).unwrap();
     assert!(refused(&seal, &keys(b'b', Some(b'c'))).starts_with("key file /c: some nodes may"));
     // A node that starts during the rotation accepts both keys.
     let started = keys(b'a', Some(b'b')).seal(7, node(), 2).unwrap();

@@ -10,8 +10,6 @@
 //! | 1 | kind 6: flags: 1 the file is changed, 2 its key is new |
 //! | 32 | kinds 6, 7 and 9: digest of the file |
 //! | … | kinds 4 and 5: reason in UTF-8; empty if the survey must be repeated |
-//!
-//! Kinds 6 to 10 need [`totem::Features::FILE_DIGESTS`].
 
 use bytes::Bytes;
 use confdb::replica::Digest;

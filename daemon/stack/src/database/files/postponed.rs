@@ -20,11 +20,12 @@ use std::collections::BTreeMap;
 
 use confdb::cluster::nodes::ClusterNode;
 use confdb::load::corosync::common_digest;
+use confdb::replica::Rejection;
 use confdb::replica::{Digest, Outcome};
 use totem::NodeId;
 
+use super::super::Database;
 use super::super::waiting_clients::Requester;
-use super::super::{Database, quorum_check, refused};
 use super::message::FileMessage;
 use super::selection::{Objection, Summary};
 use super::{CONFLICT, OLDER, OWN};
@@ -38,8 +39,6 @@ pub(super) const RESUMED: RequestId = RequestId { session: SessionId(u64::MAX - 
 
 const ONLY_HERE: &str = "its corosync.conf removes this node, and no remaining member has that \
                          file: copy the right file to all nodes, and reload";
-
-const NOT_HERE: &str = "its corosync.conf removes this node: reload on a node that remains";
 
 fn differs(node: NodeId) -> String {
     format!(
@@ -82,15 +81,15 @@ impl Database {
         let event = if added.is_empty() && removed.iter().any(|it| it.id.get() == *node) {
             let names = names(&removed, " and ");
             format!("{names} has stopped, if the other nodes keep their quorum")
-        } else if quorum_check::is_about_votes(reason) && !added.is_empty() && removed.is_empty() {
+        } else if reason.is_about_votes() && !added.is_empty() && removed.is_empty() {
             let names = names(&added, " or ");
             format!("{names} has started: before that, the running nodes would lose their quorum")
         } else {
             return None;
         };
         if let Some(other) = self.files.differing {
-            (*node, *reason) = (self.me.get(), differs(other));
-            outbox.report(Report::NotReloaded { why: reason.clone(), later: false });
+            (*node, *reason) = (self.me.get(), Rejection::Unusable(differs(other)));
+            outbox.report(Report::NotReloaded { why: reason.to_string(), later: false });
             // Proxmox VE reloads once, perhaps before the last node has written the file.
             self.files.postponed = Some(text);
             return None;
@@ -98,7 +97,7 @@ impl Database {
         let why = format!("the new corosync.conf will be used when {event}");
         outbox.report(Report::NotReloaded { why: why.clone(), later: true });
         // Another member would resume the addition of a restart as a reload, with all its votes.
-        if self.compares_files && (added.is_empty() || !self.proposes_for_restart()) {
+        if added.is_empty() || !self.proposes_for_restart() {
             self.send_about_files(&FileMessage::Remember(common_digest(&text)), outbox);
         }
         self.files.postponed = Some(text);
@@ -126,8 +125,7 @@ impl Database {
         let is_removed = |node: NodeId| removed.iter().any(|it| it.id.get() == node.get());
         let holders = self.members_with(common_digest(text));
         if is_removed(self.me) && holders.into_iter().all(is_removed) {
-            let why = if self.compares_files { ONLY_HERE } else { NOT_HERE };
-            return Err(refused(self.me.get(), why.to_owned()));
+            return Err(NotReloaded::Refused { node: self.me.get(), reason: ONLY_HERE.to_owned() });
         }
         Ok(())
     }
@@ -148,7 +146,7 @@ impl Database {
         let differing = members
             .filter(|node| *node != self.me && removed.iter().all(|it| it.id.get() != node.get()))
             .find(has_other);
-        self.files.differing = differing.filter(|_| self.compares_files);
+        self.files.differing = differing;
     }
 
     /// Refuses and withdraws a text that has waited, if a remaining member has another file.
@@ -163,7 +161,7 @@ impl Database {
             return Ok(());
         };
         self.withdraw(digest, outbox);
-        Err(refused(self.me.get(), differs(node)))
+        Err(NotReloaded::Refused { node: self.me.get(), reason: differs(node) })
     }
 
     /// Keeps the file of this node, if a member has postponed the same text.
@@ -236,9 +234,11 @@ impl Database {
         let proposed = match selected {
             Ok(node) if node == self.me => self.propose_file(&text, Wanted::default(), outbox),
             Ok(node) | Err(Objection::Conflict(node)) => {
-                Err(refused(node.get(), CONFLICT.to_owned()))
+                Err(NotReloaded::Refused { node: node.get(), reason: CONFLICT.to_owned() })
             }
-            Err(Objection::Older) => Err(refused(self.me.get(), OLDER.to_owned())),
+            Err(Objection::Older) => {
+                Err(NotReloaded::Refused { node: self.me.get(), reason: OLDER.to_owned() })
+            }
         };
         if let Err(why) = proposed {
             self.refuse(author, why, outbox);

@@ -85,11 +85,9 @@ impl Database {
         self.files.restart.is_pending && self.files.delegated_by.is_none()
     }
 
-    /// Whether the ticket belongs to such a proposal, and all nodes of the ring support
-    /// [`FileMessage::Expect`].
+    /// Whether the ticket belongs to such a proposal.
     pub(crate) fn may_keep_expected(&self, ticket: Ticket) -> bool {
-        self.compares_files
-            && self.proposes_for_restart()
+        self.proposes_for_restart()
             && self.files.restart.proposer == Some(self.me)
             && self.replica.proposal_options(ticket).is_some()
     }

@@ -18,7 +18,7 @@ use totem::NodeId;
 pub(super) struct Summary {
     /// Its `config_version`.
     pub(super) number: u32,
-    /// `None` while a member runs a release before 0.5.0.
+    /// `None` if the member has answered without it, before it knew the features of all others.
     pub(super) digest: Option<Digest>,
     /// Whether it is neither the text in use nor an unedited predecessor of that.
     pub(super) is_changed: bool,

@@ -22,7 +22,6 @@ fn member() -> Database {
     database.on_ended(true, ring(8));
     assert_eq!(effects(&mut database), []);
     database.set_quorate(true, false);
-    database.set_common(Features::OWN_FILES);
     database.replica.on_states([1, 2, 3].map(|id| (id, database.replica.state())).into());
     database
 }
