@@ -19,6 +19,9 @@ pub const SECOND: &str = "0.2.0";
 /// The first release that reads a `corosync.conf`. It reads some settings unlike Corosync.
 pub const THIRD: &str = "0.3.0";
 
+/// The newest release that the ring refuses.
+pub const UNSUPPORTED: &str = "0.4.0";
+
 /// The last release before the current version.
 pub const LAST: &str = "0.5.0";
 
@@ -57,10 +60,4 @@ pub fn built(release: &str) -> OldRelease {
     let place = PathBuf::from(String::from_utf8_lossy(&ran.stdout).trim());
     let (programs, source) = (place.join("programs/debug"), place.join("source"));
     OldRelease { release: release.to_owned(), programs, source }
-}
-
-/// The programs of [`FIRST`]. See [`built`].
-#[must_use]
-pub fn first_release() -> OldRelease {
-    built(FIRST)
 }

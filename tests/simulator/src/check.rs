@@ -133,13 +133,6 @@ impl Checks {
         self
     }
 
-    /// Sets whether nodes of release 0.1.0 take part.
-    #[must_use]
-    pub fn with_old_nodes(mut self, has_old_nodes: bool) -> Self {
-        self.quorum = self.quorum.with_old_nodes(has_old_nodes);
-        self
-    }
-
     #[must_use]
     pub const fn history(&self) -> &History {
         &self.history

@@ -27,7 +27,7 @@ pub mod node;
 pub mod places;
 pub mod plan;
 pub mod programs;
-pub mod release_0_1_0;
+pub mod releases;
 pub mod rng;
 pub mod script;
 pub mod second_client;

@@ -202,7 +202,7 @@ impl Node {
         self.boot += 1;
         self.epoch += 1;
         self.session = Session::default();
-        self.open_transport(plan, index);
+        self.open_transport(plan);
         let mut config = self.config(plan, index);
         if self.disk.seq().is_none() {
             config.last = RingSeq::from_clock(YEAR + now.since(Instant::ORIGIN));
@@ -516,6 +516,12 @@ impl Node {
     #[must_use]
     pub fn common(&self) -> Option<Features> {
         self.stack.as_ref().map(|stack| stack.common())
+    }
+
+    /// The nodes that the daemon refuses for their release.
+    #[must_use]
+    pub fn old_nodes(&self) -> Vec<NodeId> {
+        self.stack.iter().flat_map(|stack| stack.old_nodes().keys()).copied().collect()
     }
 }
 

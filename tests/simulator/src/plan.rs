@@ -16,6 +16,7 @@ pub use self::kind::Kind;
 use crate::check::quorum::Counting;
 use crate::faults::Fault;
 use crate::places::AddressOptions;
+use crate::releases::Releases;
 
 #[derive(Clone, Debug)]
 pub struct Plan {
@@ -66,8 +67,7 @@ pub struct Plan {
     pub heal: Duration,
     /// Nodes whose configuration has another version than 1 at the beginning.
     pub versions: Vec<(usize, u64)>,
-    /// Nodes that run release 0.1.0.
-    pub old_nodes: Vec<usize>,
+    pub releases: Releases,
     /// Nodes that stay down after healing.
     pub dead: Vec<usize>,
     /// A deliberate bug in all nodes, to test the checkers.

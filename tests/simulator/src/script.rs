@@ -9,7 +9,8 @@
 //! |---|---|
 //! | `nodes 1 2 3` | the nodes, all started at the beginning; must be the first command |
 //! | `down 3` | this node is not started |
-//! | `old 3` | this node runs release 0.1.0 |
+//! | `old 3` | this node runs a release that is refused |
+//! | `last 2` | this node runs the last release, which refuses none |
 //! | `version 3 7` | version of the configuration on this node; the others have 1 |
 //! | `set token 500ms`, `set grace`, `set consensus`, `set latency`, `set disk` | times |
 //! | `set packet 600`, `set window 16`, `set first 4294967280` | limits; first sequence number |
@@ -63,6 +64,7 @@ use core::time::Duration;
 use totem::{Limits, NodeId, Plant, Seq, Timing};
 
 use crate::plan::{AttackRates, DurationRange, NodePlan, Plan, Quality, Traffic, Voting};
+use crate::releases::Releases;
 use crate::trace::Detail;
 use crate::world::World;
 
@@ -160,7 +162,7 @@ pub fn plain() -> Plan {
         faults: Vec::new(),
         heal: Duration::ZERO,
         versions: Vec::new(),
-        old_nodes: Vec::new(),
+        releases: Releases::default(),
         dead: Vec::new(),
         plant: Plant::default(),
     }
@@ -169,7 +171,7 @@ pub fn plain() -> Plan {
 /// Parses a command that describes the world. Returns `false` for commands that run it.
 fn prepare(plan: &mut Plan, early: bool, words: &[&str]) -> Result<bool, String> {
     match words {
-        ["nodes" | "down" | "old" | "version" | "set", ..] if !early => {
+        ["nodes" | "down" | "old" | "last" | "version" | "set", ..] if !early => {
             Err("this command must precede the ones that run the world".into())
         }
         ["nodes", ids @ ..] => {
@@ -183,8 +185,9 @@ fn prepare(plan: &mut Plan, early: bool, words: &[&str]) -> Result<bool, String>
             plan.versions.push((index, version));
             Ok(true)
         }
-        ["old", id] => {
-            plan.old_nodes.push(node(plan, id)?);
+        [release @ ("old" | "last"), id] => {
+            let (index, Releases { unsupported, last }) = (node(plan, id)?, &mut plan.releases);
+            if *release == "old" { unsupported } else { last }.push(index);
             Ok(true)
         }
         ["down", id] => {

@@ -50,7 +50,6 @@ use crate::node::Node;
 use crate::node::links::OutgoingPacket;
 use crate::places::Places;
 use crate::plan::{DurationRange, Plan};
-use crate::release_0_1_0;
 use crate::rng::Rng;
 use crate::statistics::Statistics;
 use crate::trace::{Detail, Trace};
@@ -94,11 +93,6 @@ enum ScheduledEvent {
     Hint {
         to: usize,
         link: usize,
-        about: NodeId,
-    },
-    /// A node of release 0.1.0 assumes that another node is reachable.
-    Presumed {
-        node: usize,
         about: NodeId,
     },
     /// A helper process of a daemon has finished a task for the configuration.
@@ -206,8 +200,7 @@ impl World {
             checks: Checks::new(votes, plan.two_node)
                 .with_disallowed(plan.disallowed.is_some())
                 .counting(plan.voting.counting)
-                .expecting(plan.expected())
-                .with_old_nodes(!plan.old_nodes.is_empty()),
+                .expecting(plan.expected()),
             stage: Stage::Rough,
             effects: Vec::new(),
             triggers: Vec::new(),
@@ -282,6 +275,12 @@ impl World {
         self.nodes[node].is_up()
     }
 
+    /// The nodes that a running daemon refuses for their release.
+    #[must_use]
+    pub fn old_nodes(&self, node: usize) -> Vec<NodeId> {
+        self.nodes[node].old_nodes()
+    }
+
     /// A fault that changes timers and limits of a node.
     ///
     /// # Errors
@@ -344,7 +343,6 @@ impl World {
             ScheduledEvent::Alarm { node, boot, deadline } => self.alarm(node, boot, deadline),
             ScheduledEvent::Stored { node, boot, ticket } => self.stored(node, boot, ticket),
             ScheduledEvent::Hint { to, link, about } => self.hint(to, link, about),
-            ScheduledEvent::Presumed { node, about } => self.presumed(node, about),
             ScheduledEvent::Helped { node, boot, done } => self.helped(node, boot, done),
             ScheduledEvent::Say { node } => self.send_burst(node),
             ScheduledEvent::Meet { node } => self.meet(node),
@@ -411,16 +409,8 @@ impl World {
         }
     }
 
-    fn presumed(&mut self, node: usize, about: NodeId) {
-        if self.nodes[node].is_up() && !self.nodes[node].is_paused() {
-            self.handle(node, Input::Packet { from: about, bytes: release_0_1_0::presumption() });
-        }
-    }
-
     fn arrive(&mut self, to: usize, socket: Socket, parcel: &Datagram) {
-        // Release 0.1.0 supports only one network.
-        let closed = socket.link > 0 && self.nodes[to].links().is_none();
-        if closed || !self.nodes[to].is_up() || !self.listens(to) {
+        if !self.nodes[to].is_up() || !self.listens(to) {
             self.refuse(to, socket, parcel.from);
             return;
         }
@@ -445,9 +435,6 @@ impl World {
     }
 
     fn restart_above(&mut self, node: usize, above: u64) {
-        if self.plan.old_nodes.contains(&node) {
-            return;
-        }
         self.figures.count("node began anew");
         self.trace.story(self.now, Some(node), || "is told that it is outdated: anew".into());
         self.disturb();

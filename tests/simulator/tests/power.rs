@@ -106,15 +106,11 @@ fn a_report_does_not_apply_to_the_next_boot() {
 }
 
 #[test]
-fn short_pauses_minorities_and_old_releases_cause_no_query() {
+fn short_pauses_and_minorities_cause_no_query() {
     let mut cluster = Cluster::new(3, |_| {});
     cluster.0.inject(&Fault::Freeze { node: 2, length: Duration::from_millis(500) });
     assert_eq!(cluster.silence(2, seconds(5)), None);
     cluster.0.inject(&Fault::Split(NodeIndexSet::of(0)));
-    assert_eq!(cluster.silence(2, seconds(5)), None);
-
-    let mut cluster = Cluster::new(3, |plan| (plan.old_nodes, plan.relays) = (vec![1], false));
-    cluster.0.inject(&Fault::Crash { node: 2, written: true });
     assert_eq!(cluster.silence(2, seconds(5)), None);
 }
 

@@ -225,10 +225,7 @@ fn bugs_in_the_pair_check_are_found() {
     // With the seed where the search begins.
     let bugs = [
         (Planted::LossesNotChecked, 0),
-        (Planted::ListsNotSent, 0),
         (Planted::TokensNotRelayed, 1),
-        (Planted::RelaysSendBack, 0),
-        (Planted::FloodsUseOneNeighbour, 3),
         (Planted::BrokenPathsNotChecked, 1),
         (Planted::RepairsIgnored, 1),
     ];

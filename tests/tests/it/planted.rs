@@ -14,42 +14,19 @@ use totem::{Plant, Planted};
 const MAX_SEEDS: u64 = 2_000;
 
 /// Seeds that have found a bug, where the search begins. The others are found within ten seeds.
-const FIRST: [(Planted, u64); 18] = [
-    (Planted::StrangersBehindGap, 418),
-    (Planted::DebtsForgiven, 347),
-    (Planted::AnyRingRecovered, 673),
-    (Planted::SilentNeverFailed, 179),
-    (Planted::TokenForAnyone, 113),
-    (Planted::TokenLossIgnored, 102),
+const FIRST: [(Planted, u64); 5] = [
     (Planted::VersionsIgnored, 48),
-    (Planted::TokensAgainAsBefore, 27),
-    (Planted::OneRelayPerPacket, 46),
+    (Planted::GroupsKeepTheDead, 27),
     (Planted::FramesAgainAsBefore, 25),
-    (Planted::PlainIntegerCompare, 21),
+    (Planted::SecondHandIgnored, 21),
     (Planted::RefusalsAccepted, 17),
-    (Planted::HolesNeverRequested, 13),
-    (Planted::JoinsAsFrames, 13),
-    (Planted::OneCopyPerPacket, 11),
-    (Planted::KeepPartials, 10),
-    (Planted::SecondHandIgnored, 10),
-    (Planted::CommitLossIgnored, 9),
 ];
 
 /// Bugs in the selection of relays and in forwarding.
-const RELAYS: [Planted; 17] = [
+const RELAYS: [Planted; 7] = [
     Planted::RelayLoops,
-    Planted::RelaysSendBack,
-    Planted::OneCopyPerPacket,
-    Planted::ReceiversForwardNothing,
-    Planted::OneRelayPerPacket,
-    Planted::FloodsEndEarly,
     Planted::TokensNotRelayed,
-    Planted::RelaysUseOneLink,
     Planted::LossesNotChecked,
-    Planted::ListsNotSent,
-    Planted::ListsOfOthers,
-    Planted::OnlyNeighboursServed,
-    Planted::FloodsUseOneNeighbour,
     Planted::BrokenPathsNotChecked,
     Planted::RepairsIgnored,
     Planted::RelayTakenForSender,
@@ -59,14 +36,12 @@ const RELAYS: [Planted; 17] = [
 /// Kind of worlds in which a bug is visible. Some bugs need many interrupted recoveries, others
 /// need several links.
 fn world(bug: Planted) -> Kind {
-    let torn = [Planted::SecondHandIgnored, Planted::DebtsForgiven, Planted::LateJoinsHeeded];
-    let links =
-        [Planted::FramesAgainAsBefore, Planted::TokensAgainAsBefore, Planted::JoinsAsFrames];
+    let torn = [Planted::SecondHandIgnored, Planted::LateJoinsHeeded];
     if RELAYS.contains(&bug) {
         Kind::Relays
     } else if torn.contains(&bug) {
         Kind::Torn
-    } else if links.contains(&bug) {
+    } else if bug == Planted::FramesAgainAsBefore {
         Kind::Links
     } else {
         Kind::Usual

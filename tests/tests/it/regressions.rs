@@ -60,6 +60,11 @@ const SEEDS: &[(Kind, u64, &str)] = &[
         16_162,
         "a frame was sent again and again by the one node that who lacked it could not hear",
     ),
+    (
+        Kind::Beyond,
+        5_557,
+        "verdicts were compared before all members had delivered the end of a wait",
+    ),
     (Kind::Operated, 58, "a node that caught up kept votes that a version had undone meanwhile"),
     (Kind::Links, 7_765, "pieces of packets from two starts of a node were made one packet"),
     (Kind::Links, 9_228, "one that died after it had agreed was waited for longer than a token"),

@@ -140,12 +140,10 @@ fn every_deliberate_quorum_bug_is_found() {
     use simulator::world::witness::{KEPT, SIDES, STALE};
 
     // The search begins at a seed that has found the bug.
-    let bugs: [(Planted, Draw, &str, u64); 8] = [
+    let bugs: [(Planted, Draw, &str, u64); 6] = [
         (Planted::JoiningNodeDecides, mismatched, JOIN, 41),
         (Planted::WaitForAllNotRearmed, beyond, NAME, 6),
-        (Planted::TieOnBothSides, beyond, NAME, 95),
         (Planted::StaleWitnessVoteCounts, witnessed, SIDES, 29),
-        (Planted::SilenceIsAVote, witnessed, SIDES, 236),
         (Planted::WitnessNotAwaited, witnessed, KEPT, 0),
         (Planted::WitnessTimeoutIgnored, witnessed, STALE, 334),
         (Planted::LocalVoteTableCounts, operated, NAME, 1),

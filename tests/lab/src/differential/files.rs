@@ -4,8 +4,7 @@
 use std::collections::BTreeSet;
 use std::time::Instant;
 
-use confdb::Configuration;
-use confdb::load::corosync::{Details, differences};
+use confdb::load::corosync::differences;
 
 use super::site::{POLL_INTERVAL, Site, let_pass};
 use super::view::Observed;
@@ -88,9 +87,6 @@ impl<'e> Bench<'e> {
             differing.retain(|it| !["links", "sockets"].contains(it));
         }
         let mut intended = BTreeSet::new();
-        if adds_former_links(&read, &theirs, &ours) && differing.remove("sockets") {
-            intended.insert("former-links");
-        }
         if applies("tie-is-only-kept", file.as_bytes()) && theirs.wins_tie_unlike(&ours) {
             differing.retain(|it| !["Flags", "Quorate", "Quorum", "status"].contains(it));
             intended.insert("tie-is-only-kept");
@@ -113,17 +109,6 @@ impl<'e> Bench<'e> {
             (true, false) => Ok(Comparison::Intended(intended)),
         }
     }
-}
-
-/// Whether `clusterd` has all sockets of Corosync, and further ones only with the ports of release
-/// 0.3.0.
-fn adds_former_links(read: &Configuration, theirs: &Observed, ours: &Observed) -> bool {
-    let ports =
-        Details::of(&read.tree, &read.cluster).map(|it| it.former_ports).unwrap_or_default();
-    let [theirs, ours]: [BTreeSet<&str>; 2] =
-        [theirs, ours].map(|view| view.get("sockets").split(' ').collect());
-    let is_former = |socket: &&str| ports.iter().any(|port| socket.ends_with(&format!(":{port}")));
-    ours.is_superset(&theirs) && ours.difference(&theirs).all(is_former)
 }
 
 /// Starts the engine with a file. Returns `None` if it does not run.

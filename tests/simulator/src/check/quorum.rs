@@ -62,13 +62,14 @@ pub struct Quorum {
     chain: QuorateHistory,
     founding: FirstQuorum,
     alike: Alike,
-    /// Some nodes run release 0.1.0.
-    has_old_nodes: bool,
     judged: Vec<Option<Judged>>,
     /// Nodes of its ring that each node has lost since its last exchange, counted or not.
     lost: Vec<NodeIndexSet>,
     /// Configuration version of each node at its last verdict.
     versions: Vec<Option<u64>>,
+    /// Number of changes of votes that each node has delivered on its ring. One that ends
+    /// `wait_for_all` changes the verdict, and the members deliver it at different instants.
+    vote_changes: Vec<u32>,
 }
 
 /// Last verdict of a node.
@@ -86,6 +87,7 @@ impl Quorum {
         let (judged, versions) = (vec![None; votes.len()], vec![None; votes.len()]);
         let (chain, alike) = (QuorateHistory::new(votes.len()), Alike::new(votes.len()));
         Self {
+            vote_changes: vec![0; votes.len()],
             lost: vec![NodeIndexSet::EMPTY; votes.len()],
             votes,
             two_node,
@@ -94,7 +96,6 @@ impl Quorum {
             chain,
             founding: FirstQuorum::default(),
             alike,
-            has_old_nodes: false,
             judged,
             versions,
         }
@@ -111,13 +112,6 @@ impl Quorum {
     #[must_use]
     pub const fn counting(mut self, counting: Counting) -> Self {
         self.counting = counting;
-        self
-    }
-
-    /// Sets whether some nodes run release 0.1.0.
-    #[must_use]
-    pub const fn with_old_nodes(mut self, has_old_nodes: bool) -> Self {
-        self.has_old_nodes = has_old_nodes;
         self
     }
 
@@ -138,6 +132,7 @@ impl Quorum {
     /// # Errors
     /// The violation.
     pub fn judge_count(&mut self, node: usize, counted: CountEvent) -> CheckResult {
+        self.vote_changes[node] += u32::from(counted == CountEvent::Otherwise);
         if self.counting != Counting::Alike {
             return Ok(());
         }
@@ -173,6 +168,9 @@ impl Quorum {
         if let What::Synced(view) = &seen.what {
             self.founding.meet(history, view);
         }
+        if matches!(seen.what, What::Started | What::Transitional(_)) {
+            self.vote_changes[seen.node] = 0;
+        }
         if let What::Transitional(change) = &seen.what {
             change.left.iter().for_each(|node| self.lost[seen.node].insert(node));
         }
@@ -201,7 +199,7 @@ impl Quorum {
         let Process { boot, voters, quorate, .. } = *process;
         let now = Judged { boot, voters, quorate };
         let before = self.judged[node].replace(now);
-        let other_file = std::mem::replace(&mut self.versions[node], version) != version;
+        self.versions[node] = version;
         let is_outvoted = self.is_outvoted(node, voters);
         // A single node completes its exchange at the instant of the loss, so this comes later.
         if process.view.map(|it| it.ring) == history.local_ring(node).map(|it| it.ring) {
@@ -214,10 +212,7 @@ impl Quorum {
         if before == Some(now) {
             return Ok(());
         }
-        // Nodes of release 0.1.0 activate a version even if votes have changed since the other
-        // nodes checked it.
-        let may_lose = other_file && self.has_old_nodes || is_outvoted;
-        let loses = before.is_some_and(|it| it.loses_by_join(now)) && !may_lose;
+        let loses = before.is_some_and(|it| it.loses_by_join(now)) && !is_outvoted;
         if self.counting != Counting::Operated && loses {
             let detail = format!("{voters:?} lost the quorum, nobody of them went");
             return Err((JOIN, Breach::about([node], detail)));
@@ -226,7 +221,6 @@ impl Quorum {
         let together = |voters: NodeIndexSet| ring.is_some_and(|ring| voters.within(ring.members));
         let remove_members = before.filter(|it| it.boot == boot && it.quorate && voters.is_empty());
         if let Some(before) = remove_members.filter(|it| !quorate && together(it.voters))
-            && !self.has_old_nodes
             && !self.two_node
             && self.counting != Counting::Operated
             && !self.meets_another_quorum(before.voters)
@@ -262,16 +256,17 @@ impl Quorum {
         Err(Breach::about([node], detail))
     }
 
-    /// Checks that nodes agree on the verdict if they have synchronized on the same ring, have the
-    /// lost the same nodes and use the same configuration version.
+    /// Checks that nodes agree on the verdict if they have synchronized on the same ring, have
+    /// lost the same nodes, and have the same configuration version and changes of votes.
     fn agreed(&self, history: &History, node: usize) -> CheckResult {
         let here = &history.processes[node];
         let ring = |process: &Process| process.view.map(|view| view.ring);
         let with = history.alive().iter().find(|&other| {
             let there = &history.processes[other];
             let settled = Judged::of(there).is_some_and(|now| self.judged[other] == Some(now));
-            let alike =
-                self.versions[other] == self.versions[node] && self.lost[other] == self.lost[node];
+            let alike = self.versions[other] == self.versions[node]
+                && self.lost[other] == self.lost[node]
+                && self.vote_changes[other] == self.vote_changes[node];
             let same = alike && ring(here) == ring(there) && here.voters == there.voters;
             settled && same && here.quorate != there.quorate
         });

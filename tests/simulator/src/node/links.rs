@@ -1,7 +1,7 @@
 //! The [`Transport`] of a simulated node: the code of the daemon encrypts its packets, selects
 //! links and relays, and passes the datagrams to the simulated network.
 //!
-//! In worlds without probes, and on nodes of release 0.1.0, the transport has no peers and only
+//! In worlds without probes, the transport has no peers and only
 //! encrypts. Worlds without encryption have no transport.
 
 use std::collections::BTreeSet;
@@ -189,9 +189,8 @@ impl Adapter for SimulatedAdapter<'_> {
 
 impl Node {
     /// Creates the transport of a starting daemon.
-    pub(super) fn open_transport(&mut self, plan: &Plan, index: usize) {
-        let has_paths = plan.links > 1 || plan.homes.is_some() || plan.relays;
-        self.has_links = has_paths && !plan.old_nodes.contains(&index);
+    pub(super) fn open_transport(&mut self, plan: &Plan) {
+        self.has_links = plan.links > 1 || plan.homes.is_some() || plan.relays;
         let epochs = Epochs::new(self.forgot);
         self.sockets = Sockets { epochs, plant: plan.plant, ..Sockets::default() };
         if plan.tamper.is_none() {
@@ -231,18 +230,6 @@ impl Node {
         let Some(transport) = transport.as_deref_mut() else { return Some((stack, None)) };
         let (site, has_links) = (site.as_mut(), *has_links);
         Some((stack, Some(SimulatedAdapter { transport, sockets, site, has_links })))
-    }
-
-    /// Returns the datagrams for an answer that release 0.1.0 sends without the stack.
-    pub fn answer(&mut self, now: Instant, to: NodeId, packet: &Bytes) -> Vec<OutgoingPacket> {
-        let (local, to) = (self.clock.read(now), Destination::Node(to));
-        if let Some(transport) = &mut self.transport {
-            transport.set_time(local);
-            transport.send(to, packet, Attempt::FIRST, &mut self.sockets);
-        } else {
-            self.sockets.send_plain(to, packet);
-        }
-        core::mem::take(&mut self.sockets.outgoing)
     }
 
     /// Reads the datagram that has arrived, up to the next result for the stack.

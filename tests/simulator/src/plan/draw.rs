@@ -31,6 +31,7 @@ use totem::{Limits, NodeId, Plant, Seq, Timing};
 use super::{AttackRates, DurationRange, NodePlan, Plan, Quality, Traffic, Voting};
 use crate::check::group::NodeIndexSet;
 use crate::faults::{Fault, RingState, Trigger};
+use crate::releases::Releases;
 use crate::rng::Rng;
 
 const PERCENT: u32 = 10_000;
@@ -96,21 +97,12 @@ pub fn draw(seed: u64) -> Plan {
         heal,
         plant: Plant::default(),
         versions: Vec::new(),
-        old_nodes: old_nodes(seed, nodes),
+        releases: Releases::default(),
         dead: if rng.once_in(4) { vec![rng.size(0, nodes - 1)] } else { Vec::new() },
     };
     plan.faults = FaultScheduler { rng, plan: &plan, faults: Vec::new() }.faults();
     plan.faults.extend(epoch_rollback::forgets(&plan));
     plan
-}
-
-/// In a quarter of the worlds, some nodes run release 0.1.0, as during a rolling upgrade.
-fn old_nodes(seed: u64, nodes: usize) -> Vec<usize> {
-    let mut rng = Rng::new(seed ^ 0x0076_6574_6572_616e);
-    if !rng.once_in(4) {
-        return Vec::new();
-    }
-    (0..nodes).filter(|_| rng.once_in(2)).collect()
 }
 
 /// Minimum token timeout for a working ring: a few rotations, and a commit token that waits for one

@@ -2,8 +2,6 @@
 //!
 //! Every effect is applied, in the order of the stack, because the protocol depends on that order.
 
-use core::time::Duration;
-
 use bytes::Bytes;
 use daemon::stack::command::Command;
 use daemon::stack::effect::{Effect, MembershipEvent, Notice, Refusal, Reply, Report};
@@ -23,7 +21,6 @@ use crate::network::{Departure, Socket};
 use crate::node::DEVICE;
 use crate::node::links::OutgoingPacket;
 use crate::programs::Program;
-use crate::release_0_1_0::{self, Heard};
 use crate::second_client;
 
 /// Formats a packet as one line of the trace.
@@ -129,6 +126,7 @@ impl World {
             Report::Differs { node, what } => {
                 format!("node {node} has different vote settings: {what}")
             }
+            Report::OldRelease { node, release } => format!("refuses {node}: release {release}"),
             Report::DeviceLost => {
                 self.lost_device(node);
                 "quorum device lost".into()
@@ -207,9 +205,6 @@ impl World {
         {
             self.fires_on(from, RingState::Gathering);
         }
-        if self.plan.old_nodes.contains(&from) && release_0_1_0::is_feature_probe(packet) {
-            return self.presume(from, to);
-        }
         self.nodes[from].sockets.outgoing.extend(sent);
         self.post(from);
         if !self.triggers.is_empty() && self.is_telling(from, packet) {
@@ -224,14 +219,6 @@ impl World {
                 let detail = format!("sends a unicast to {id}");
                 self.fail("unicasts go to other nodes", &Breach::of(from), detail);
             }
-        }
-    }
-
-    /// Release 0.1.0 sends no probes, and assumes that it can reach every node whose packets it
-    /// receives.
-    fn presume(&mut self, node: usize, to: Destination) {
-        if let Destination::Node(about) | Destination::Fallback(about) = to {
-            self.schedule(Duration::ZERO, ScheduledEvent::Presumed { node, about });
         }
     }
 
@@ -263,27 +250,6 @@ impl World {
         if durable.is_none_or(|durable| seq > durable) {
             let detail = format!("speaks for ring {seq}, its disk says {durable:?}");
             self.fail("stable storage (Totem §5)", &Breach::of(from), detail);
-        }
-    }
-
-    /// Processes a received packet. A node of release 0.1.0 answers some packets by itself.
-    pub(super) fn heard(&mut self, node: usize, from: NodeId, bytes: Bytes) -> Option<Bytes> {
-        if !self.plan.old_nodes.contains(&node) {
-            return Some(bytes);
-        }
-        match release_0_1_0::hear(&bytes) {
-            Heard::Packet => Some(bytes),
-            Heard::Answer(sign) => Some(sign),
-            Heard::Probe(answer) => {
-                let datagrams = self.nodes[node].answer(self.now, from, &answer);
-                self.send(node, Destination::Node(from), &answer, datagrams);
-                Some(answer)
-            }
-            Heard::Refused => {
-                let detail = describe("would refuse a packet from", from, &bytes);
-                self.fail("old nodes understand what they get", &Breach::of(node), detail);
-                None
-            }
         }
     }
 

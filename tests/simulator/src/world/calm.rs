@@ -76,8 +76,7 @@ impl World {
 
     /// Whether packets pass between two nodes on this network in both directions.
     pub(super) fn joins(&self, link: usize, a: usize, b: usize) -> bool {
-        let knows = |node| link == 0 || !self.plan.old_nodes.contains(node);
-        knows(&a) && knows(&b) && self.network.joins(link, a, b)
+        self.network.joins(link, a, b)
     }
 
     fn pairs(&self) -> impl Iterator<Item = (usize, usize)> {
@@ -123,7 +122,7 @@ impl World {
 
     /// Whether all members wait for a silent one.
     fn is_graceful(&self) -> bool {
-        self.plan.timing.grace > self.plan.timing.token && self.plan.old_nodes.is_empty()
+        self.plan.timing.grace > self.plan.timing.token
     }
 
     /// Starts the check, if all nodes are connected and synchronized.

@@ -13,6 +13,7 @@ use crate::check::Breach;
 use crate::encryption::Datagram;
 use crate::network::{Port, Socket};
 use crate::node::links::Decryption;
+use crate::releases::as_unsupported;
 
 impl World {
     /// A running daemon reads a packet.
@@ -39,10 +40,6 @@ impl World {
         let (mut accepted, mut passed) = (0_usize, 0_usize);
         loop {
             let inbound = self.nodes[to].next_packet(self.now);
-            // Release 0.1.0 does not reply to rejected packets.
-            if self.plan.old_nodes.contains(&to) {
-                self.nodes[to].sockets.outgoing.clear();
-            }
             self.post(to);
             for decryption in core::mem::take(&mut self.nodes[to].sockets.decryptions) {
                 if !self.check_decryption(to, parcel, &decryption) {
@@ -72,9 +69,12 @@ impl World {
     }
 
     fn pass_to_stack(&mut self, to: usize, from: NodeId, bytes: Bytes) {
-        if let Some(bytes) = self.heard(to, from, bytes) {
-            self.handle(to, Input::Packet { from, bytes });
-        }
+        let releases = &self.plan.releases;
+        let is_sender =
+            |node: &usize| self.nodes[*node].id() == from && releases.refuses(to, *node);
+        let is_refused = releases.unsupported.iter().any(is_sender);
+        let bytes = if is_refused { as_unsupported(bytes) } else { bytes };
+        self.handle(to, Input::Packet { from, bytes });
     }
 
     /// Checks and traces a packet that has arrived in `parcel`. Returns `false` after a violation,

@@ -229,11 +229,10 @@ impl World {
     /// Checks feature negotiation: every node must compute the features that all nodes support.
     fn check_features(&mut self) {
         let up = |node: &usize| self.nodes[*node].is_up();
-        let mixed = self.plan.old_nodes.iter().any(up);
-        let right = if mixed { Features::NONE } else { Features::ALL };
+        let right = Features::ALL;
         let wrong = (0..self.nodes.len()).filter(up).find_map(|node| {
             let found = self.nodes[node].common()?;
-            (found != right && !self.plan.old_nodes.contains(&node)).then_some((node, found))
+            (found != right).then_some((node, found))
         });
         if let Some((node, found)) = wrong {
             let detail = format!("negotiated {found:?}, all nodes support {right:?}");

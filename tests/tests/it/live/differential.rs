@@ -21,13 +21,12 @@ fn file(totem: &str, quorum: &str, nodes: usize, lines: &str) -> String {
     )
 }
 
-/// Checks that the engines behave alike, except for the ports of release 0.3.0.
+/// Checks that the engines behave alike.
 fn assert_same_files(texts: &[String]) {
     let engines = engines();
     let mut bench = files::Bench::new(&engines).expect("the hosts can be created");
     let verdicts: Vec<Comparison> = texts.iter().map(|text| bench.compare(text)).collect();
-    let accepted = [Comparison::Same, Comparison::Intended(["former-links"].into())];
-    assert!(verdicts.iter().all(|it| accepted.contains(it)), "{verdicts:#?}");
+    assert!(verdicts.iter().all(|it| *it == Comparison::Same), "{verdicts:#?}");
 }
 
 /// Runs a history. The engines must agree after each step.

@@ -10,7 +10,6 @@ use std::{fs, thread};
 
 use bytes::Bytes;
 use client::{Connection, Delivery, Guarantee};
-use lab::old_release::first_release;
 use lab::{Lab, Setup, TIMEOUT};
 
 use super::THREE;
@@ -347,26 +346,4 @@ fn a_second_link_starts_once_its_names_resolve() {
     for host in 0..2 {
         lab.logged(host, &format!("link 1 at 192.168.11.{}", 11 + host));
     }
-}
-
-#[test]
-#[ignore = "root"]
-fn a_node_of_the_first_release_works_without_redundant_links() {
-    let former = first_release();
-    let setup = Setup { networks: 2, ..Setup::new(&conf(""), 3) };
-    let mut lab = Lab::new(&setup);
-    lab.install(2, &former.programs);
-    lab.start_all();
-    let mut watch = lab.watch(0);
-    (0..3).for_each(|host| lab.plug(host, 1, false));
-    lab.logged(0, "link 1 to node 2 (iscsi2) failed");
-    assert!(watch.is_quiet(Duration::from_secs(1)), "{}", lab.log(0));
-    let shown = lab.run(0, "cman_tool links").stdout;
-    assert!(shown.contains("\n0     iscsi1 - iscsi3  up  "), "{shown}");
-    assert!(
-        shown.contains("\niscsi3 has release 0.1.0, which does not report its links"),
-        "{shown}"
-    );
-    let log = lab.log(2);
-    assert!(!log.contains("unknown service"), "{log}");
 }

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use lab::old_release::{LAST, built};
+use lab::old_release::former;
 use lab::{Lab, Setup};
 
 use super::THREE;
@@ -56,16 +56,12 @@ fn a_host_that_restarts_joins_through_another_one() {
     lab.agree(&[0, 1, 2]);
 }
 
+/// The host with the last release is first one end of the broken path, and then the relay.
 #[test]
 #[ignore = "root"]
 fn nodes_of_two_releases_relay_for_each_other() {
-    relay_with(LAST);
-}
-
-/// The host with this release is first one end of the broken path, and then the relay.
-fn relay_with(release: &str) {
     let mut lab = Lab::new(&Setup::new(THREE, 3));
-    let former = built(release);
+    let former = former();
     lab.install(2, &former.programs);
     let both = |lab: &Lab, [a, b]: [usize; 2], broken| {
         [[a, b], [b, a]].into_iter().for_each(|ends| cut(lab, ends, broken));
@@ -102,16 +98,4 @@ fn neighbours_in_a_large_cluster_find_a_relay() {
     assert!(lab.ended(2).success());
     lab.start(2, &[]);
     lab.agree(&(0..hosts).collect::<Vec<_>>());
-}
-
-mod long {
-    use lab::old_release::THIRD;
-
-    use super::relay_with;
-
-    #[test]
-    #[ignore = "root"]
-    fn a_node_of_release_0_3_relays_and_uses_a_relay() {
-        relay_with(THIRD);
-    }
 }

@@ -1,4 +1,4 @@
-//! Tests of rolling upgrades and downgrades between an earlier release and the current one.
+//! Tests of rolling upgrades and downgrades between the last release and the current one.
 //!
 //! Nodes are replaced one at a time while the others work. Nodes of both releases serve programs
 //! that were built for either one, and services fail over between them.
@@ -167,9 +167,7 @@ fn upgrade(transport: &str) {
     let mut copies: Vec<KvReplica> =
         ALL.into_iter().map(|host| KvReplica::of(&former.programs, &lab, host)).collect();
     copies.iter().for_each(|copy| copy.view("1 2 3"));
-    // Release 0.4 has moved the crate.
-    let capi = ["client/capi", "capi"].map(|it| former.source.join(it));
-    let capi = capi.iter().find(|it| it.exists()).expect("every release has the crate");
+    let capi = &former.source.join("client/capi");
     let manager = compiled_with(&former.programs, capi, &lab, "manager");
     let before = ALL.map(|host| shown(&lab, host, &manager));
     assert!(before[0].contains("quorate: 1\ncount: 3\n"), "{}", before[0]);

@@ -160,10 +160,8 @@ fn more_than_half_of_the_votes_must_be_quorate() {
     story.good(0, What::Settled);
 }
 
-/// Only nodes of release 0.1.0 switch to a new version of the configuration without counting the
-/// votes again.
 #[test]
-fn a_new_version_costs_quorum_only_with_nodes_of_release_0_1() {
+fn a_new_version_must_not_cost_quorum() {
     let goes_by = |story: &mut Story, node: usize, version: u32| {
         let text = format!(
             "<cluster name=\"x\" config_version=\"{version}\"><clusternodes>\
@@ -172,9 +170,9 @@ fn a_new_version_costs_quorum_only_with_nodes_of_release_0_1() {
         let text: crate::disk::Text = text.into_bytes().into();
         story.checks.observe_version(node, Event::GoesBy(text)).map_err(|(_, it)| it.detail)
     };
-    let lose = |members: &[usize], version: u32, old: bool| {
+    let lose = |members: &[usize], version: u32| {
         let mut story = Story::of([1, 1, 1]);
-        story.checks = story.checks.counting(Counting::Dynamic).with_old_nodes(old);
+        story.checks = story.checks.counting(Counting::Dynamic);
         for &node in members {
             goes_by(&mut story, node, 1).expect("it starts");
             story.transitional(node, 1, members).expect("a good configuration");
@@ -189,10 +187,9 @@ fn a_new_version_costs_quorum_only_with_nodes_of_release_0_1() {
         story.good(0, What::Verdict { quorate: false });
         story.observe(0, What::Settled)
     };
-    lose(&[0], 2, true).expect("an old node takes part");
-    breaks(lose(&[0], 1, true), quorum::JOIN);
-    breaks(lose(&[0], 2, false), quorum::JOIN);
-    breaks(lose(&[0, 1], 2, false), quorum::JOIN);
+    breaks(lose(&[0], 1), quorum::JOIN);
+    breaks(lose(&[0], 2), quorum::JOIN);
+    breaks(lose(&[0, 1], 2), quorum::JOIN);
 }
 
 #[test]

@@ -48,8 +48,6 @@ pub fn deaf(seed: u64) -> Plan {
     plan.programs = None;
     plan.tamper = None;
     plan.versions.clear();
-    // Nodes of release 0.1.0 send tokens to one port only.
-    plan.old_nodes.clear();
     plan.dead.clear();
     plan.demand = Some(ms(25));
     let mut faults = Vec::new();

@@ -9,11 +9,10 @@ use super::{Plan, ms};
 use crate::faults::Fault;
 use crate::rng::Rng;
 
-/// Restarts of nodes with an old boot epoch, in half of the worlds with encryption. Nodes of
-/// release 0.1.0 ignore the request to restart with a higher epoch, so their worlds have none.
+/// Restarts of nodes with an old boot epoch, in half of the worlds with encryption.
 pub(super) fn forgets(plan: &Plan) -> Vec<(Duration, Fault)> {
     let mut rng = Rng::new(plan.seed ^ 0x666f_7267_6574);
-    if plan.tamper.is_none() || !plan.old_nodes.is_empty() || rng.once_in(2) {
+    if plan.tamper.is_none() || rng.once_in(2) {
         return Vec::new();
     }
     let mut faults = Vec::new();

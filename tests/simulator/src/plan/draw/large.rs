@@ -44,7 +44,6 @@ pub fn healthy(seed: u64, nodes: usize) -> Plan {
         tamper: Some(AttackRates { flip: 0, truncate: 0, replay: 0, foreign: 0 }),
         faults: Vec::new(),
         versions: Vec::new(),
-        old_nodes: Vec::new(),
         dead: Vec::new(),
         ..plan
     }

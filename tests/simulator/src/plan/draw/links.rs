@@ -117,9 +117,9 @@ impl LinkFaults<'_> {
         Cable { link, from: all, to: all, most: ALL, loss: 0 }
     }
 
-    /// All networks fail except one. This is the first network if a node supports no other.
+    /// All networks fail except one.
     fn one_for_all(&mut self) {
-        let known = if self.plan.old_nodes.is_empty() { self.plan.links } else { 1 };
+        let known = self.plan.links;
         let good = self.rng.size(0, known - 1);
         for link in (0..self.plan.links).filter(|link| *link != good) {
             if !self.rng.once_in(4) {
@@ -165,7 +165,7 @@ impl LinkFaults<'_> {
     /// Each pair of nodes has a working network, but hardly any network connects all nodes.
     fn one_for_each_pair(&mut self) {
         let crossing = self.rng.once_in(3);
-        let known = if self.plan.old_nodes.is_empty() { self.plan.links } else { 1 };
+        let known = self.plan.links;
         for one in 0..self.plan.machines.len() {
             for other in 0..one {
                 // Sometimes the two directions work on different networks.

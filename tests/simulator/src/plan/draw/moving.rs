@@ -49,7 +49,6 @@ pub fn moving(seed: u64) -> Plan {
     // Path discovery needs encryption: only an authentic answer proves an address.
     plan.tamper = Some(AttackRates { flip: 0, truncate: 0, replay: 0, foreign: 0 });
     plan.versions.clear();
-    plan.old_nodes.clear();
     plan.dead.clear();
     let nodes = plan.machines.len();
     let moves = Moves { rng, nodes, next: 100, at: ms(0), faults: Vec::new() };

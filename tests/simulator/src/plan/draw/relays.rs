@@ -62,7 +62,6 @@ pub fn relays(seed: u64) -> Plan {
     plan.programs = None;
     plan.tamper = Some(AttackRates { flip: 0, truncate: 0, replay: 0, foreign: 0 });
     plan.versions.clear();
-    plan.old_nodes.clear();
     plan.dead.clear();
     plan.demand = Some(ms(40));
     // The checks start after a token timeout without crashes.

@@ -493,22 +493,6 @@ mod long {
         cluster.all_use(&new, 900);
     }
 
-    /// The manual states this limit.
-    #[test]
-    #[ignore = "root"]
-    fn beside_the_last_release_only_the_tools_report_the_edit_of_another_member() {
-        let (mut cluster, last) = (three(0), former());
-        cluster.lab.install(2, &last.programs);
-        cluster.start_all();
-        let edited = changed(&cluster.text(1), 900);
-        cluster.edit(1, &edited);
-        assert_eq!(cluster.output(0, RELOAD), RELOADED);
-        assert_eq!(cluster.key(1, "totem.token"), "totem.token (u32) = 1000");
-        assert_eq!((cluster.text(1), cluster.reports_unused(1)), (edited, [true; 2]));
-        // The last release would drop this message, and count other votes.
-        assert_ne!(cluster.tool(0, "corosync-quorumtool -v 0 -n 1").code, Some(0));
-    }
-
     #[test]
     #[ignore = "root"]
     fn the_refusal_of_an_lms_witness_names_its_votes() {

@@ -1,13 +1,12 @@
-//! Rolling upgrades with a `corosync.conf` that release 0.3.0 reads differently from Corosync.
+//! Rolling upgrades with a `corosync.conf`.
 
 use std::fs::OpenOptions;
 use std::io::Write as _;
-use std::time::{Duration, Instant};
 
 use client::map::{Map, UNUSED, Value};
 use confdb::replica::Digest;
-use lab::old_release::{THIRD, built};
-use lab::{Lab, Setup, TIMEOUT, programs};
+use lab::old_release::former;
+use lab::{Lab, Setup, programs};
 
 const LINK0: &str = "ring0_addr: 192.168.10.1@";
 
@@ -24,9 +23,9 @@ fn file(totem: &str, quorum: &str, nodes: usize, lines: &str) -> String {
     )
 }
 
-/// Starts a cluster of release 0.3.0. The names `both1` and so on have both address families.
+/// Starts a cluster of the last release. The names `both1` and so on have both address families.
 fn start(text: &str) -> Lab {
-    let old = built(THIRD);
+    let old = former();
     let mut lab =
         Lab::new(&Setup { networks: 2, ..Setup::new(text, text.matches("name: i").count()) });
     let mut hosts =
@@ -64,58 +63,13 @@ fn restart(lab: &mut Lab, host: usize, programs: &std::path::Path) -> String {
     await_all(lab)
 }
 
-/// Upgrades one node after the other. Ids and votes stay while a node runs the old release.
+/// Upgrades one node after the other. Ids and votes stay the same.
 fn upgrade(lab: &mut Lab) {
     let (before, new) = (await_all(lab), programs());
     for host in 0..lab.len() {
         let votes = restart(lab, host, &new);
-        let is_last = host + 1 == lab.len();
-        assert!(votes == before || is_last && votes.ends_with("true"), "{votes}, was {before}");
+        assert_eq!(votes, before);
     }
-}
-
-/// The sockets of the first host.
-fn sockets(lab: &Lab) -> String {
-    lab.run(0, "ss -Hlun | awk '{ print $4 }' | LC_ALL=C sort | xargs").stdout.trim().to_owned()
-}
-
-/// Upgrades a cluster that has the sockets `old` before, and `new` in the end.
-fn assert_moves(text: &str, old: &str, new: &str) -> Lab {
-    let mut lab = start(text);
-    assert_eq!(sockets(&lab), old);
-    upgrade(&mut lab);
-    let wait = format!(
-        "until [ \"$(ss -Hlun | awk '{{ print $4 }}' | LC_ALL=C sort | xargs)\" = '{new}' ]; do \
-         sleep 0.1; done"
-    );
-    assert_eq!(lab.run(0, &wait).code, Some(0), "{}\n{}", sockets(&lab), lab.log(0));
-    lab
-}
-
-#[test]
-#[ignore = "root"]
-fn a_cluster_without_link_0_moves_to_the_ports_of_corosync_and_admits_a_downgraded_node() {
-    let text = file("", "", 3, "ring2_addr: 192.168.10.1@");
-    let [old, new] = [5404, 5406].map(|it| format!("192.168.10.11:{it} 192.168.10.11:{}", it + 1));
-    let mut lab = assert_moves(&text, &old, &new);
-    restart(&mut lab, 2, &built(THIRD).programs);
-    // The daemon sends no notice when a link begins to work.
-    let (mut watch, deadline) = (lab.watch(0), Instant::now() + TIMEOUT);
-    loop {
-        let links = lab.connect(0).and_then(|mut it| it.status()).expect("the daemon runs").links;
-        if links.len() == 2 && links.iter().all(|link| link.number == 2 && link.way.answers) {
-            break;
-        }
-        assert!(Instant::now() < deadline, "not one working link to each node: {links:?}");
-        watch.is_quiet(Duration::from_millis(100));
-    }
-}
-
-#[test]
-#[ignore = "root"]
-fn names_with_both_families_move_to_the_family_of_ip_version() {
-    let text = file("ip_version: ipv4", "", 2, "ring0_addr: both@");
-    assert_moves(&text, "[fd00::1]:5404 [fd00::1]:5405", "192.168.10.11:5404 192.168.10.11:5405");
 }
 
 /// Waits until a host has this file, and has stored that the cluster shares it.
@@ -136,7 +90,6 @@ fn reload(lab: &Lab, hosts: &[usize], token: u32) -> String {
     text
 }
 
-/// Release 0.3.0 leaves its revision in `/var/lib/cluster`, and earlier texts beside the file.
 #[test]
 #[ignore = "root"]
 fn each_node_of_an_adopted_cluster_misses_a_reload_during_its_upgrade() {
@@ -163,34 +116,10 @@ fn each_node_of_an_adopted_cluster_misses_a_reload_during_its_upgrade() {
 
 /// The further cases, which `tests/hosts` runs.
 mod variants {
-    use super::{LINK0, assert_moves, file, sockets, start, upgrade};
+    use super::{LINK0, file, start, upgrade};
 
     fn interface(lines: &str) -> String {
         format!("interface {{\n{lines}\n}}\n")
-    }
-
-    #[test]
-    #[ignore = "root"]
-    fn ringnumber_selects_no_link_any_more() {
-        let totem = interface("ringnumber: 0\nmcastport: 6001")
-            + &interface("ringnumber: 1\nmcastport: 7001");
-        let text = file(&totem, "", 3, &format!("{LINK0}\nring1_addr: 192.168.11.1@"));
-        let old = "192.168.10.11:6000 192.168.10.11:6001 192.168.11.11:7000 192.168.11.11:7001";
-        let new = "192.168.10.11:7000 192.168.10.11:7001 192.168.11.11:5405 192.168.11.11:5406";
-        assert_moves(&text, old, new);
-    }
-
-    #[test]
-    #[ignore = "root"]
-    fn a_firewall_that_admits_only_the_old_ports_does_not_split_the_cluster() {
-        for lines in ["ring1_addr: 192.168.10.1@", "ring3_addr: 192.168.10.1@"] {
-            let mut lab = start(&file("", "", 3, lines));
-            let rules = "nft 'add table ip t; add chain ip t in { type filter hook input priority \
-                         0; }; add rule ip t in udp dport != 5404-5405 drop'";
-            (0..3).for_each(|host| assert_eq!(lab.run(host, rules).code, Some(0)));
-            upgrade(&mut lab);
-            assert!(sockets(&lab).contains(":5405"));
-        }
     }
 
     #[test]
@@ -202,6 +131,8 @@ mod variants {
         let two = format!("{LINK0}\nring1_addr: 192.168.11.1@");
         for text in [
             file("", "", 3, "ring1_addr: 192.168.10.1@"),
+            file("", "", 3, "ring2_addr: 192.168.10.1@"),
+            file("ip_version: ipv4", "", 2, "ring0_addr: both@"),
             file("", "", 3, &format!("{LINK0}\nring5_addr: 192.168.11.1@")),
             file(&udp(&rings), "", 3, &two),
             file(&udp(&interface("broadcast: on")), "", 3, LINK0),

@@ -1,59 +1,78 @@
-//! One cluster with nodes of all releases, as during an upgrade that skips a release.
+//! An upgrade that skips a release: the ring refuses the old nodes, and names the remedy.
 
 use std::path::Path;
 
-use lab::old_release::{LAST, SECOND, THIRD, built, first_release};
+use lab::old_release::{UNSUPPORTED, built, former};
 use lab::{Lab, Setup, programs};
 
-use super::{ALL, next_version};
+use super::ALL;
 use crate::live::THREE;
-use crate::live::groups::{KvReplica, traffic};
 
-/// Runs a program of its own release on each host. All of them must be in one process group, and
-/// execute the same commands.
-fn messages(lab: &Lab, releases: &[&Path; 3], round: &str) {
-    let [mut a, mut b, mut c] = ALL.map(|host| KvReplica::of(releases[host], lab, host));
-    [&a, &b, &c].iter().for_each(|copy| copy.view("1 2 3"));
-    traffic(&mut [&mut a, &mut b, &mut c], round);
+const REFUSAL: &str = "node 1 (iscsi1) runs release 0.4.0 and is ignored: upgrade it to 0.5 \
+                       first, or stop the cluster and upgrade all nodes (docs/upgrade.md)";
+
+fn restart(lab: &mut Lab, host: usize, programs: &Path) {
+    lab.terminate(host);
+    assert!(lab.ended(host).success(), "{}", lab.log(host));
+    lab.install(host, programs);
+    lab.start(host, &[]);
+}
+
+/// Waits until a host names the first one in its log and its status, and has no quorum.
+fn await_refusal(lab: &Lab, host: usize) {
+    lab.logged(host, REFUSAL);
+    lab.shows(&[host], "its own ring", |it| it.synchronized && it.ring_members.len() == 1);
+    let status = lab.run(host, "cluster status --full");
+    let words: Vec<&str> = status.stdout.split_whitespace().collect();
+    assert!(words.join(" ").contains(REFUSAL) && status.code != Some(0), "{status:?}");
+    let status = lab.connect(host).and_then(|mut it| it.status()).expect("the daemon runs");
+    assert!(!status.quorum.quorate, "{status:?}");
+}
+
+fn await_all_without_refusal(lab: &Lab, hosts: &[usize]) {
+    lab.agree(hosts);
+    lab.shows(hosts, "no refusal", |it| it.quorum.quorate && it.waits.is_empty());
 }
 
 #[test]
 #[ignore = "root"]
-fn nodes_of_all_releases_form_one_cluster() {
-    [SECOND, THIRD, LAST].into_iter().for_each(between_first_and_current);
+fn an_unsupported_node_is_refused_until_it_runs_the_last_release() {
+    let (old, last) = (built(UNSUPPORTED), former());
+    let mut lab = Lab::new(&Setup::new(THREE, 3).token(1000));
+    lab.install(0, &old.programs);
+    lab.install(1, &last.programs);
+    lab.install(2, &last.programs);
+    lab.start_all();
+    restart(&mut lab, 2, &programs());
+    await_refusal(&lab, 2);
+    lab.agree(&[0, 1]);
+    let is_quiet = lab.watch(1).is_quiet(std::time::Duration::from_secs(5));
+    assert!(is_quiet, "the other two keep their ring: {}", lab.log(1));
+    restart(&mut lab, 0, &last.programs);
+    await_all_without_refusal(&lab, &ALL);
 }
 
-fn between_first_and_current(release: &str) {
-    let now = programs();
-    let first = first_release();
-    let middle = built(release);
-    let mut lab = Lab::new(&Setup::new(THREE, 3).token(1000));
-    let releases = [&*first.programs, &*middle.programs, &*now];
-    ALL.into_iter().for_each(|host| lab.install(host, releases[host]));
+#[test]
+#[ignore = "root"]
+fn a_pair_has_one_quorate_node_until_both_are_stopped_and_upgraded() {
+    let node = |id| format!("<clusternode name=\"iscsi{id}\" nodeid=\"{id}\"/>");
+    let text = format!(
+        "<cluster name=\"pair\" config_version=\"1\"><cman two_node=\"1\" expected_votes=\"1\"/>\
+         <clusternodes>{}{}</clusternodes></cluster>",
+        node(1),
+        node(2)
+    );
+    let old = built(UNSUPPORTED);
+    let mut lab = Lab::new(&Setup::new(&text, 2).token(1000));
+    (0..2).for_each(|host| lab.install(host, &old.programs));
     lab.start_all();
-    messages(&lab, &releases, "all");
-    let conf = THREE.replace("</cluster>", "<totem token=\"1000\"/></cluster>");
-    // Each release proposes a version, is lost, and joins the other two.
-    for (version, host) in (6..).zip(ALL) {
-        next_version(&lab, host, &conf, version);
-        lab.kill(host);
-        let others: Vec<usize> = ALL.into_iter().filter(|other| *other != host).collect();
-        lab.agree(&others);
-        for &other in &others {
-            let status = lab.run(other, "cman_tool status").stdout;
-            assert!(status.contains("\nTotal votes: 2\n") && status.contains("\nQuorum: 2  \n"));
-        }
-        lab.start(host, &[]);
-        lab.agree(&ALL);
-        messages(&lab, &releases, &format!("with host {host} again"));
+    restart(&mut lab, 1, &programs());
+    await_refusal(&lab, 1);
+    for host in 0..2 {
+        lab.terminate(host);
+        assert!(lab.ended(host).success(), "{}", lab.log(host));
+        lab.install(host, &programs());
     }
-    // Earlier releases ignore elements that they do not know, also when they start.
-    let alerts = "<alerts><alert path=\"/etc/notify\"/></alerts></cluster>";
-    next_version(&lab, 2, &conf.replace("</cluster>", alerts), 9);
-    for host in [0, 1] {
-        lab.kill(host);
-        lab.agree(&[1 - host, 2]);
-        lab.start(host, &[]);
-        lab.agree(&ALL);
-    }
+    lab.start_all();
+    await_all_without_refusal(&lab, &[0, 1]);
 }

@@ -1,9 +1,8 @@
-//! Tests that members of two releases agree on a change of votes, although the earlier release has
-//! other rules for counting and accepting votes.
+//! Tests that members of two releases agree on a change of votes.
 
 use std::fs;
 
-use lab::old_release::{FIRST, SECOND, former};
+use lab::old_release::former;
 use lab::{Lab, Setup};
 
 /// Returns a configuration with `first` votes for the first node, and one for each other node.
@@ -39,7 +38,7 @@ fn members_of_two_releases_agree_on_a_change_of_votes() {
         fs::write(lab.home(host).config(), text).expect("the directory is ours");
         lab.run(host, "cman_tool version -r")
     };
-    // A member of the current release refuses the change for all, whichever node proposes it.
+    // The refusal has the same text, whichever release proposes the change.
     for host in [0, 2] {
         let ran = reload(host, &text(2, 7, 1));
         assert_eq!(ran.code, Some(1), "{ran:?}");
@@ -54,11 +53,6 @@ fn members_of_two_releases_agree_on_a_change_of_votes() {
         let (all, needed) = (first + 2, (first + 2) / 2 + 1);
         let shown = format!("Expected votes: {all}\nTotal votes: {all}\nQuorum: {needed}  \n");
         assert_eq!(votes(&lab), shown);
-    }
-    if [FIRST, SECOND].contains(&former.release.as_str()) {
-        // These releases have no message for this.
-        let forced = lab.run(2, "cman_tool expected -e 99 -f");
-        assert!(forced.stderr.contains("only while all members run release 0.3.0"), "{forced:?}");
     }
     assert_eq!(lab.run(2, "cman_tool expected -e 5").code, Some(0));
     assert_eq!(votes(&lab), "Expected votes: 5\nTotal votes: 5\nQuorum: 3  \n");
