@@ -103,6 +103,9 @@ pub struct Fenced {
     fallen: bool,
     /// No other node is in the cluster, and no other partition can be quorate.
     alone: bool,
+    /// Other nodes have run without this daemon, which has refused one of them. A node that is
+    /// absent when the domain starts again may have services, in spite of `clean_start`.
+    has_refused: bool,
 }
 
 /// This node's replica of the domain.
@@ -112,6 +115,7 @@ type State = runtime::replica::State<Domain>;
 impl Shared for Domain {
     type Command = Command;
     const RULES: u32 = crate::domain::RULES;
+    const MIN_RULES: u32 = 3;
     /// Another node takes over a fencing only after the agents of the absent daemon have timed out.
     const FLUSH_TIMEOUT: Option<Duration> = Some(HANG_TIMEOUT);
     const HAS_HEARTBEAT: bool = true;
@@ -223,6 +227,7 @@ impl Fenced {
             began: Instant::now(),
             fallen: false,
             alone: false,
+            has_refused: false,
         })
     }
 
@@ -364,7 +369,7 @@ impl Fenced {
             generation: status.generation,
             nodes: nodes.iter().map(seen).map(excused).collect(),
             contest: status.two_node,
-            clean_start: self.settings.clean_start,
+            clean_start: self.settings.clean_start && !self.has_refused,
         };
         let (me, joined) = (self.me, |id| domain.and_then(|domain| domain.nodes().get(&id)));
         let harmless = |node: &client::Node| {
@@ -382,6 +387,8 @@ impl Fenced {
     async fn installed(&mut self, state: State) -> Result<(), Error> {
         let Some(part) = &mut self.part else { return Ok(()) };
         let before = std::mem::replace(&mut part.state, state);
+        let is_refusing = matches!(part.state.standing, Standing::Refusing(_));
+        self.has_refused |= is_refusing;
         let view = !before.shared.present().eq(part.state.shared.present());
         self.journal.compare(&before.shared, &part.state.shared, self.me);
         let (domain, old) = (&part.state.shared, before.shared.history());
@@ -395,7 +402,7 @@ impl Fenced {
         self.answer_failed();
         self.publish();
         self.leave_alone();
-        if view {
+        if view || is_refusing {
             self.update_members().await?;
         }
         self.answer_restart();
@@ -414,7 +421,8 @@ impl Fenced {
         let Some(part) = &mut self.part else { return };
         let now = Now::since(self.began);
         let State { shared: domain, standing } = part.state.clone();
-        part.node_agent.set_between_views(standing == Standing::Outside);
+        let is_between_views = matches!(standing, Standing::Outside | Standing::Refusing(_));
+        part.node_agent.set_between_views(is_between_views);
         let actions = part.node_agent.step(now, &domain, standing == Standing::Acting, input);
         for action in actions {
             match action {

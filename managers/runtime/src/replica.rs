@@ -15,7 +15,6 @@
 //! - It commits only with more than half of the nodes. The survivor of two nodes, or a node with
 //!   the votes of a quorum disk, must still fence the others and start their services.
 //! - The managers need each view at the same position among the commands, and that log has none.
-//! - Managers of release 0.3 send the messages of `strict`, in the same group.
 //!
 //! Nor can that crate use `strict`, which acknowledges a command before any disk has stored it, and
 //! accepts quorums that share no node.
@@ -46,15 +45,17 @@
 //! manager therefore announces the newest version of the rules that it supports when it joins the
 //! group, in the upper 8 bits of its process id (Linux uses 22 of 32 bits). All replicas see the
 //! same members at the same position in the total order, and so agree on the version of each view
-//! ([`Shared::on_rules`]).
+//! ([`Shared::on_rules`]). A manager refuses a view with a member whose rules it no longer
+//! supports ([`Shared::MIN_RULES`]).
 
 pub mod heartbeat;
+mod refusal;
 pub mod rules;
 
 use std::io::{Read, Write};
 use std::os::fd::AsFd;
 use std::os::unix::net::UnixStream;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, mpsc};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -66,9 +67,11 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::sync::watch;
 use tokio::time::timeout_at;
-use tracing::warn;
+use tracing::{info, warn};
 
 use self::heartbeat::Pulse;
+pub use self::refusal::OldManager;
+use self::refusal::Refusal;
 use self::rules::{Action, Replica, Snapshot};
 
 /// Capacity of the command queue to the thread.
@@ -91,9 +94,13 @@ pub const HANG_TIMEOUT: Duration = Duration::from_secs(10);
 pub trait Shared: Clone + Default + Serialize + DeserializeOwned + Send + Sync + 'static {
     type Command: Serialize + DeserializeOwned + Send + 'static;
 
-    /// Newest version of the rules that this release supports, 1 to 255. Releases without versions
-    /// count as 0.
+    /// Newest version of the rules that this release supports, 1 to 255.
     const RULES: u32;
+
+    /// Oldest version of the rules that this release supports. While a member has older ones, this
+    /// manager is [`Standing::Refusing`]. A state that raises [`Shared::RULES`] must set this to
+    /// the version of the last release, or no rolling upgrade is possible.
+    const MIN_RULES: u32 = Self::RULES;
 
     /// Time after which a view is installed without a manager that hangs; `None` waits forever. It
     /// requires that the state never concludes from the absence of a manager that it has stopped.
@@ -107,9 +114,10 @@ pub trait Shared: Clone + Default + Serialize + DeserializeOwned + Send + Sync +
     /// the replicas need not agree on it.
     fn show_unresponsive(&mut self, _nodes: Vec<u32>) {}
 
-    /// Sets the version of the rules that all members of the next view support. Also called after a
-    /// state transfer, because an old manager drops fields that it does not support.
-    fn on_rules(&mut self, rules: u32);
+    /// Sets the version of the rules that all members of the next view support, at least
+    /// [`Shared::MIN_RULES`]. Also called after a state transfer, because the sender drops fields
+    /// that it does not support.
+    fn on_rules(&mut self, _rules: u32) {}
 
     /// Applies a view change. `members` are pairs of node id and process id.
     fn on_view(&mut self, members: impl Iterator<Item = (u32, u32)>);
@@ -149,6 +157,8 @@ pub enum Standing {
     Outside,
     /// Member of the group with a current state.
     Acting,
+    /// Quorate, but outside of the group and without a state, until this member has left it.
+    Refusing(OldManager),
     /// The connection to the cluster or the quorum is lost.
     Lost,
 }
@@ -182,30 +192,18 @@ impl<S: Shared> ReplicaHandle<S> {
     /// The daemon is not running, or refuses the request.
     pub fn join(socket: &Path, group: &[u8], name: &str) -> Result<Self, Error> {
         let mut connection = Connection::open(socket, name)?;
-        let node = if S::HAS_HEARTBEAT { connection.status()?.me.id } else { 0 };
-        let pid = announce(std::process::id(), S::RULES);
-        let strict = Strict::join_with(connection, group, pid, rules::options::<S>())?;
+        let node = connection.status()?.me.id;
+        let me = Member { node, pid: announce(std::process::id(), S::RULES) };
+        let strict = Strict::join_with(connection, group, me.pid, rules::options::<S>())?;
         let (wake, wakes) = UnixStream::pair()?;
         wakes.set_nonblocking(true)?;
         wake.set_nonblocking(true)?;
         let (commands, queue) = mpsc::sync_channel(COMMAND_QUEUE);
         let (publisher, states) = watch::channel(Snapshot::default());
-        let name = name.to_owned();
-        let keep = move || {
-            // After an error the channel closes, and the main loop notices that.
-            let _ = ReplicaThread {
-                name,
-                delay: None,
-                left_out: Vec::new(),
-                strict,
-                replica: Replica::<S>::new(Member { node, pid }),
-                queue,
-                wakes,
-                publisher,
-                next_snapshot: Instant::now(),
-            }
-            .keep();
-        };
+        let (socket, group, name) = (socket.to_owned(), group.to_owned(), name.to_owned());
+        let thread = ReplicaThread { socket, group, name, me, queue, wakes, publisher };
+        // After an error the channel closes, and the main loop notices that.
+        let keep = move || drop(thread.run(strict));
         thread::Builder::new().name("replica".to_owned()).spawn(keep)?;
         Ok(Self { commands, pulse: Pulse::new(Instant::now()), wake, states })
     }
@@ -259,24 +257,87 @@ enum Queue {
     Closed,
 }
 
+/// Why a membership has ended.
+enum End {
+    /// The handle has been dropped.
+    Closed,
+    Refused(OldManager),
+}
+
 struct ReplicaThread<S: Shared> {
-    /// Name of the manager, for the log.
+    socket: PathBuf,
+    group: Vec<u8>,
+    /// Name of the manager, for the daemon and the log.
     name: String,
+    me: Member,
+    queue: mpsc::Receiver<Outgoing<S::Command>>,
+    wakes: UnixStream,
+    publisher: watch::Sender<Snapshot<S>>,
+}
+
+impl<S: Shared> ReplicaThread<S> {
+    fn run(&self, mut strict: Strict) -> Result<(), Error> {
+        while let End::Refused(old) = Membership::new(self, strict).keep()? {
+            warn!(node = old.node, "{} does not act, because {old}", self.name);
+            if !self.wait_outside(old)? {
+                break;
+            }
+            info!("{} joins its group again", self.name);
+            let (connection, options) = (self.connect()?, rules::options::<S>());
+            strict = Strict::join_with(connection, &self.group, self.me.pid, options)?;
+        }
+        Ok(())
+    }
+
+    fn connect(&self) -> Result<Connection, Error> {
+        Connection::open(&self.socket, &self.name)
+    }
+
+    /// Waits until the manager may join again. Returns `false` if the handle has been dropped.
+    fn wait_outside(&self, old: OldManager) -> Result<bool, Error> {
+        self.publish_without_state(Standing::Refusing(old));
+        let mut refusal = Refusal::new(self.connect()?, &self.group, self.me)?;
+        while !self.publisher.is_closed() {
+            let standing = refusal.standing::<S>()?;
+            // These commands belong to the dropped state.
+            self.queue.try_iter().for_each(drop);
+            self.publish_without_state(standing.unwrap_or(Standing::Outside));
+            if standing.is_none() {
+                return Ok(true);
+            }
+            refusal.wait()?;
+        }
+        Ok(false)
+    }
+
+    fn publish_without_state(&self, standing: Standing) {
+        if self.publisher.borrow().state.standing != standing {
+            let state = State { shared: Arc::default(), standing };
+            self.publisher.send_replace(Snapshot { state, confirmed: 0 });
+        }
+    }
+}
+
+/// The work of the thread while the manager is in its group. Dropping it leaves the group.
+struct Membership<'t, S: Shared> {
+    thread: &'t ReplicaThread<S>,
     /// Set while a view waits for members: the time to log them, until that has happened.
     delay: Option<Option<Instant>>,
     /// Members that the last view has left out.
     left_out: Vec<Member>,
     strict: Strict,
     replica: Replica<S>,
-    queue: mpsc::Receiver<Outgoing<S::Command>>,
-    wakes: UnixStream,
-    publisher: watch::Sender<Snapshot<S>>,
     /// Earliest time of the next snapshot: see [`Shared::snapshot_interval`].
     next_snapshot: Instant,
 }
 
-impl<S: Shared> ReplicaThread<S> {
-    fn keep(mut self) -> Result<(), Error> {
+impl<'t, S: Shared> Membership<'t, S> {
+    fn new(thread: &'t ReplicaThread<S>, strict: Strict) -> Self {
+        let (replica, next_snapshot) = (Replica::new(thread.me), Instant::now());
+        Self { thread, delay: None, left_out: Vec::new(), strict, replica, next_snapshot }
+    }
+
+    fn keep(mut self) -> Result<End, Error> {
         loop {
             let mut events = 0;
             // A batch must not end between the late messages of a partition and its view. That
@@ -285,18 +346,24 @@ impl<S: Shared> ReplicaThread<S> {
                 && let Some(event) = self.strict.event(Some(Instant::now()))?
             {
                 events += 1;
-                self.on_event(&event)?;
+                match self.on_event(&event)? {
+                    Some(Action::Give(state)) => self.strict.give(&state)?,
+                    Some(Action::DiscardState) => self.strict.discard_state()?,
+                    Some(Action::Refuse(old)) => return Ok(End::Refused(old)),
+                    None => {}
+                }
             }
             self.replica.check_flush(Instant::now(), self.strict.is_open());
             if self.replica.is_changed() && Instant::now() >= self.next_snapshot {
                 self.next_snapshot = Instant::now() + self.replica.shared().snapshot_interval();
-                if self.publisher.send(self.replica.snapshot(self.strict.is_open())).is_err() {
-                    return Ok(());
+                if self.thread.publisher.send(self.replica.snapshot(self.strict.is_open())).is_err()
+                {
+                    return Ok(End::Closed);
                 }
             }
             self.log_delay();
             match self.send_queued()? {
-                Queue::Closed => return Ok(()),
+                Queue::Closed => return Ok(End::Closed),
                 // Events that arrived before the reply do not make the descriptor readable.
                 Queue::Sent => {}
                 Queue::Empty if events >= EVENT_BATCH => {}
@@ -305,7 +372,7 @@ impl<S: Shared> ReplicaThread<S> {
         }
     }
 
-    fn on_event(&mut self, event: &Event) -> Result<(), Error> {
+    fn on_event(&mut self, event: &Event) -> Result<Option<Action>, Error> {
         let is_left_out = self.strict.is_left_out();
         if !matches!(event, Event::Message(..)) {
             self.next_snapshot = Instant::now();
@@ -313,13 +380,9 @@ impl<S: Shared> ReplicaThread<S> {
         if matches!(event, Event::View(_)) {
             self.log_left_out();
         } else if matches!(event, Event::Suspended) && is_left_out {
-            warn!("{} did not respond in time, and joins its group again", self.name);
+            warn!("{} did not respond in time, and joins its group again", self.thread.name);
         }
-        match self.replica.on_event(event, is_left_out)? {
-            Some(Action::Give(state)) => self.strict.give(&state),
-            Some(Action::DiscardState) => self.strict.discard_state(),
-            None => Ok(()),
-        }
+        self.replica.on_event(event, is_left_out)
     }
 
     fn log_delay(&mut self) {
@@ -329,7 +392,7 @@ impl<S: Shared> ReplicaThread<S> {
         } else if self.delay.get_or_insert(Some(now + LOG_DELAY)).take_if(|at| *at <= now).is_some()
         {
             for Member { node, pid } in members {
-                let (name, pid) = (&self.name, announce(pid, 0));
+                let (name, pid) = (&self.thread.name, announce(pid, 0));
                 warn!(
                     node,
                     "{name} waits for process {pid} on node {node}, which does not respond"
@@ -341,7 +404,7 @@ impl<S: Shared> ReplicaThread<S> {
     fn log_left_out(&mut self) {
         let before = std::mem::replace(&mut self.left_out, self.strict.left_out());
         for &Member { node, pid } in self.left_out.iter().filter(|it| !before.contains(it)) {
-            let (name, pid) = (&self.name, announce(pid, 0));
+            let (name, pid) = (&self.thread.name, announce(pid, 0));
             warn!(node, "{name} continues without process {pid} on node {node}, which hangs");
         }
     }
@@ -350,7 +413,7 @@ impl<S: Shared> ReplicaThread<S> {
     fn send_queued(&mut self) -> Result<Queue, Error> {
         let mut result = Queue::Empty;
         for _ in 0..SEND_BATCH {
-            let command = match self.queue.try_recv() {
+            let command = match self.thread.queue.try_recv() {
                 Ok(command) => command,
                 Err(mpsc::TryRecvError::Empty) => return Ok(result),
                 Err(mpsc::TryRecvError::Disconnected) => return Ok(Queue::Closed),
@@ -372,7 +435,8 @@ impl<S: Shared> ReplicaThread<S> {
 
     fn wait(&mut self) -> Result<(), Error> {
         let group = self.strict.as_fd();
-        let mut fds = [PollFd::new(&group, PollFlags::IN), PollFd::new(&self.wakes, PollFlags::IN)];
+        let mut fds =
+            [PollFd::new(&group, PollFlags::IN), PollFd::new(&self.thread.wakes, PollFlags::IN)];
         let snapshot = self.next_snapshot.saturating_duration_since(Instant::now());
         let interval = self.strict.retry_interval().into_iter();
         let timers = self.delay.flatten().into_iter().chain(self.replica.deadline());
@@ -385,7 +449,7 @@ impl<S: Shared> ReplicaThread<S> {
             Err(why) => return Err(std::io::Error::from(why).into()),
         }
         let mut calls = [0; 64];
-        while matches!((&self.wakes).read(&mut calls), Ok(size) if size > 0) {}
+        while matches!((&self.thread.wakes).read(&mut calls), Ok(size) if size > 0) {}
         Ok(())
     }
 }

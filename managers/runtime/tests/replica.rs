@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use client::Connection;
 use client::strict::{Event, Strict};
 use clusterd::Node;
-use runtime::replica::{ReplicaHandle, Shared, Standing};
+use runtime::replica::{OldManager, ReplicaHandle, Shared, Standing, announce};
 use serde::{Deserialize, Serialize, Serializer};
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
@@ -44,10 +44,8 @@ impl<const EXCLUDES: bool> Shared for Log<EXCLUDES> {
     const FLUSH_TIMEOUT: Option<Duration> =
         if EXCLUDES { Some(Duration::from_secs(1)) } else { None };
 
-    fn on_rules(&mut self, _: u32) {}
-
     fn on_view(&mut self, members: impl Iterator<Item = (u32, u32)>) {
-        self.pids = members.map(|(_, pid)| pid).collect();
+        self.pids = members.map(|(_, pid)| announce(pid, 0)).collect();
     }
 
     fn on_command(&mut self, _: u32, _: Command) {
@@ -93,7 +91,8 @@ fn join_and_hang(socket: &Path, pid: u32) -> tokio::task::JoinHandle<Strict> {
     let socket = socket.to_owned();
     spawn_blocking(move || {
         let connection = Connection::open(&socket, "other").expect("the node runs");
-        let mut strict = Strict::join(connection, b"group", pid).expect("the node runs");
+        let mut strict =
+            Strict::join(connection, b"group", announce(pid, 1)).expect("the node runs");
         let end = Some(Instant::now() + TIMEOUT);
         while !matches!(
             strict.event(end).expect("the node runs").expect("in time"),
@@ -179,8 +178,6 @@ impl Shared for Traced {
     const RULES: u32 = 1;
     const FLUSH_TIMEOUT: Option<Duration> = None;
 
-    fn on_rules(&mut self, _: u32) {}
-
     fn on_view(&mut self, members: impl Iterator<Item = (u32, u32)>) {
         self.log.on_view(members);
     }
@@ -230,4 +227,48 @@ async fn no_snapshot_has_late_commands_without_their_view() {
     let _third = join_and_hang(&socket, 38);
     while replica.next().await.unwrap().standing != Standing::Outside {}
     assert!(snapshots_of_burst(sender, replica).await.iter().all(|it| !it.pids.contains(&37)));
+}
+
+/// Joins as a process with rules that no [`Log`] supports. Returns when it is the only member of a
+/// view, with whether it has received a state.
+fn join_with_old_rules(socket: &Path) -> tokio::task::JoinHandle<(Strict, bool)> {
+    let socket = socket.to_owned();
+    spawn_blocking(move || {
+        let connection = Connection::open(&socket, "old").expect("the node runs");
+        let mut strict = Strict::join(connection, b"group", 47).expect("the node runs");
+        let (end, mut has_state) = (Some(Instant::now() + TIMEOUT), false);
+        loop {
+            match strict.event(end).expect("the node runs").expect("in time") {
+                Event::View(view) if view.members.len() == 1 => return (strict, has_state),
+                Event::State(_) => has_state = true,
+                Event::View(_) | Event::Message(..) | Event::Wanted | Event::Suspended => {}
+            }
+        }
+    })
+}
+
+#[tokio::test]
+async fn a_manager_stays_outside_and_without_a_state_while_a_member_has_old_rules() {
+    let dir = tempfile::tempdir().unwrap();
+    let (_node, socket) = start(6, dir.path()).await;
+    let mut replica = join::<Log<false>>(&socket).await;
+    let mut sender = join_and_hang(&socket, 46).await.unwrap();
+    spawn_blocking(move || sender.send(b"null")).await.unwrap().unwrap();
+    until(&mut replica, |log| log.commands == 1 && log.pids.len() == 1).await;
+
+    let (old, has_state) = join_with_old_rules(&socket).await.unwrap();
+    assert!(!has_state, "the old member must not continue a state that it cannot read");
+    let refusing = Standing::Refusing(OldManager { node: 1 });
+    let state = loop {
+        let state = timeout(TIMEOUT, replica.next()).await.unwrap().unwrap();
+        assert_ne!(state.standing, Standing::Lost, "services and locks must stay");
+        if state.standing == refusing {
+            break state;
+        }
+    };
+    assert_eq!((state.shared.commands, state.shared.pids.len()), (0, 0));
+
+    drop(old);
+    let log = until(&mut replica, |_| true).await;
+    assert_eq!((log.commands, &log.pids[..]), (0, &[std::process::id()][..]));
 }

@@ -234,8 +234,8 @@ impl NodeAgent {
         self.promotions.iter_mut().for_each(|it| it.wake(now));
         match standing {
             Standing::Acting => {}
-            Standing::Outside if !self.lost => return actions,
-            Standing::Outside | Standing::Lost => {
+            Standing::Outside | Standing::Refusing(_) if !self.lost => return actions,
+            Standing::Outside | Standing::Refusing(_) | Standing::Lost => {
                 if !std::mem::replace(&mut self.lost, true) {
                     // The failed stop of a removed service must not delay the others.
                     self.stop_at = None;

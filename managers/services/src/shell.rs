@@ -335,10 +335,16 @@ impl Manager {
     fn standing(&self) -> Standing {
         match self.down {
             _ if !self.quorate => Standing::Lost,
+            // No other manager can be asked to take over, so a shutdown stops the services here.
+            None if self.leaving && self.is_refusing() => Standing::Lost,
             None => self.state.standing,
             Some(_) if self.awaits_restart => Standing::Outside,
             Some(_) => Standing::Lost,
         }
+    }
+
+    const fn is_refusing(&self) -> bool {
+        matches!(self.state.standing, Standing::Refusing(_))
     }
 
     fn on_news(&mut self, news: News) {
@@ -435,7 +441,12 @@ impl Manager {
         }
         let before = std::mem::replace(&mut self.state, state).shared;
         self.jobs.know(self.state.shared.services().keys());
-        self.jobs.maintain(self.state.shared.policies().maintenance);
+        let policies = if self.is_refusing() {
+            self.node_agent.policies()
+        } else {
+            self.state.shared.policies()
+        };
+        self.jobs.maintain(policies.maintenance);
         self.logged = self.journal.log_events(&before, &self.state.shared, self.logged, self.since);
         let entries = events::entries(&before, &self.state.shared, unix_millis() / 1000);
         self.events.append(entries.into_iter());

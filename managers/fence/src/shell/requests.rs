@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use client::Error;
 use runtime::now::{Now, unix_time};
+use runtime::replica::Standing;
 use runtime::service_marker;
 use tokio::sync::oneshot;
 
@@ -20,9 +21,6 @@ const NOT_IN_DOMAIN: &str = "this node is not in the fence domain: fence_tool jo
 
 /// Reason for refusing the result of a fencing that was not announced.
 pub(super) const NOT_ANNOUNCED: &str = "the fencing was not announced";
-
-/// Reason for refusing to announce a restart of the cluster daemon.
-const OLD_RELEASE: &str = "a node of the fence domain runs a release that would fence this node";
 
 impl Fenced {
     pub(super) async fn handle(&mut self, request: control::PendingRequest) {
@@ -118,19 +116,21 @@ impl Fenced {
     /// has accepted to wait for the node.
     fn announce_restart(&mut self, answer: oneshot::Sender<Answer>) {
         let refusal = match &mut self.part {
-            Some(part) if part.acts() && part.state.shared.is_new() => {
+            Some(part) if part.acts() => {
                 part.node_agent.announce_restart(self.began.elapsed());
                 part.restarting.push(answer);
                 // Several units announce the same restart, and only the first changes the state.
                 self.answer_restart();
                 return self.step(Input::Nothing);
             }
-            Some(part) if part.acts() => OLD_RELEASE,
-            Some(_) => "the cluster has no quorum",
-            None => NOT_IN_DOMAIN,
+            Some(Part { state: State { standing: Standing::Refusing(old), .. }, .. }) => {
+                old.to_string()
+            }
+            Some(_) => "the cluster has no quorum".to_owned(),
+            None => NOT_IN_DOMAIN.to_owned(),
         };
         // The tool may have closed the connection.
-        let _ = answer.send(Answer::Refused(refusal.to_owned()));
+        let _ = answer.send(Answer::Refused(refusal));
     }
 
     /// Whether the domain waits for a restart of this node.

@@ -2,8 +2,7 @@
 //! when the state of this one is current again after a hang.
 //!
 //! For the others, time is counted in the delivered heartbeats of this manager, so a stalled ring
-//! or a pause of this host blames nobody. Managers before release 0.4 send none, and ignore them
-//! like every command that they cannot parse.
+//! or a pause of this host blames nobody.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -105,16 +104,15 @@ impl Pulse {
 /// A manager is unresponsive after this many heartbeats of this one without one of its own.
 const MAX_MISSED: u32 = 3;
 
-/// Missed heartbeats of the managers that send them.
+/// Missed heartbeats of each manager.
 #[derive(Debug, Default)]
 pub(super) struct Heartbeats(BTreeMap<Member, u32>);
 
 impl Heartbeats {
     /// All members of a new view have just answered, unless they were unresponsive before: the
-    /// answer does not come from the main loop. `sends` is whether a member is known to send
-    /// heartbeats; the others are watched from their first one on.
-    pub(super) fn on_view(&mut self, members: &[Member], sends: impl Fn(&Member) -> bool) {
-        for member in members.iter().filter(|it| sends(it)) {
+    /// answer does not come from the main loop.
+    pub(super) fn on_view(&mut self, members: &[Member]) {
+        for member in members {
             self.0.entry(*member).or_default();
         }
         self.0.retain(|member, _| members.contains(member));
@@ -159,9 +157,9 @@ mod tests {
 
     #[test]
     fn a_manager_is_unresponsive_until_it_sends_again_or_leaves() {
-        let [own, other, old] = [1, 2, 3].map(|node| Member { node, pid: 10 });
+        let [own, other] = [1, 2].map(|node| Member { node, pid: 10 });
         let mut heartbeats = Heartbeats::default();
-        heartbeats.on_view(&[own, other, old], |it| *it != old);
+        heartbeats.on_view(&[own, other]);
         let miss = |heartbeats: &mut Heartbeats| {
             assert_eq!(heartbeats.unresponsive(), [0; 0]);
             let changes = [(); 4].map(|()| heartbeats.on_heartbeat(own, true));
@@ -173,9 +171,9 @@ mod tests {
         miss(&mut heartbeats);
         heartbeats.on_heartbeat(other, false);
         miss(&mut heartbeats);
-        heartbeats.on_view(&[own, other], |_| true);
+        heartbeats.on_view(&[own, other]);
         assert_eq!(heartbeats.unresponsive(), [2]);
-        heartbeats.on_view(&[own, Member { pid: 11, ..other }], |_| true);
+        heartbeats.on_view(&[own, Member { pid: 11, ..other }]);
         assert_eq!(heartbeats.unresponsive(), [0; 0]);
     }
 }

@@ -9,11 +9,8 @@ use client::{Error, Member};
 use serde::Serialize;
 
 use super::heartbeat::{self, Heartbeats};
-use super::{Shared, Standing, State, common_rules};
+use super::{OldManager, Shared, Standing, State, common_rules};
 use crate::planted;
-
-/// All managers with this version of their rules, or a later one, send heartbeats.
-const MAX_HEARTBEAT_RULES: u32 = 3;
 
 /// Time for which a manager may act on its last snapshot during a flush. An ordinary flush takes
 /// milliseconds, and must not make the status flap.
@@ -42,6 +39,8 @@ pub enum Action {
     Give(Vec<u8>),
     /// Join again as a member without a state.
     DiscardState,
+    /// Leave the group and drop this replica, which has not applied the view.
+    Refuse(OldManager),
 }
 
 /// The state as the replica passes it to the main loop.
@@ -55,7 +54,7 @@ pub struct Snapshot<S> {
 /// The state of one manager, and its standing in the group.
 #[derive(Debug)]
 pub struct Replica<S> {
-    /// This manager in its group, if it sends heartbeats.
+    /// This manager in its group.
     me: Member,
     shared: S,
     standing: Standing,
@@ -131,7 +130,10 @@ impl<S: Shared> Replica<S> {
         self.is_changed |= !matches!(event, Event::Message(..));
         match event {
             Event::Message(from, message) => self.on_message(*from, message),
-            Event::View(view) => self.on_view(&view.members),
+            Event::View(view) => match OldManager::among::<S>(&view.members) {
+                Some(old) => return Ok(Some(Action::Refuse(old))),
+                None => self.on_view(&view.members),
+            },
             Event::Wanted => return Ok(Some(Action::Give(encode(&self.shared)))),
             Event::State(state) => {
                 let text = || format!("a state of {} bytes that cannot be decoded", state.len());
@@ -170,9 +172,9 @@ impl<S: Shared> Replica<S> {
     fn on_view(&mut self, members: &[Member]) {
         self.standing = Standing::Acting;
         self.rules = common_rules(members.iter().map(|it| it.pid));
-        let first = S::RULES.min(MAX_HEARTBEAT_RULES);
-        let sends = |it: &Member| S::HAS_HEARTBEAT && common_rules([it.pid]) >= first;
-        self.heartbeats.on_view(members, sends);
+        if S::HAS_HEARTBEAT {
+            self.heartbeats.on_view(members);
+        }
         self.shared.on_rules(self.rules);
         self.shared.on_view(members.iter().map(|it| (it.node, it.pid)));
     }
@@ -184,6 +186,7 @@ mod tests {
     use serde::Deserialize;
 
     use super::*;
+    use crate::replica::announce;
 
     #[derive(Clone, Default, Serialize, Deserialize)]
     struct Empty;
@@ -192,8 +195,6 @@ mod tests {
         type Command = ();
         const RULES: u32 = 1;
 
-        fn on_rules(&mut self, _: u32) {}
-
         fn on_view(&mut self, _: impl Iterator<Item = (u32, u32)>) {}
 
         fn on_command(&mut self, _: u32, (): ()) {}
@@ -201,7 +202,7 @@ mod tests {
 
     #[test]
     fn only_a_flush_that_lasts_changes_the_standing() {
-        let (me, start) = (Member { node: 1, pid: 1 }, Instant::now());
+        let (me, start) = (Member { node: 1, pid: announce(1, Empty::RULES) }, Instant::now());
         let view = Event::View(StrictView { members: vec![me], newcomers: Vec::new() });
         let mut replica = Replica::<Empty>::new(me);
         let mut step = |millis: u64, event: Option<&Event>| {

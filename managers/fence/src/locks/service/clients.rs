@@ -92,9 +92,9 @@ impl Service {
         for (id, client) in &mut self.clients {
             let entry = own.get(&**id).copied();
             let was_queued = std::mem::take(&mut client.is_queued);
-            let state = match (agent.status_with(id, table, entry), outside, &obstacle) {
+            let state = match (agent.status_with(id, table, entry), &outside, &obstacle) {
                 (Some(Status::Lost(why)), ..) => State::Lost(why),
-                (_, Some(why), _) => State::Waiting(why.to_owned()),
+                (_, Some(why), _) => State::Waiting(why.clone()),
                 (Some(Status::Queued), _, Some(why)) => State::Waiting(why.clone()),
                 (Some(Status::Queued), ..) => {
                     client.is_queued = true;
@@ -129,9 +129,13 @@ impl Service {
     }
 
     /// Why this node does not take part in the lock table.
-    fn outside(&self, domain: &View) -> Option<&'static str> {
-        let no_quorum = (self.state.standing == Standing::Lost).then_some(NO_QUORUM);
-        if domain.joined { no_quorum } else { Some(NOT_IN_DOMAIN) }
+    fn outside(&self, domain: &View) -> Option<String> {
+        match self.state.standing {
+            _ if !domain.joined => Some(NOT_IN_DOMAIN.to_owned()),
+            Standing::Lost => Some(NO_QUORUM.to_owned()),
+            Standing::Refusing(old) => Some(old.to_string()),
+            Standing::Outside | Standing::Acting => None,
+        }
     }
 
     /// Returns all holders and waiting requests. Only a `trusted` client gets the arguments of the
@@ -150,7 +154,7 @@ impl Service {
             },
         };
         let obstacles = match self.outside(domain) {
-            Some(why) => vec![why.to_owned()],
+            Some(why) => vec![why],
             None => obstacles(table, &domain.domain).collect(),
         };
         let mut locks: Vec<Line> = table.entries().iter().map(line).collect();
