@@ -51,32 +51,22 @@ pub struct Domain {
     history: VecDeque<FenceRecord>,
     /// Nodes whose fence daemons participate, from the last view.
     present: BTreeSet<u32>,
-    /// Process ids of these daemons, by node. Empty under the old rules.
+    /// Process ids of these daemons, by node.
     daemons: BTreeMap<u32, u32>,
     /// Ring sequence number of the newest report.
     generation: u64,
     /// Nodes that were absent at the start have been detected.
     started: bool,
     /// Version of the rules that all daemons of the current view support: see [`runtime::replica`].
+    /// It is part of every transferred state: a receiver that reads 0 may drop the evidence.
     rules: u32,
     /// Nodes whose daemons hang, as the local one sees it. Always empty in the replicas themselves.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) unresponsive: Vec<u32>,
 }
 
-/// Since this version of the rules, a proof covers one boot and expires ([`evidence`]), and the
-/// domain also fences nodes outside of it that run services ([`guard`]).
-const RULES_1: u32 = 1;
-
-/// Since this version of the rules, a fencing that ends after its victim has returned does not
-/// cover the boot that the domain learns next.
-const RULES_2: u32 = 2;
-
-/// Since this version of the rules, a fencing covers only a boot that was known when it began.
-const RULES_3: u32 = 3;
-
 /// Newest version of the rules that this release supports.
-pub(crate) const RULES: u32 = RULES_3;
+pub(crate) const RULES: u32 = 3;
 
 impl Domain {
     /// The ids of the nodes whose `fenced` hangs, as the local one sees it.
@@ -121,27 +111,8 @@ impl Domain {
     }
 
     /// Switches to the version of the rules that all daemons of the domain support.
-    pub fn on_rules(&mut self, rules: u32) {
-        let before = std::mem::replace(&mut self.rules, rules);
-        if before > 0 && rules > 0 {
-            return;
-        }
-        self.daemons.clear();
-        // A daemon with the old rules drops unknown fields from the state that it transfers to
-        // others. All replicas drop the same fields, and their daemons report the values again.
-        for node in self.nodes.values_mut() {
-            node.forget();
-            if rules > 0 {
-                // Under the old rules, this field never expired.
-                node.stopped = None;
-            }
-        }
-    }
-
-    /// Whether the rules of release 0.3 or later ones are in force.
-    #[must_use]
-    pub const fn is_new(&self) -> bool {
-        self.rules >= RULES_1
+    pub const fn on_rules(&mut self, rules: u32) {
+        self.rules = rules;
     }
 
     /// The nodes as [`health`] judges them.
@@ -186,9 +157,6 @@ impl Domain {
     pub fn on_view(&mut self, daemons: impl IntoIterator<Item = (u32, u32)>) {
         let daemons: BTreeMap<u32, u32> = daemons.into_iter().collect();
         self.present = daemons.keys().copied().collect();
-        if !self.is_new() {
-            return;
-        }
         let before = std::mem::replace(&mut self.daemons, daemons);
         for (id, node) in &mut self.nodes {
             let daemon = self.daemons.get(id);
@@ -221,13 +189,11 @@ impl Domain {
             }
             Command::Recall(record) => self.recall(record),
             Command::Weigh { weight, known } => {
-                let new = self.is_new();
                 let node = self.nodes.entry(from).or_default();
-                (node.weight, node.weighed) = (weight, known && new);
+                (node.weight, node.weighed) = (weight, known);
             }
             Command::Restart { grace } => {
-                let new = self.is_new();
-                if let Some(node) = self.nodes.get_mut(&from).filter(|node| new && node.joined) {
+                if let Some(node) = self.nodes.get_mut(&from).filter(|node| node.joined) {
                     node.restart_grace = grace.min(MAX_RESTART_GRACE);
                 }
             }
@@ -241,7 +207,7 @@ impl Domain {
 
     /// Ends the fencing attempts of nodes that have stopped: nobody else would report their end.
     fn end_work_of_stopped_nodes(&mut self) {
-        if !self.is_new() || planted!(WorkForEver) {
+        if planted!(WorkForEver) {
             return;
         }
         let stopped = self.nodes.iter().filter(|(_, node)| node.is_safe()).map(|(id, _)| *id);
@@ -252,20 +218,16 @@ impl Domain {
     }
 
     fn join(&mut self, from: u32, host: Host) {
-        let new = self.is_new();
         let node = self.nodes.entry(from).or_default();
         let Host { name, boot, at } = host;
         // The node has rebooted: nothing of the previous boot runs any more, whatever the cause.
-        let known = !new || !node.boot.is_empty();
+        let known = !node.boot.is_empty();
         let another = node.boot != boot && known || planted!(SameBootProves);
         if node.incarnation > 0 && another && !node.is_safe() {
-            let stop = node.confirmed_stop().filter(|_| new);
-            let (proof, by, at) = stop.unwrap_or((Proof::Rebooted, from, at));
+            let (proof, by, at) = node.confirmed_stop().unwrap_or((Proof::Rebooted, from, at));
             node.prove(proof, by, at);
         }
-        if new {
-            node.arrives(&boot, from);
-        }
+        node.arrives(&boot, from);
         // A restart of the daemon alone does not start a new incarnation.
         let anew = !node.joined || node.victim.is_some() || node.is_safe();
         if anew && !planted!(IncarnationKept) {
@@ -292,13 +254,13 @@ impl Domain {
         }
         self.generation = report.generation;
         let first = !std::mem::replace(&mut self.started, true);
-        let (new, mut stopped) = (self.is_new(), Vec::new());
+        let mut stopped = Vec::new();
         for seen in report.nodes {
             let node = self.nodes.entry(seen.id).or_default();
-            if new && seen.member && !node.member {
+            if seen.member && !node.member {
                 node.is_heard_again();
             }
-            if new && node.member && !seen.member && !seen.left && !node.joined {
+            if node.member && !seen.member && !seen.left && !node.joined {
                 // Services may have started on the node after it had left the domain.
                 node.weighed = false;
             }
@@ -306,21 +268,19 @@ impl Domain {
             node.unproven |= first && !node.joined && !report.clean_start;
             // The node left cleanly, and ran no services that the domain is responsible for.
             node.unproven &= !seen.left;
-            if new && !seen.member && (seen.left || first && report.clean_start) {
+            if !seen.member && (seen.left || first && report.clean_start) {
                 node.departs();
             }
             if !seen.member
-                && (new || node.victim.is_none())
                 && let Some(Safe { incarnation, proof, by, at }) = node.stopped.take()
             {
                 node.prove_until(incarnation, proof, by, at);
-                stopped.extend(new.then_some((seen.id, proof, by, at)));
+                stopped.push((seen.id, proof, by, at));
             }
             if seen.member || node.victim.is_some() {
                 continue;
             }
-            let absent = node.unproven && !planted!(AbsentForgotten);
-            if absent || node.joined && !node.is_safe() && !planted!(LostForgotten) {
+            if node.unproven || node.joined && !node.is_safe() && !planted!(LostForgotten) {
                 let contest = report.contest && seen.silent;
                 let why = match seen.silent {
                     _ if !node.joined => FenceReason::Absent,
@@ -328,7 +288,7 @@ impl Domain {
                     false => FenceReason::Died,
                 };
                 node.victim = Some(Victim { why, contest, ..Victim::default() });
-                if new && why == FenceReason::Died && !seen.left {
+                if why == FenceReason::Died && !seen.left {
                     node.expect_restart();
                 }
             }
@@ -342,14 +302,13 @@ impl Domain {
     fn begin(&mut self, from: u32, call: Call) {
         let Call { shooting, number, gives } = call;
         let due = self.shooter(shooting.victim) == Some(from) || planted!(BeginUnchecked);
-        let new = self.is_new();
         let Some(node) = self.nodes.get_mut(&shooting.victim) else { return };
         let now = node.victim.as_ref().map(|victim| (node.incarnation, victim.attempt));
         let lost = due && now == Some((shooting.incarnation, shooting.attempt));
         let began = node.work.is_some_and(|work| (work.by, work.shooting) == (from, shooting));
         // An operator need not wait for the domain's delays.
         let same = now == Some((shooting.incarnation, shooting.attempt));
-        let requested = gives && new && node.work.is_none() && same;
+        let requested = gives && node.work.is_none() && same;
         if lost || requested || gives && (began || node.is_back()) {
             let wanted = node.victim.as_ref().map(|victim| victim.why);
             let why = wanted.or(node.work.map(|work| work.why)).unwrap_or_default();
@@ -360,10 +319,9 @@ impl Domain {
     fn end(&mut self, from: u32, completed: Completed) {
         let Completed { shooting, verdict, at, millis } = completed;
         let FenceAttempt { victim, attempt, incarnation } = shooting;
-        let new = self.is_new();
         let Some(node) = self.nodes.get_mut(&victim) else { return };
         // After a partition, the number may be from a state that was replaced.
-        let foreign = new && incarnation > node.incarnation;
+        let foreign = incarnation > node.incarnation;
         let its = |work: &mut Work| (work.by, work.shooting) == (from, shooting);
         let Some(Work { why, .. }) = node.work.take_if(its) else { return };
         let stopped = verdict.stopped;
@@ -385,7 +343,7 @@ impl Domain {
                 // The cluster saw the node again before this result arrived: the node has rebooted
                 // since, or was never stopped.
                 node.expire();
-                if node.boot.is_empty() && self.rules >= RULES_2 {
+                if node.boot.is_empty() {
                     node.is_heard_again();
                 }
             }
@@ -402,30 +360,23 @@ impl Domain {
     /// operator cannot confirm this for a current member. A success of `fence_node` takes effect as
     /// soon as the cluster loses the node.
     fn confirm(&mut self, from: u32, confirmation: Confirmation) {
-        let new = self.is_new();
         let Confirmation { node: victim, how, incarnation, at } = confirmation;
         let Some(node) = self.nodes.get_mut(&victim) else { return };
         let why = node.victim.as_ref().map_or(FenceReason::Asked, |victim| victim.why);
         let current = node.incarnation;
-        let stopped = incarnation.filter(|_| new && !planted!(AnyIncarnation)).unwrap_or(current);
-        if new && stopped > current {
+        let stopped = incarnation.filter(|_| !planted!(AnyIncarnation)).unwrap_or(current);
+        if stopped > current {
             // After a partition, the number may be from a state that was replaced.
             return;
         }
-        if node.member && how == Proof::External {
-            if stopped == current {
-                let safe = Safe { incarnation: current, proof: how, by: from, at };
-                node.stopped = Some(safe);
+        if node.member {
+            if how == Proof::External && stopped == current {
+                node.stopped = Some(Safe { incarnation: current, proof: how, by: from, at });
             }
-            if new {
-                // The result is recorded when it is final.
-                return;
-            }
-        } else if node.member {
+            // The result is recorded when it is final.
             return;
-        } else {
-            node.prove_until(stopped, how, from, at);
         }
+        node.prove_until(stopped, how, from, at);
         self.record(Attempt { victim, by: from, at, why }, how.name(), None);
     }
 

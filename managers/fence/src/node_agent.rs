@@ -334,11 +334,7 @@ impl NodeAgent {
     fn has_fallen(&mut self, domain: &Domain) -> bool {
         let Some(node) = domain.nodes().get(&self.me) else { return false };
         let same = node.boot == self.host.boot;
-        let stopped = if domain.is_new() {
-            node.ended.iter().any(|ended| ended.boot == self.host.boot)
-        } else {
-            same && node.is_stopped()
-        };
+        let stopped = node.ended.iter().any(|ended| ended.boot == self.host.boot);
         if self.was_in && stopped {
             return true;
         }
@@ -494,9 +490,9 @@ impl NodeAgent {
 
     /// Returns the command that corrects the domain's record of the services on this node, if
     /// needed.
-    fn weigh(&self, node: &Node, new: bool) -> Option<Command> {
+    fn weigh(&self, node: &Node) -> Option<Command> {
         match self.weight {
-            Some(weight) => (node.weight != weight || new && !node.weighed)
+            Some(weight) => (node.weight != weight || !node.weighed)
                 .then_some(Command::Weigh { weight, known: true }),
             // A manager may have started services since this node was reported as idle.
             None => node.is_idle().then_some(Command::Weigh { weight: 0, known: false }),
@@ -534,10 +530,10 @@ impl NodeAgent {
         } else if !is_in {
             wanted.push(Command::Join(self.host.clone()));
         }
-        wanted.extend(node.filter(|_| is_in).and_then(|node| self.weigh(node, domain.is_new())));
+        wanted.extend(node.filter(|_| is_in).and_then(|node| self.weigh(node)));
         let grace = self.restart_until.map_or(0, |_| RESTART_GRACE.as_secs());
         let grace = u32::try_from(grace).unwrap_or(u32::MAX);
-        let announced = |node: &&Node| is_in && domain.is_new() && node.restart_grace != grace;
+        let announced = |node: &&Node| is_in && node.restart_grace != grace;
         wanted.extend(node.filter(announced).map(|_| Command::Restart { grace }));
         let duty = domain.duty(self.me);
         let trouble = |node: u32| {

@@ -1,5 +1,5 @@
 use super::{Lost, Membership, NextStep};
-use crate::domain::{Command, Domain, Host, Proof, RULES, Report, Seen, Wait};
+use crate::domain::{Command, Domain, Host, Proof, Report, Seen, Wait};
 use crate::shell::control::View;
 
 const FAILED: i64 = 10_000;
@@ -23,10 +23,9 @@ fn join(view: &mut View, id: u32, boot: &str, at: u64) {
     view.domain.on_command(id, Command::Join(Host { name, boot, at }));
 }
 
-/// Two nodes with current rules, both in the domain.
+/// Two nodes, both in the domain.
 fn two() -> View {
     let mut domain = Domain::default();
-    domain.on_rules(1);
     domain.on_view([(1, 1), (2, 1)]);
     let mut view = View { me: 1, joined: true, acting: true, domain };
     join(&mut view, 1, "first", 0);
@@ -78,7 +77,6 @@ fn a_proof_from_before_the_last_return_is_obsolete() {
 #[test]
 fn a_node_with_locks_is_fenced_without_waiting_for_a_restart_of_its_daemon() {
     let mut view = two();
-    view.domain.on_rules(RULES);
     view.domain.on_view([(1, 1)]);
     // The port of the cluster daemon is refused, so the host still runs.
     report(&mut view, 8, Seen { silent: false, ..seen(2, false, false) });

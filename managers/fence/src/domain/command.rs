@@ -1,5 +1,5 @@
-//! Commands that nodes send to the fence domain. The encoding is JSON, and older releases ignore
-//! fields that were added later.
+//! Commands that nodes send to the fence domain. The encoding is JSON, and a receiver ignores
+//! unknown fields.
 
 use serde::{Deserialize, Serialize};
 

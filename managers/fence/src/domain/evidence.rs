@@ -49,9 +49,6 @@ impl Domain {
     #[must_use]
     pub fn evidence(&self, id: u32, boot: &str, settled: bool) -> Option<Evidence> {
         let node = self.nodes.get(&id)?;
-        if !self.is_new() {
-            return node.former_evidence(boot, settled);
-        }
         if !boot.is_empty() {
             let ended = node.ended.iter().find(|ended| ended.boot == boot);
             let ended = ended.filter(|ended| !ended.expired || planted!(ProofNeverExpires));
@@ -114,23 +111,6 @@ impl Node {
         }
     }
 
-    /// Applies the old rules, for domains with a `fenced` that supports no others.
-    fn former_evidence(&self, boot: &str, settled: bool) -> Option<Evidence> {
-        let stopped = self.stopped_by();
-        if !boot.is_empty() {
-            return stopped.filter(|_| self.boot == boot);
-        }
-        let idle = self.weight == 0;
-        if self.member {
-            return (self.joined && idle && settled).then_some(Evidence::Idle);
-        }
-        if self.victim.is_some() || self.unproven {
-            return None;
-        }
-        let left = idle && (self.incarnation == 0 || self.is_safe());
-        stopped.or(left.then_some(Evidence::Away))
-    }
-
     /// Records that the present boot of the node has ended.
     pub(super) fn end_boot(&mut self, proof: Proof, by: u32) {
         if self.boot.is_empty() || proof == Proof::Left {
@@ -177,13 +157,6 @@ impl Node {
     #[must_use]
     pub fn is_stopped(&self) -> bool {
         self.stopped_by().is_some()
-    }
-
-    /// Drops the fields that daemons with the old rules do not transfer, and derived values.
-    pub(super) fn forget(&mut self) {
-        (self.weighed, self.outside, self.restart_grace) = (false, false, 0);
-        self.ended.clear();
-        self.end_boot_as_proven();
     }
 
     /// Records the end of the node's boot if the node was stopped from outside.

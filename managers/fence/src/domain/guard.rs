@@ -6,7 +6,7 @@
 
 use runtime::planted;
 
-use super::{Attempt, Domain, FenceReason, Node, Proof, RULES_3, Safe, Victim};
+use super::{Attempt, Domain, FenceReason, Node, Proof, Safe, Victim};
 
 /// Reason why a fencing success was revoked. The name of the node precedes it.
 pub const STILL_MEMBER: &str = "is still a member: the device does not control it";
@@ -15,7 +15,7 @@ impl Domain {
     /// Adds a node that runs services outside of the domain, or may still run them. It will be
     /// fenced when the cluster loses it, or immediately if it is already lost.
     pub(super) fn guard(&mut self, id: u32, boot: String) {
-        if !self.is_new() || planted!(OutsideIgnored) {
+        if planted!(OutsideIgnored) {
             return;
         }
         let answered = self.answers_for(id, &boot);
@@ -24,7 +24,7 @@ impl Domain {
             return;
         }
         // An attempt that has already begun may have ended only an earlier boot.
-        let is_new_boot = self.rules >= RULES_3 && !boot.is_empty() && node.boot != boot;
+        let is_new_boot = !boot.is_empty() && node.boot != boot;
         let is_late =
             is_new_boot && node.safe.as_ref().is_some_and(|it| it.proof != Proof::Acknowledged);
         if node.boot.is_empty() && !node.member && node.is_stopped() && !is_late {

@@ -221,7 +221,7 @@ impl Node {
 
 impl FenceRecord {
     /// Returns the record as the history shows it. The domain stores no reason if `fence_node`
-    /// began before the node was lost, and older releases must apply the same rules.
+    /// began before the node was lost, and all replicas must store the same record.
     #[must_use]
     pub fn with_reason(&self) -> Self {
         let asked = self.method == FENCE_NODE && self.why == FenceReason::default();

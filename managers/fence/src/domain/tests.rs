@@ -73,24 +73,19 @@ fn fencing_is_delayed_for_a_node_that_announced_a_restart() {
         shooters(domain)[0].1.wait
     };
     let mut domain = three();
-    assert_eq!(restarts(&mut domain, false), Wait::Failure, "a member does not know the command");
-    let mut domain = three();
-    domain.on_rules(super::RULES);
     assert_eq!(restarts(&mut domain, false), Wait::Restart(60));
     assert!(domain.evidence(3, "first", true).is_none(), "its services may still run");
     join(&mut domain, 3, "first");
     assert_eq!((shooters(&domain), domain.nodes()[&3].restart_grace), (vec![], 0));
 
     let mut domain = three();
-    domain.on_rules(super::RULES);
     assert_eq!(restarts(&mut domain, true), Wait::Failure, "the host itself was lost");
 }
 
 #[test]
 fn fencing_is_delayed_after_a_crash_of_the_cluster_daemon() {
-    let wait = |rules: u32, silent: bool, left: bool| {
+    let wait = |silent: bool, left: bool| {
         let mut domain = three();
-        domain.on_rules(rules);
         domain.on_view([(1, 1), (2, 1)]);
         let nodes = (1..=3).map(|id| Seen { silent, left, ..seen(id, id != 3) });
         let report = Report { generation: 12, nodes: nodes.collect(), ..Report::default() };
@@ -98,10 +93,9 @@ fn fencing_is_delayed_after_a_crash_of_the_cluster_daemon() {
         assert!(domain.evidence(3, "first", true).is_none(), "its services may still run");
         shooters(&domain)[0].1.wait
     };
-    assert_eq!(wait(super::RULES, false, false), Wait::Restart(15));
-    assert_eq!(wait(super::RULES, true, false), Wait::Failure, "the host itself was lost");
-    assert_eq!(wait(super::RULES, false, true), Wait::Failure, "the daemon ended on purpose");
-    assert_eq!(wait(0, false, false), Wait::Failure, "a member runs release 0.2.0");
+    assert_eq!(wait(false, false), Wait::Restart(15));
+    assert_eq!(wait(true, false), Wait::Failure, "the host itself was lost");
+    assert_eq!(wait(false, true), Wait::Failure, "the daemon ended on purpose");
 }
 
 #[test]
@@ -257,6 +251,8 @@ fn a_serialized_domain_round_trips_and_ignores_new_fields() {
 fn fencing_histories_are_merged_after_a_partition() {
     let [mut here, mut there] = [three(), three()];
     for (domain, id) in [(&mut here, 2), (&mut there, 1)] {
+        domain.on_view([(id, 1)]);
+        report(domain, id, 12, 3, &[id]);
         domain.on_command(
             id,
             Command::Confirm { node: 3, how: Proof::External, at: id.into(), incarnation: None },
@@ -296,9 +292,8 @@ fn a_manually_fenced_node_is_not_fenced_again() {
 }
 
 /// Node 3 is lost, and node 1 has begun to fence it.
-fn fencing_in_progress(rules: u32) -> (Domain, FenceAttempt) {
+fn fencing_in_progress() -> (Domain, FenceAttempt) {
     let mut domain = three();
-    domain.on_rules(rules);
     domain.on_view([(1, 1), (2, 1)]);
     report(&mut domain, 1, 12, 3, &[1, 2]);
     let attempt = shooters(&domain)[0].1.shooting;
@@ -308,7 +303,7 @@ fn fencing_in_progress(rules: u32) -> (Domain, FenceAttempt) {
 
 #[test]
 fn only_the_announced_agent_call_is_allowed() {
-    let (mut domain, attempt) = fencing_in_progress(super::RULES);
+    let (mut domain, attempt) = fencing_in_progress();
     let next = Call { number: 1, ..call(attempt) };
     assert!(!domain.allows(1, &next));
     domain.on_command(1, Command::Begin(next));
@@ -317,17 +312,13 @@ fn only_the_announced_agent_call_is_allowed() {
 
 #[test]
 fn an_attempt_ends_when_the_fencing_node_is_proven_to_have_stopped() {
-    let ends_under = |rules| {
-        let (mut domain, attempt) = fencing_in_progress(rules);
-        domain.on_view([(2, 1)]);
-        report(&mut domain, 2, 16, 3, &[2]);
-        assert!(domain.work(1, attempt).is_some(), "its agent may still run");
-        let how = Proof::Acknowledged;
-        domain.on_command(2, Command::Confirm { node: 1, how, at: 7, incarnation: None });
-        domain.work(1, attempt).is_none()
-    };
-    assert!(ends_under(super::RULES));
-    assert!(!ends_under(0), "replicas with the old rules keep the attempt");
+    let (mut domain, attempt) = fencing_in_progress();
+    domain.on_view([(2, 1)]);
+    report(&mut domain, 2, 16, 3, &[2]);
+    assert!(domain.work(1, attempt).is_some(), "its agent may still run");
+    let how = Proof::Acknowledged;
+    domain.on_command(2, Command::Confirm { node: 1, how, at: 7, incarnation: None });
+    assert_eq!(domain.work(1, attempt), None);
 }
 
 #[test]

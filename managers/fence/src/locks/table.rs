@@ -24,8 +24,6 @@ const MAX_BATCH_TIME: Duration = Duration::from_millis(200);
 pub struct Table {
     /// Number of the last grant, or a higher one that a node has stored.
     number: u64,
-    /// All members use rules 2: a repeated report raises the number.
-    repeats_count: bool,
     /// A member has reported the configured nodes.
     listed: bool,
     nodes: BTreeMap<u32, Node>,
@@ -109,12 +107,9 @@ pub struct Report {
 impl Shared for Table {
     type Command = Command;
     const RULES: u32 = 2;
+    const MIN_RULES: u32 = 2;
     /// The locks of an absent daemon stay, and none is granted until it returns or is fenced.
     const FLUSH_TIMEOUT: Option<Duration> = Some(HANG_TIMEOUT);
-
-    fn on_rules(&mut self, rules: u32) {
-        self.repeats_count = rules >= 2;
-    }
 
     fn on_view(&mut self, members: impl Iterator<Item = (u32, u32)>) {
         let daemons: BTreeMap<u32, u32> = members.collect();
@@ -217,7 +212,7 @@ impl Table {
 
     /// Whether a repeated report with this number would raise the number of the next grant.
     pub(super) const fn is_raised_by(&self, number: u64) -> bool {
-        self.repeats_count && self.number < number
+        self.number < number
     }
 
     fn has_entries(&self, id: u32) -> bool {
@@ -229,9 +224,7 @@ impl Table {
         let Report { boot, instance, number, held } = report;
         if self.has_report(from, instance) {
             // Repeated: locks may have been granted since it was sent.
-            if self.repeats_count {
-                self.number = self.number.max(number);
-            }
+            self.number = self.number.max(number);
             return;
         }
         let node = self.nodes.entry(from).or_default();

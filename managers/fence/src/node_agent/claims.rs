@@ -21,7 +21,7 @@ use crate::domain::{Command, Domain, FenceRecord, Proof, Report};
 const NOTICE: Duration = Duration::from_secs(3);
 
 /// Upper bound for the detection of a failed node. It applies if the domain cannot refute a report,
-/// because it uses the old rules or does not act.
+/// because it does not act.
 const TOKEN_LOSS: Duration = Duration::from_secs(30);
 
 /// Timeout after which the client gets a reply in any case.
@@ -130,7 +130,7 @@ impl Claims {
             let known = domain.nodes().get(&node)?;
             let (how, at, incarnation) = (claim.how, claim.at, claim.incarnation);
             let due = if known.member {
-                domain.is_new() && known.stopped.is_none()
+                known.stopped.is_none()
             } else {
                 // The domain would accept the success without a check, so it must first learn that
                 // the node has returned.
@@ -142,7 +142,7 @@ impl Claims {
         let mut wanted: Vec<Command> = self.claims.iter().filter_map(command).collect();
         let doubtful = |node: u32| {
             let node = domain.nodes().get(&node);
-            domain.is_new() && node.is_some_and(|node| node.member && node.stopped.is_some())
+            node.is_some_and(|node| node.member && node.stopped.is_some())
         };
         self.doubtful.retain(|node, _| doubtful(*node));
         for node in domain.nodes().keys().filter(|node| doubtful(**node)) {
@@ -196,11 +196,7 @@ impl PendingClaim {
         let failed = |record: &FenceRecord| {
             (record.victim, record.by, record.at) == (id, me, self.at) && !record.stopped
         };
-        let refuted = if domain.is_new() {
-            domain.history().iter().any(failed)
-        } else {
-            now >= self.since + TOKEN_LOSS
-        };
+        let refuted = domain.history().iter().any(failed);
         if self.how != Proof::External || refuted {
             return Some(Claimed::StillMember);
         }

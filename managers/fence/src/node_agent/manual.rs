@@ -41,7 +41,7 @@ pub struct ManualRuns {
 impl ManualRuns {
     /// Registers a run, and returns its number. `None` if the node is already being fenced.
     pub fn begin(&mut self, node: u32, now: Duration, domain: &Domain) -> Option<u64> {
-        let known = domain.nodes().get(&node).filter(|known| is_free(known, domain))?;
+        let known = domain.nodes().get(&node).filter(|known| is_free(known))?;
         if self.runs.contains_key(&node) {
             return None;
         }
@@ -99,7 +99,7 @@ impl ManualRuns {
             let works = domain.work(me, run.shooting).is_some();
             run.accepted |= works;
             let Some(outcome) = &run.outcome else { return true };
-            if works || !run.accepted && run.is_possible(node, domain) {
+            if works || !run.accepted && run.is_possible(node) {
                 return true;
             }
             if outcome.is_ok() && !domain.is_safe(*id, incarnation) {
@@ -130,7 +130,7 @@ impl ManualRuns {
         let command = |(id, run): (&u32, &Run)| {
             let (shooting, node) = (run.shooting, domain.nodes().get(id)?);
             if !run.accepted {
-                return run.is_possible(node, domain).then_some(Command::Begin(self.call(*id)?));
+                return run.is_possible(node).then_some(Command::Begin(self.call(*id)?));
             }
             let outcome = run.outcome.clone()?;
             // The agents of this node continue after a failure if the node is lost.
@@ -160,17 +160,16 @@ impl Run {
     }
 
     /// Whether the domain may still accept the attempt.
-    fn is_possible(&self, node: &Node, domain: &Domain) -> bool {
+    fn is_possible(&self, node: &Node) -> bool {
         let attempt = node.victim.as_ref().map_or(0, |victim| victim.attempt);
         let FenceAttempt { incarnation, attempt: own, .. } = self.shooting;
-        is_free(node, domain) && (node.incarnation, attempt) == (incarnation, own)
+        is_free(node) && (node.incarnation, attempt) == (incarnation, own)
     }
 }
 
 /// Whether the domain accepts that any member fences the node: it runs, or waits to be fenced.
-fn is_free(node: &Node, domain: &Domain) -> bool {
-    let lost = node.victim.is_some() && domain.is_new();
-    node.is_back() || node.work.is_none() && lost
+fn is_free(node: &Node) -> bool {
+    node.is_back() || node.work.is_none() && node.victim.is_some()
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@ use std::time::Duration;
 use runtime::now::Now;
 
 use super::{Action, Claim, Delays, Input, NodeAgent};
-use crate::domain::{Command, Domain, Host, Proof, RULES, Report, STILL_MEMBER, Seen};
+use crate::domain::{Command, Domain, Host, Proof, Report, STILL_MEMBER, Seen};
 use crate::plan::Plan;
 
 pub(super) const DELAYS: Delays = Delays {
@@ -150,7 +150,6 @@ fn a_report_that_waited_for_quorum_does_not_cover_a_later_boot() {
 fn a_success_for_a_member_is_refuted_although_the_domain_has_missed_its_return() {
     for has_fenced in [false, true] {
         let (mut node_agent, mut domain) = two();
-        domain.on_rules(RULES);
         domain.on_view([(1, 1)]);
         domain.on_command(1, Command::Report(report(&[1])));
         node_agent.claim(Claim { node: 2, how: Proof::External, incarnation: None }, now(1));
@@ -176,7 +175,6 @@ fn a_success_for_a_member_is_refuted_although_the_domain_has_missed_its_return()
 fn a_success_that_waited_for_the_domain_covers_only_a_prompt_loss() {
     for (lost, counts) in [(10, true), (50, false)] {
         let (mut node_agent, mut domain) = two();
-        domain.on_rules(RULES);
         node_agent.claim(Claim { node: 2, how: Proof::External, incarnation: None }, now(1));
         for second in 1..55 {
             let members: &[u32] = if second < lost { &[1, 2] } else { &[1] };
@@ -223,7 +221,6 @@ fn commands_without_effect_are_repeated() {
 #[test]
 fn a_restarted_fenced_joins_a_domain_that_guards_its_node() {
     let (_, mut domain) = two();
-    domain.on_rules(RULES);
     domain.on_command(1, Command::Leave { at: 1 });
     domain.on_command(2, Command::Guard { node: 1, boot: host(1).boot });
     assert!(domain.nodes()[&1].outside, "{domain:?}");
@@ -253,7 +250,6 @@ fn a_node_fenced_by_mistake_must_restart_its_state() {
 fn a_returning_node_that_was_fenced_leaves_the_cluster() {
     for fenced in [false, true] {
         let (_, mut domain) = two();
-        domain.on_rules(RULES);
         (1..=2).for_each(|id| domain.on_command(id, Command::Join(host(id))));
         domain.on_view([(2, 1)]);
         domain.on_command(2, Command::Report(report(&[2])));

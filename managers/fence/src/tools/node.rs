@@ -231,7 +231,7 @@ fn confirm(paths: &HostPaths, node: u32, result: Outcome, member: Option<Member>
     if !report(paths, node, None)
         && let Ok(mut fenced) = Asker::open(&paths.run_dir)
     {
-        // The node was lost before, or `fenced` is of an older release.
+        // The node was lost before.
         let _ =
             fenced.ask(&ControlRequest::Confirm { node, how: Proof::External, incarnation: None });
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use runtime::planted;
 
-use super::limit::Timers;
+use super::limit::{Timers, is_marked};
 use super::table::{Command, Node, Table};
 
 /// Interval for repeating a command that had no effect yet.
@@ -200,6 +200,7 @@ fn running(node: &Node) -> Result<(), String> {
     match (timeout, trouble.as_str()) {
         (0, "") => Err(format!("the watchdog of {name} is not running")),
         (0, trouble) => Err(format!("the watchdog of {name} is not running: {trouble}")),
+        _ if !is_marked(*timeout) => Err(format!("{name} has announced no limit for its reset")),
         (..) => Ok(()),
     }
 }

@@ -1,9 +1,9 @@
 //! Time until a lost node has been reset, and the timeout that a node announces for it.
 //!
-//! Release 0.3 announces the timeout of the device, a whole number of seconds, and waits for
-//! [`announced_limit`]. That is too short, because closing the device restarts the timeout. So
-//! later releases announce a longer time, for which this formula is right, and mark it by an odd
-//! number of milliseconds. For an unmarked time, they use [`reset_limit`].
+//! The other nodes wait for [`announced_limit`] of the announced time. For the timeout of the
+//! device, that would be too short, because closing the device restarts the timeout. So a node
+//! announces a longer time, for which they wait at least [`reset_limit`]. An odd number of
+//! milliseconds marks such a time, and no other announcement proves a reset.
 
 use std::time::Duration;
 
@@ -30,7 +30,7 @@ pub fn reset_limit(timeout: Duration, token: Duration) -> Duration {
     token + validity(timeout) + with_margin(expiry)
 }
 
-/// The time that all releases wait for a node that has announced this timeout.
+/// The time to wait for a node that has announced this timeout.
 fn announced_limit(announced: Duration, token: Duration) -> Duration {
     token + validity(announced) + with_margin(announced)
 }
@@ -54,23 +54,18 @@ impl Timers {
 
     /// Time from the last sign of a node with this announcement until it has been reset.
     pub(super) fn limit(self, announced: u64) -> Duration {
-        let time = Duration::from_millis(announced);
-        if is_marked(announced) || planted!(LimitOfRelease03) {
-            announced_limit(time, self.token)
-        } else {
-            reset_limit(time, self.silence())
-        }
+        announced_limit(Duration::from_millis(announced), self.token)
     }
 
     /// The timeout of the device of a node with this announcement.
     pub(super) fn device_timeout(self, announced: u64) -> Duration {
         let mut timeouts = (1..=announced / 1000).map(Duration::from_secs);
-        let found = timeouts.find(|it| is_marked(announced) && self.announce(*it) >= announced);
+        let found = timeouts.find(|it| self.announce(*it) >= announced);
         found.unwrap_or(Duration::from_millis(announced))
     }
 }
 
-const fn is_marked(announced: u64) -> bool {
+pub(super) const fn is_marked(announced: u64) -> bool {
     announced % 2 == 1
 }
 
@@ -79,19 +74,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_release_waits_for_the_reset_limit_of_an_announcement() {
+    fn the_other_nodes_wait_for_the_reset_limit_of_an_announcement() {
         for (token, grace) in [(30, 0), (1000, 0), (3000, 15_000), (10_000, 0), (3650, 8030)] {
             let [token, grace] = [token, grace].map(Duration::from_millis);
             let timers = Timers { token, grace };
             for timeout in (1..700).map(Duration::from_secs) {
                 let announced = timers.announce(timeout);
                 let needed = reset_limit(timeout, token.max(grace));
-                let old = announced_limit(Duration::from_millis(announced), token);
-                assert!(needed <= old && old < needed + Duration::from_secs(1), "{timeout:?}");
-                assert_eq!(timers.limit(announced), old);
-                assert_eq!(timers.limit(millis(timeout)), needed, "announced by release 0.3");
+                let limit = timers.limit(announced);
+                assert!(needed <= limit && limit < needed + Duration::from_secs(1), "{timeout:?}");
                 assert_eq!(timers.device_timeout(announced), timeout);
-                assert_eq!(timers.device_timeout(millis(timeout)), timeout);
             }
         }
     }

@@ -1,7 +1,7 @@
 //! Simulates the loss of a node with a watchdog on a virtual clock. The node is cut off, is asked
 //! to reset itself, or returns; its process and that of the judging node are paused; its watchdog
 //! expires late. Its `fenced` is killed, which closes the device and so restarts the timeout, and
-//! may start again. One of the two nodes may run release 0.3.
+//! may start again.
 //!
 //! Property: no node is reported as stopped before its watchdog has expired, and every lost node is
 //! reported in the end. Planted bugs show that violations are found.
@@ -24,10 +24,9 @@ use super::{millis, reset_limit};
 const SEEDS: u64 = 1000;
 
 /// Plausible bugs, and the violation that reveals each of them.
-const BUGS: [(&str, &str); 9] = [
+const BUGS: [(&str, &str); 8] = [
     ("CloseIgnored", "still runs"),
     ("GraceIgnored", "still runs"),
-    ("LimitOfRelease03", "still runs"),
     ("OpensUnannounced", "still runs"),
     ("RenewalsStayValid", "still runs"),
     ("FeedsWithoutQuorum", "still runs"),
@@ -49,8 +48,6 @@ struct Plan {
     token: Duration,
     grace: Duration,
     timeout: Duration,
-    /// The lost node runs release 0.3, and announces the timeout of its device.
-    is_old: bool,
     /// Its `fenced` is killed, together with the process that holds the device.
     killed: Option<Duration>,
     /// A new `fenced` starts, with a longer timeout.
@@ -70,7 +67,7 @@ struct Plan {
 }
 
 impl Plan {
-    fn draw(seed: u64, may_be_old: bool) -> Self {
+    fn draw(seed: u64) -> Self {
         let mut random = fastrand::Rng::with_seed(seed);
         let mut between = |range: Range<u64>| Duration::from_millis(random.u64(range));
         let token = between(1000..10_000);
@@ -110,15 +107,13 @@ impl Plan {
         let late = timeout.mul_f64(between(0..50).as_secs_f64());
         let latency = random.usize(1..10);
         let (is_cut, is_back) = (random.u8(0..4) > 0, random.bool());
-        let (is_old, is_killed) = (may_be_old && random.u8(0..4) == 0, random.bool());
+        let is_killed = random.bool();
         Self {
             token,
             grace,
             timeout,
-            is_old,
             killed: is_killed.then_some(killed),
-            // Release 0.3 opens the device at every start, which no limit can cover.
-            restarted: (is_killed && !is_old && random.bool()).then_some(restarted),
+            restarted: (is_killed && random.bool()).then_some(restarted),
             lost: is_cut.then_some(lost),
             alone,
             returns: Some(returns).filter(|at| is_cut && is_back && *at > alone),
@@ -273,17 +268,13 @@ impl World {
             feeder.set_watchdog(Some(self.timeout), String::new());
             (self.is_open, self.fed) = (true, now);
         }
-        let (feeds, mut command) = feeder.step(now, acts, &seen);
+        let (feeds, command) = feeder.step(now, acts, &seen);
         if feeds {
             self.fed = now;
         }
-        match &mut command {
-            Some(Command::Renew { timeout, .. }) if self.plan.is_old => {
-                *timeout = millis(self.timeout);
-            }
-            // Delivery is safe: the node receives no such command that the others have missed.
-            Some(Command::Disarm { .. }) if is_cut => return,
-            Some(_) | None => {}
+        // Delivery is safe: the node receives no such command that the others have missed.
+        if is_cut && matches!(command, Some(Command::Disarm { .. })) {
+            return;
         }
         let reached = if is_cut { &mut self.copy } else { &mut self.table };
         let deliver = |command: Command| reached.on_command(LOST, command);
@@ -292,21 +283,12 @@ impl World {
 }
 
 fn violation(seed: u64) -> Option<String> {
-    World::new(Plan::draw(seed, true)).run()
+    World::new(Plan::draw(seed)).run()
 }
 
 #[test]
 fn no_node_is_reported_as_stopped_before_its_watchdog_has_expired() {
     kit::check_seeds(kit::seeds(0..SEEDS), |seed| violation(seed).map_or(Ok(()), Err));
-}
-
-#[test]
-fn release_0_3_waits_long_enough_for_a_newer_node() {
-    plant(Some("LimitOfRelease03"));
-    kit::check_seeds(kit::seeds(0..SEEDS / 2), |seed| {
-        World::new(Plan::draw(seed, false)).run().map_or(Ok(()), Err)
-    });
-    plant(None);
 }
 
 #[test]

@@ -24,8 +24,8 @@ pub struct Node {
     pub name: String,
     /// Boot id of the kernel that the watchdog resets.
     pub boot: String,
-    /// Announced timeout in milliseconds; 0 while the watchdog is not running. Since release 0.4 it
-    /// is longer than that of the device, see [`reset_limit`](super::reset_limit).
+    /// Announced timeout in milliseconds; 0 while the watchdog is not running. It is odd, and
+    /// longer than that of the device, see [`reset_limit`](super::reset_limit).
     pub timeout: u64,
     /// Why the watchdog is not running; empty if none is configured.
     pub trouble: String,
@@ -61,11 +61,10 @@ pub enum Command {
 impl Shared for Table {
     type Command = Command;
     const RULES: u32 = 1;
+    const MIN_RULES: u32 = 1;
     /// No node feeds its watchdog during a flush, so the wait must be short. A daemon that is left
     /// out gets no renewal, so it cannot feed its watchdog. If it was only slow, it rejoins.
     const FLUSH_TIMEOUT: Option<Duration> = Some(Duration::from_secs(1));
-
-    fn on_rules(&mut self, _: u32) {}
 
     fn on_view(&mut self, members: impl Iterator<Item = (u32, u32)>) {
         let members: Vec<u32> = members.map(|(id, _)| id).collect();

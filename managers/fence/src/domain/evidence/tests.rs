@@ -1,12 +1,11 @@
 use super::{Domain, Evidence};
 use crate::domain::{
-    Call, Command, FenceAttempt, FenceReason, Host, Proof, RULES, Report, RoundResult, Seen,
+    Call, Command, FenceAttempt, FenceReason, Host, Proof, Report, RoundResult, Seen,
 };
 
-/// Fence domain with two nodes. All daemons support the new rules.
+/// Fence domain with two nodes.
 fn two() -> Domain {
     let mut domain = Domain::default();
-    domain.on_rules(RULES);
     domain.on_view([(1, 1), (2, 1)]);
     join(&mut domain, 1, "one");
     join(&mut domain, 2, "first");
@@ -79,24 +78,19 @@ fn fencing_of_an_earlier_incarnation_is_no_evidence() {
 /// The node has booted without `fenced`, and its agent was slow to report the success.
 #[test]
 fn a_fencing_that_ends_after_the_return_of_an_unknown_node_does_not_cover_its_next_boot() {
-    let proof_under = |rules| {
-        let mut domain = Domain::default();
-        domain.on_rules(rules);
-        domain.on_view([(1, 1)]);
-        join(&mut domain, 1, "one");
-        report(&mut domain, &[1], false);
-        let shooting = domain.duty(1).orders[0].shooting;
-        let call = Call { shooting, number: 0, gives: false };
-        domain.on_command(1, Command::Begin(call));
-        report(&mut domain, &[1, 2], false);
-        let verdict = RoundResult { stopped: true, method: "power".into(), words: String::new() };
-        domain.on_command(1, Command::End { shooting, verdict, at: 3, millis: 1 });
-        report(&mut domain, &[1], false);
-        domain.on_command(1, Command::Guard { node: 2, boot: "second".to_owned() });
-        (proof(&domain, "second"), domain.victims().count())
-    };
-    assert_eq!(proof_under(RULES), (None, 1));
-    assert_eq!(proof_under(1), (Some(Evidence::Fenced(1)), 0), "replicas of 0.3 compute this");
+    let mut domain = Domain::default();
+    domain.on_view([(1, 1)]);
+    join(&mut domain, 1, "one");
+    report(&mut domain, &[1], false);
+    let shooting = domain.duty(1).orders[0].shooting;
+    let call = Call { shooting, number: 0, gives: false };
+    domain.on_command(1, Command::Begin(call));
+    report(&mut domain, &[1, 2], false);
+    let verdict = RoundResult { stopped: true, method: "power".into(), words: String::new() };
+    domain.on_command(1, Command::End { shooting, verdict, at: 3, millis: 1 });
+    report(&mut domain, &[1], false);
+    domain.on_command(1, Command::Guard { node: 2, boot: "second".to_owned() });
+    assert_eq!((proof(&domain, "second"), domain.victims().count()), (None, 1));
 }
 
 #[test]
@@ -191,7 +185,6 @@ fn services_outside_of_the_domain_are_guarded() {
 fn a_new_domain_accepts_earlier_evidence() {
     let anew = || {
         let mut domain = Domain::default();
-        domain.on_rules(RULES);
         domain.on_view([(1, 1)]);
         join(&mut domain, 1, "one");
         report(&mut domain, &[1], false);
@@ -207,32 +200,9 @@ fn a_new_domain_accepts_earlier_evidence() {
     assert_eq!(proof(&after, "first"), Some(Evidence::Acknowledged));
 }
 
-#[test]
-fn an_old_daemon_restores_the_old_rules_on_all_nodes() {
-    let mut domain = two();
-    weigh(&mut domain, 0, true);
-    report(&mut domain, &[1], false);
-    confirm(&mut domain, Proof::Acknowledged, None);
-    domain.on_rules(0);
-    let node = &domain.nodes()[&2];
-    assert!(!node.weighed && node.ended.len() == 1, "state derived from old fields is kept");
-    assert_eq!(proof(&domain, "first"), Some(Evidence::Acknowledged));
-    domain.on_command(1, Command::Guard { node: 2, boot: "third".into() });
-    assert_eq!(domain.victims().count(), 0, "an old daemon would not fence it");
-}
-
-/// Like [`two`], after a switch to these rules.
-fn two_under(rules: u32) -> Domain {
-    let mut domain = two();
-    domain.on_rules(rules);
-    domain.on_view([(1, 1), (2, 1)]);
-    domain
-}
-
 /// Fence domain that starts with these cluster members. Node 2 has never joined it.
-fn one_under(rules: u32, members: &[u32]) -> Domain {
+fn one(members: &[u32]) -> Domain {
     let mut domain = Domain::default();
-    domain.on_rules(rules);
     domain.on_view([(1, 1)]);
     join(&mut domain, 1, "one");
     report(&mut domain, members, false);
@@ -240,30 +210,17 @@ fn one_under(rules: u32, members: &[u32]) -> Domain {
 }
 
 #[test]
-fn a_switch_between_new_rules_keeps_the_evidence() {
-    let mut domain = two_under(1);
+fn a_switch_of_the_rules_keeps_the_evidence() {
+    let mut domain = two();
     weigh(&mut domain, 0, true);
-    domain.on_rules(RULES);
+    domain.on_rules(super::super::RULES + 1);
     assert_eq!(proof(&domain, ""), Some(Evidence::Idle));
-}
-
-#[test]
-fn only_an_upgrade_from_the_old_rules_drops_a_pending_success_of_fence_node() {
-    let proof_after_switch = |from, to| {
-        let mut domain = two_under(from);
-        confirm(&mut domain, Proof::External, None);
-        domain.on_rules(to);
-        report(&mut domain, &[1], false);
-        proof(&domain, "first")
-    };
-    assert_eq!(proof_after_switch(0, RULES), None, "the success may be outdated");
-    assert_eq!(proof_after_switch(RULES, 0), Some(Evidence::Fenced(1)));
 }
 
 #[test]
 fn a_join_proves_a_reboot_only_if_the_previous_boot_is_known() {
     for (previous, is_safe) in [("first", true), ("", false)] {
-        let mut domain = one_under(RULES, &[1, 2]);
+        let mut domain = one(&[1, 2]);
         domain.on_command(1, Command::Guard { node: 2, boot: previous.into() });
         join(&mut domain, 2, "second");
         assert_eq!(domain.is_safe(2, 1), is_safe, "{previous:?}");
@@ -300,40 +257,13 @@ fn a_reboot_is_attributed_to_a_stop_unless_services_ran_in_between() {
 
 #[test]
 fn an_idle_node_is_not_away_while_it_has_to_be_fenced() {
-    for rules in [0, RULES] {
-        let mut lost = two_under(rules);
-        weigh(&mut lost, 0, true);
-        report(&mut lost, &[1], false);
-        assert_eq!((proof(&lost, ""), lost.victims().count()), (None, 1), "rules {rules}");
-        let mut absent = one_under(rules, &[1]);
-        report(&mut absent, &[1], true);
-        assert_eq!((proof(&absent, ""), absent.victims().count()), (None, 1), "rules {rules}");
-    }
-}
-
-#[test]
-fn under_the_old_rules_a_settled_domain_member_without_services_is_idle() {
-    let mut domain = two_under(0);
-    assert_eq!(proof(&domain, ""), Some(Evidence::Idle));
-    assert_eq!(proof(&domain, "first"), None, "a manager was seen in this boot");
-    assert_eq!(domain.evidence(2, "", false), None, "a manager may be about to start");
-    weigh(&mut domain, 3, true);
-    assert_eq!(proof(&domain, ""), None);
-    assert_eq!(proof(&one_under(0, &[1, 2]), ""), None, "the node has not joined");
-}
-
-#[test]
-fn under_the_old_rules_a_node_that_left_without_services_is_away() {
-    for (weight, evidence) in [(0, Some(Evidence::Away)), (3, None)] {
-        let mut domain = two_under(0);
-        weigh(&mut domain, weight, true);
-        domain.on_command(2, Command::Leave { at: 4 });
-        report(&mut domain, &[1], true);
-        assert_eq!(proof(&domain, ""), evidence);
-    }
-    let mut never_joined = one_under(0, &[1, 2]);
-    report(&mut never_joined, &[1], true);
-    assert_eq!(proof(&never_joined, ""), Some(Evidence::Away));
+    let mut lost = two();
+    weigh(&mut lost, 0, true);
+    report(&mut lost, &[1], false);
+    assert_eq!((proof(&lost, ""), lost.victims().count()), (None, 1));
+    let mut absent = one(&[1]);
+    report(&mut absent, &[1], true);
+    assert_eq!((proof(&absent, ""), absent.victims().count()), (None, 1));
 }
 
 /// A node that is only absent would get the delay of a late start.
@@ -352,8 +282,7 @@ fn a_lost_node_with_services_counts_as_dead() {
 #[test]
 fn a_fencing_does_not_cover_a_boot_that_became_known_after_it_began() {
     let guard = Command::Guard { node: 2, boot: "second".into() };
-    let domains = |rules| [two_under(rules), one_under(rules, &[1])].map(|it| (rules, it));
-    for (rules, mut domain) in [2, 3].into_iter().flat_map(domains) {
+    for mut domain in [two(), one(&[1])] {
         domain.on_view([(1, 1)]);
         report(&mut domain, &[1], false);
         let shooting = domain.duty(1).orders[0].shooting;
@@ -362,16 +291,13 @@ fn a_fencing_does_not_cover_a_boot_that_became_known_after_it_began() {
         report(&mut domain, &[1], false);
         let verdict = RoundResult { stopped: true, method: "bmc".into(), words: String::new() };
         let end = Command::End { shooting, verdict, at: 5, millis: 1 };
-        let is_unknown = domain.nodes()[&2].boot.is_empty();
-        for (order, old_rules_cover) in [([&guard, &end], true), ([&end, &guard], is_unknown)] {
+        for order in [[&guard, &end], [&end, &guard]] {
             let mut domain = domain.clone();
             for command in order {
                 domain.on_command(1, command.clone());
             }
-            // Beside release 0.4, all replicas must make its mistake.
-            let is_covered = rules == 2 && old_rules_cover;
-            assert_eq!(proof(&domain, "second").is_some(), is_covered, "{rules} {order:?}");
-            assert_eq!(domain.duty(1).orders.is_empty(), is_covered, "{rules} {order:?}");
+            assert_eq!(proof(&domain, "second"), None, "{order:?}");
+            assert!(!domain.duty(1).orders.is_empty(), "{order:?}");
         }
     }
 }

@@ -3,10 +3,9 @@ mod numbers;
 use super::is_stopped;
 use crate::domain::{Command, Domain, Host, Proof, Report, Seen};
 
-/// Two nodes with current rules. Node 2 has joined in the boot `first`, if `joined`.
+/// Two nodes. Node 2 has joined in the boot `first`, if `joined`.
 fn domain(joined: bool) -> Domain {
     let mut domain = Domain::default();
-    domain.on_rules(1);
     domain.on_view([(1, 1), (2, 1)].into_iter().take(if joined { 2 } else { 1 }));
     for id in 1..=if joined { 2 } else { 1 } {
         let host = Host { name: format!("node{id}"), boot: "first".to_owned(), at: 0 };

@@ -179,10 +179,7 @@ fn obstacles(table: &Table, domain: &Domain) -> impl Iterator<Item = String> {
         if node.daemon != 0 {
             format!("{name} has not reported yet which commands run there")
         } else if domain.present().any(|present| present == id) {
-            format!(
-                "the fenced of {name} takes no part in locks: it is still starting, or it is older \
-                 than release 0.3 and needs an upgrade"
-            )
+            format!("the fenced of {name} takes no part in locks: it is still starting")
         } else if is_member {
             format!(
                 "{name} is a member, but outside of the fence domain; on {name}: systemctl restart \

@@ -94,14 +94,11 @@ fn numbers_follow_the_clock() {
 }
 
 #[test]
-fn a_repeated_report_raises_the_number_only_if_all_replicas_do_that() {
-    for (rules, expected) in [(1, 1), (2, 9001)] {
-        let mut table = table(1);
-        table.on_rules(rules);
-        let again = Report { instance: 1, number: 9000, ..Report::default() };
-        table.on_command(1, Command::Report(again));
-        assert_eq!(lock(&mut table, 1, "x", false), expected);
-    }
+fn a_repeated_report_raises_the_number() {
+    let mut table = table(1);
+    let again = Report { instance: 1, number: 9000, ..Report::default() };
+    table.on_command(1, Command::Report(again));
+    assert_eq!(lock(&mut table, 1, "x", false), 9001);
 }
 
 #[test]

@@ -1,7 +1,7 @@
 use std::time::Duration;
 
 use super::Outcome;
-use crate::domain::{CRASH_GRACE, Command, Domain, FenceReason, RULES};
+use crate::domain::{CRASH_GRACE, Command, Domain, FenceReason};
 use crate::node_agent::tests::{DELAYS, at, host, now, plan, report, two};
 use crate::node_agent::{Action, Input, NodeAgent};
 
@@ -12,7 +12,6 @@ const fn seconds(seconds: u64) -> Duration {
 /// Node 1 with a fence device for node 2, and both nodes in the domain.
 fn ready() -> (NodeAgent, Domain) {
     let (mut node_agent, mut domain) = two();
-    domain.on_rules(RULES);
     (1..=2).for_each(|id| domain.on_command(id, Command::Join(host(id))));
     node_agent.set_plan(DELAYS, plan());
     at(1, &mut node_agent, &mut domain, Input::Seen(report(&[1, 2])));

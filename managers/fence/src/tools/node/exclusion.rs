@@ -47,8 +47,7 @@ impl Exclusion {
             return Self::Own(Some(fenced), None);
         };
         let incarnation = known.incarnation;
-        let lost = known.victim.is_some() && before.domain.is_new();
-        if (known.work.is_some() || known.is_back() || lost)
+        if (known.work.is_some() || known.is_back() || known.victim.is_some())
             && let Some(other) = UnderWay::find(paths, &before, node)
         {
             return Self::Other(Box::new(other));

@@ -22,19 +22,9 @@ impl FenceOutcome {
     pub fn of_failure(output: &str) -> Self {
         #[derive(Deserialize)]
         struct Output {
-            verdict: Option<FenceOutcome>,
-            result: String,
+            verdict: FenceOutcome,
         }
-        match serde_json::from_str(output) {
-            Ok(Output { verdict: Some(verdict), .. }) => verdict,
-            // Releases before 0.5 have one word for each other failure.
-            Ok(Output { result, .. }) => match result.as_str() {
-                "failed" => Self::Failed,
-                "undefined" => Self::Undefined,
-                _ => Self::StillMember,
-            },
-            Err(_) => Self::Failed,
-        }
+        serde_json::from_str(output).map_or(Self::Failed, |output: Output| output.verdict)
     }
 }
 
@@ -43,22 +33,13 @@ mod tests {
     use super::FenceOutcome;
 
     #[test]
-    fn the_output_of_every_release_is_understood() {
-        let still = "success, but a is still a member: the device does not control it";
+    fn only_the_verdict_of_an_output_counts() {
         for (output, expected) in [
-            (
-                r#"{"verdict":"still_member","result":"other words"}"#.to_owned(),
-                FenceOutcome::StillMember,
-            ),
-            (r#"{"verdict":"new_kind","result":"other words"}"#.to_owned(), FenceOutcome::Failed),
-            (format!(r#"{{"result":"{still}"}}"#), FenceOutcome::StillMember),
-            (
-                format!(r#"{{"result":"failed","asked":[{{"words":"{still}"}}]}}"#),
-                FenceOutcome::Failed,
-            ),
-            (String::new(), FenceOutcome::Failed),
+            (r#"{"verdict":"still_member","result":"failed"}"#, FenceOutcome::StillMember),
+            (r#"{"verdict":"new_kind","result":"other words"}"#, FenceOutcome::Failed),
+            ("", FenceOutcome::Failed),
         ] {
-            assert_eq!(FenceOutcome::of_failure(&output), expected, "{output}");
+            assert_eq!(FenceOutcome::of_failure(output), expected, "{output}");
         }
     }
 }

@@ -13,9 +13,8 @@ use crate::locks::table::{Request, Table};
 const PROOF: u64 = 5000;
 
 /// Node 1 is alone, and requests a lock.
-fn waiting(rules: u32) -> (Table, Agent) {
+fn waiting() -> (Table, Agent) {
     let (mut table, mut agent) = (Table::default(), Agent::new(1, "boot".to_owned(), 1, 0));
-    table.on_rules(rules);
     table.on_view([(1, 1)].into_iter());
     agent.request(Request { id: "a".to_owned(), ..Request::default() });
     (table, agent)
@@ -26,8 +25,8 @@ fn names(nodes: u32) -> BTreeMap<u32, String> {
 }
 
 /// Each bit of `losses` drops one command after the proof. Returns time and number of the grant.
-fn grant(rules: u32, mut losses: u8, clock: fn(u64) -> u64) -> (u64, u64) {
-    let ((mut table, mut agent), names) = (waiting(rules), names(2));
+fn grant(mut losses: u8, clock: fn(u64) -> u64) -> (u64, u64) {
+    let ((mut table, mut agent), names) = (waiting(), names(2));
     for now in (0..20_000).step_by(10) {
         let is_stopped = |_: u32, _: &str, _: bool| now >= PROOF;
         let cluster = Cluster { table: &table, names: &names, is_stopped };
@@ -47,7 +46,7 @@ fn grant(rules: u32, mut losses: u8, clock: fn(u64) -> u64) -> (u64, u64) {
 
 #[test]
 fn a_grant_after_a_proof_has_a_later_number_whichever_commands_are_lost() {
-    let lowest = || (0..32).map(|losses| grant(2, losses, |now| now).1).min();
+    let lowest = || (0..32).map(|losses| grant(losses, |now| now).1).min();
     assert!(lowest() > Some(PROOF));
     plant(Some("ProofOvertakesReport"));
     assert!(lowest() < Some(PROOF));
@@ -55,20 +54,19 @@ fn a_grant_after_a_proof_has_a_later_number_whichever_commands_are_lost() {
 }
 
 #[test]
-fn a_proof_waits_for_one_report_and_for_none_beside_release_0_4() {
-    assert_eq!(grant(2, 0, |now| now).0, PROOF + 10);
-    assert_eq!(grant(1, 0, |now| now).0, PROOF);
+fn a_proof_waits_for_one_report() {
+    assert_eq!(grant(0, |now| now).0, PROOF + 10);
 }
 
 #[test]
 fn a_step_back_of_the_clock_does_not_delay_a_proof() {
     let clock = |now| if now == PROOF { 3_600_000 } else { now };
-    assert_eq!(grant(2, 1, clock).0, PROOF + 1010);
+    assert_eq!(grant(1, clock).0, PROOF + 1010);
 }
 
 #[test]
 fn a_proof_does_not_overtake_an_added_node() {
-    let (mut table, mut agent) = waiting(2);
+    let (mut table, mut agent) = waiting();
     for now in PROOF - 5..PROOF + 5 {
         let names = names(if now < PROOF { 2 } else { 3 });
         let is_stopped = |node: u32, _: &str, _: bool| node == 2 && now >= PROOF;

@@ -28,7 +28,7 @@ fn obstacle(name: &str, is_member: bool, runs_fenced: bool) -> String {
 
 #[test]
 fn nobody_is_advised_to_confirm_that_a_member_is_off() {
-    assert!(obstacle("two", true, true).ends_with("older than release 0.3 and needs an upgrade"));
+    assert!(obstacle("two", true, true).ends_with("it is still starting"));
     assert!(obstacle("two", true, false).ends_with("on two: systemctl restart fenced"));
     assert!(obstacle("two", false, false).ends_with("off: fence_tool confirm two"));
 }
@@ -37,7 +37,6 @@ fn nobody_is_advised_to_confirm_that_a_member_is_off() {
 fn nobody_is_advised_to_wait_for_a_fencing_that_is_over() {
     let (mut table, mut domain) = (Table::default(), Domain::default());
     table.on_view([(1, 1), (2, 1)].into_iter());
-    domain.on_rules(domain::RULES);
     domain.on_view([(1, 1), (2, 1)]);
     for id in [1, 2] {
         let boot = id.to_string();
