@@ -246,7 +246,7 @@ impl Runner {
                 (self.log)(&format!("[{}] {id}", resource.step(does == JobAction::Start)));
             }
             let ran = self.has_run(service, &id);
-            // Release 0.4 would load the record of a health check, and could not stop it.
+            // A health check leaves nothing to stop, so it needs no record.
             if does == JobAction::Start && crate::check::Check::of(resource).is_none() {
                 // Set before the start, because the future may be dropped in the middle of it.
                 self.set_ran(service, &id, true);

@@ -191,23 +191,6 @@ impl ClusterPolicy {
         }
         false
     }
-
-    /// Whether services run together or apart.
-    #[must_use]
-    pub fn has_colocation(&self) -> bool {
-        let is_set = |policy: &Policy| policy.with.is_some() || !policy.apart_from.is_empty();
-        self.services.values().any(is_set)
-    }
-
-    /// Removes the settings that managers with the rules of release 0.2.0 do not support.
-    #[must_use]
-    pub fn without_colocation(mut self) -> Self {
-        for policy in self.services.values_mut() {
-            policy.with = None;
-            policy.apart_from.clear();
-        }
-        self
-    }
 }
 
 #[cfg(test)]

@@ -39,4 +39,3 @@ pub use self::node_agent::fencing::set_fenced_in_vain;
 pub use self::node_agent::promotion::{Promotions, Records};
 pub use self::promotion::LastPrimary;
 pub use self::shell::events::{is_due_to_start, log_entry};
-pub use self::shell::replicated::Replicated;

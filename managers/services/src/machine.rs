@@ -71,7 +71,8 @@ pub struct Services {
     /// Unix time of the last command, from the clock of its sender.
     clock: u64,
     /// Newest version of the rules that all managers in the current view support: see
-    /// [`runtime::replica`].
+    /// [`runtime::replica`]. It is part of every transferred state: a receiver that reads 0 may
+    /// drop the modes and the evidence.
     rules: u32,
     /// Unix time of the failure of each service that has not run since.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
@@ -104,25 +105,8 @@ pub struct Services {
     worklist: Worklist,
 }
 
-/// Since this version of the rules, a service causes fencing only once for the same reason, only
-/// one node at a time fences a node, and there are standby nodes, a maintenance mode, and services
-/// that run together or apart.
-const RULES_1: u32 = 1;
-
-/// Since this version of the rules, there are clones.
-const RULES_2: u32 = 2;
-
-/// Since this version of the rules, the start of an outage is recorded, and a service does not
-/// start with the reason of its last stop if that is false by then.
-pub(crate) const RULES_3: u32 = 3;
-
-/// Since this version of the rules, a primary is placed only where it may be promoted, there are
-/// health checks, restarts are counted, and one of two nodes becomes a holder only by a start. The
-/// failed stop of a copy is remembered until that copy has stopped, and the copy occupies its node.
-const RULES_4: u32 = 4;
-
 /// Newest version of the rules that this release supports.
-pub(crate) const RULES: u32 = RULES_4;
+pub(crate) const RULES: u32 = 4;
 
 impl Services {
     /// Policy from the active configuration.
@@ -176,34 +160,7 @@ impl Services {
 
     /// Sets the version of the rules that all managers support.
     pub fn on_rules(&mut self, rules: u32) {
-        let before = std::mem::replace(&mut self.rules, rules);
-        if rules.min(before) < RULES_4 {
-            self.evidence.clear();
-            self.health.clear();
-            self.changes.clear();
-            self.failed_stops.clear();
-            for name in Vec::from_iter(self.services.keys().cloned()) {
-                self.record_failed_stops(&name);
-            }
-        }
-        if rules < RULES_3 {
-            self.outages.clear();
-            self.start_reasons.clear();
-        }
-        if rules < RULES_2 {
-            // Older managers drop only this field. The instances stay until the next `Configure`.
-            self.policies.clones.clear();
-        }
-        if before == 0 || rules == 0 {
-            // Managers with the old rules do not transfer these fields to joining managers.
-            self.services.values_mut().for_each(|service| service.blamed.clear());
-            for node in self.nodes.values_mut() {
-                (node.fencer, node.former_fencer) = (None, None);
-            }
-            let policies = self.policies.clone().without_modes().without_colocation();
-            let before = std::mem::replace(&mut self.policies, policies);
-            self.on_modes(&before);
-        }
+        self.rules = rules;
         self.touch_all();
     }
 
@@ -345,7 +302,7 @@ impl Services {
         if policies.version < self.policies.version {
             return;
         }
-        let policies = self.supported(policies);
+        let policies = policies.with_instances();
         let before = std::mem::replace(&mut self.policies, policies);
         for (name, policy) in &self.policies.services {
             // The service was being removed, and is now configured again.
@@ -389,9 +346,6 @@ impl Services {
     /// Records why services failed to stop on a node that was fenced or has rebooted. The same
     /// reasons do not cause fencing again.
     fn blame(&mut self, node: u32) {
-        if self.rules < RULES_1 {
-            return;
-        }
         for service in self.services.values_mut().filter(|it| it.owner == Some(node)) {
             // A service fails while its node is being fenced if a new configuration forbids that.
             if matches!(service.phase, Phase::Stopping | Phase::Failed)
@@ -486,10 +440,9 @@ impl Services {
 
     fn not_started(&mut self, name: &str, from: u32, words: String) {
         let once = self.policies.services.get(name).map(|policy| policy.recovery);
-        let all = self.rules < RULES_1;
         let Some(service) = self.services.get_mut(name) else { return };
         // A start on another node after the loss of a node is not a restart.
-        let restarts = all || service.ran && service.last_owner == Some(from);
+        let restarts = service.ran && service.last_owner == Some(from);
         if service.recovers && restarts && once == Some(Recovery::RestartDisable) {
             service.goal = Goal::Off;
         }
@@ -526,7 +479,7 @@ impl Services {
         }
         if phase == Phase::Started || matches!(service.goal, Goal::Off | Goal::Rest) {
             self.outages.remove(name);
-        } else if self.rules >= RULES_3 && (service.recovers || !service.tried.is_empty()) {
+        } else if service.recovers || !service.tried.is_empty() {
             self.outages.entry(name.to_owned()).or_insert(self.clock);
         }
         self.log_event(name, why);
@@ -534,9 +487,7 @@ impl Services {
 
     /// Sets the reason that the next start shows instead of the present one.
     fn set_start_reason(&mut self, name: &str, why: &str) {
-        if self.rules >= RULES_3 {
-            self.start_reasons.insert(name.to_owned(), why.to_owned());
-        }
+        self.start_reasons.insert(name.to_owned(), why.to_owned());
     }
 
     /// Unix time of the failure of a service that has not run since, or else of its last change.

@@ -117,7 +117,7 @@ pub struct NodeAgent {
     /// Services whose last health check had no result, with the reasons.
     unanswered: BTreeMap<String, CheckReport>,
     outbox: Outbox<Command>,
-    /// `None` in a manager that keeps no records, as in release 0.4.
+    /// `None` until the records have been read from the disk.
     promotions: Option<Promotions>,
 }
 
@@ -463,7 +463,7 @@ impl NodeAgent {
         let mut left: Vec<String> = self.local.iter().filter(|it| !known(it)).cloned().collect();
         if !left.is_empty() {
             // The instances of a new clone are about to become part of the replicated state.
-            let expected = services.supported(self.policies.clone()).services;
+            let expected = self.policies.clone().with_instances().services;
             left.retain(|name| !expected.contains_key(name));
         }
         for service in left {

@@ -119,14 +119,6 @@ impl Default for Policy {
 }
 
 impl ClusterPolicy {
-    /// Removes the settings that managers with the rules of release 0.2.0 do not support.
-    #[must_use]
-    pub fn without_modes(mut self) -> Self {
-        self.maintenance = false;
-        self.nodes.values_mut().for_each(|node| node.standby = false);
-        self
-    }
-
     /// Names of the nodes in standby.
     #[must_use]
     pub fn standby_nodes(&self) -> Vec<String> {

@@ -163,8 +163,6 @@ pub(crate) struct Evidence {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Presence {
     Absent,
-    /// A member of release 0.4 or earlier, which keeps no record.
-    Old,
     Present,
 }
 
@@ -233,12 +231,6 @@ impl Evidence {
             (None, Presence::Present) => Some(Obstacle::Pending),
             _ if self.is_new && record.is_blank() || planted!(AbsentIsOlder) => None,
             (None, Presence::Absent) => (!is_listed).then_some(Obstacle::Absent(id)),
-            // If this node refuses, the old manager promotes its own instance without any proof.
-            // That is the better choice only if that instance has followed this primary.
-            (None, Presence::Old) => {
-                let has_followed = record.is_blank() || record.secondaries.contains(&id);
-                has_followed.then_some(Obstacle::Blank(id))
-            }
         };
         nodes.union(&record.nodes).find_map(doubt)
     }

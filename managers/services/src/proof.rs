@@ -41,9 +41,6 @@ pub fn lost(domain: &Domain) -> BTreeSet<u32> {
 /// They run services, or may still run them, although their `fenced` has not joined the domain.
 #[must_use]
 pub fn unguarded(domain: &Domain, services: &Services) -> Vec<(u32, String)> {
-    if !domain.is_new() {
-        return Vec::new();
-    }
     let boot = |id: u32| services.nodes().get(&id).map_or("", |node| node.boot.as_str());
     let unguarded = |id: &u32| {
         let known = domain.nodes().get(id);

@@ -15,11 +15,10 @@ mod host_name;
 mod jobs;
 pub(crate) mod journal;
 mod old_configurations;
-mod old_managers;
 mod outage;
 mod promotable;
 mod records;
-pub(crate) mod replicated;
+mod replicated;
 mod requests;
 mod serve;
 mod settings;
@@ -45,7 +44,6 @@ use self::checks::Checks;
 use self::control::{ControlRequest, ServiceView};
 use self::jobs::{Jobs, News};
 use self::journal::Journal;
-use self::replicated::Replicated;
 use self::requests::Requests;
 pub use self::serve::{ClusterDown, serve};
 pub use self::settings::cluster_policy;
@@ -53,7 +51,7 @@ use self::settings::{Settings, Text, text};
 use crate::machine::changes::ChangeReport;
 use crate::machine::promotion::Message;
 use crate::machine::recovery::HealthReport;
-use crate::machine::{LocalState, Outcome, Phase};
+use crate::machine::{LocalState, Outcome, Phase, Services};
 use crate::node_agent::promotion::Records;
 use crate::node_agent::{Action, Input, NodeAgent, Proof, Standing};
 
@@ -105,8 +103,6 @@ pub struct Manager {
     knows_domain: bool,
     /// Whether services are running here although this node is not in the fence domain.
     outside: bool,
-    /// Warnings about settings that have no effect because of an old manager.
-    ignored: Vec<&'static str>,
     /// Earliest time of the next request that the fence domain guards a node.
     guard_at: Option<Instant>,
     requests: Requests,
@@ -121,8 +117,8 @@ pub struct Manager {
 }
 
 /// Replica of the state that all service managers share.
-type Replica = runtime::replica::ReplicaHandle<Replicated>;
-type State = runtime::replica::State<Replicated>;
+type Replica = runtime::replica::ReplicaHandle<Services>;
+type State = runtime::replica::State<Services>;
 
 /// Requests by signal.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -223,7 +219,6 @@ impl Manager {
             changed: Instant::now(),
             knows_domain: false,
             outside: false,
-            ignored: Vec::new(),
             guard_at: None,
             requests: Requests::default(),
             tickets: arrival,
@@ -314,7 +309,7 @@ impl Manager {
         deadline: Instant,
         requests: &mut mpsc::Receiver<control::PendingRequest>,
         signals: &mut mpsc::Receiver<Signal>,
-    ) -> Event<Replicated, ControlRequest, Signal, Own> {
+    ) -> Event<Services, ControlRequest, Signal, Own> {
         let own = async {
             tokio::select! {
                 biased;
@@ -432,7 +427,6 @@ impl Manager {
         self.checks.configure(self.version, &settings.services, &self.state.shared);
         self.jobs.configure(settings.services);
         self.step(Input::Configured(Box::new(settings.policies)));
-        self.warn_of_old_managers();
     }
 
     fn on_state(&mut self, state: State) {
@@ -450,7 +444,6 @@ impl Manager {
         self.logged = self.journal.log_events(&before, &self.state.shared, self.logged, self.since);
         let entries = events::entries(&before, &self.state.shared, unix_millis() / 1000);
         self.events.append(entries.into_iter());
-        self.warn_of_old_managers();
         self.step(Input::Nothing);
         self.answer();
         if self.views.receiver_count() > 0 {
@@ -470,7 +463,7 @@ impl Manager {
         let now = Now::since(self.began);
         let (services, standing) = (std::sync::Arc::clone(&self.state.shared), self.standing());
         // The reports precede a new configuration, so that commands wait for its checks.
-        let acting = (standing == Standing::Acting).then_some(&**services);
+        let acting = (standing == Standing::Acting).then_some(&*services);
         let reports = self.checks.step(now, self.me, acting, |name| self.jobs.is_changing(name));
         reports.into_iter().for_each(|it| self.replica.send(it));
         self.report_changes(now, acting);

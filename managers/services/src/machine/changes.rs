@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::{Phase, RULES_4, Services};
+use super::{Phase, Services};
 
 /// The state of a service in its event for a change.
 const CHANGING: &str = "changing";
@@ -26,9 +26,6 @@ pub struct ChangeReport {
 
 impl Services {
     pub(super) fn on_changes(&mut self, from: u32, report: ChangeReport, at: u64) {
-        if self.rules < RULES_4 {
-            return;
-        }
         self.clock = at;
         let before = self.changes.remove(&from).map(|it| it.services).unwrap_or_default();
         for name in report.services.difference(&before) {
@@ -48,7 +45,7 @@ impl Services {
     ) -> Option<ChangeReport> {
         let services = names.filter(|name| self.changer(name) == Some(node)).cloned().collect();
         let report = ChangeReport { version, services, missing };
-        (self.rules >= RULES_4 && self.changes.get(&node) != Some(&report)).then_some(report)
+        (self.changes.get(&node) != Some(&report)).then_some(report)
     }
 
     /// Describes a service that runs without some of its non-critical resources.

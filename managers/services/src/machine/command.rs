@@ -1,5 +1,4 @@
-//! Commands of the replicated state machine, encoded as JSON. Older releases ignore fields that
-//! they do not support.
+//! Commands of the replicated state machine, encoded as JSON. A receiver ignores unknown fields.
 
 use serde::{Deserialize, Serialize};
 
@@ -57,7 +56,7 @@ pub enum Command {
         generation: u64,
         at: u64,
     },
-    /// A health check had no result. This only informs operators, and older releases ignore it.
+    /// A health check had no result. This only informs operators.
     Unanswered {
         service: String,
         /// Generation of the service during the check.

@@ -287,8 +287,6 @@ impl Services {
         if let Some(needed) = self.lacks(name) {
             let missing = if !self.providers(needed).is_empty() {
                 ""
-            } else if needed.starts_with("clone:") && !self.supports_clones() {
-                " and which does not run until rgmanager is upgraded on all nodes"
             } else {
                 " and which is not in cluster.conf"
             };

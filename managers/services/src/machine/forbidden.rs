@@ -6,7 +6,7 @@
 
 use runtime::planted;
 
-use super::{Code, Goal, Phase, RULES_1, Service, Services};
+use super::{Code, Goal, Phase, Service, Services};
 use crate::placement::Refusal;
 
 impl Services {
@@ -37,8 +37,7 @@ impl Services {
         if self.is_blocked_by_stray(name) {
             return Some(Code::Fence);
         }
-        let refusal = self.forbidden(name).or_else(|| self.stuck_rival(name));
-        let refusal = refusal.filter(|_| self.rules >= RULES_1)?;
+        let refusal = self.forbidden(name).or_else(|| self.stuck_rival(name))?;
         Some(if refusal == Refusal::Exclusive {
             Code::Exclusive
         } else if matches!(refusal, Refusal::Elsewhere(_) | Refusal::NoInstance(_)) {
@@ -58,7 +57,7 @@ impl Services {
     /// Moves a running service away from a node that the configuration forbids, if another node can
     /// run it.
     pub(super) fn leaves_forbidden(&mut self, name: &str, owner: u32) -> bool {
-        if self.rules < RULES_1 || planted!(ForbiddenStays) {
+        if planted!(ForbiddenStays) {
             return false;
         }
         let Some(refusal) = self.forbidden(name) else { return false };

@@ -4,32 +4,10 @@
 //! checked, but never started, stopped or moved, and no node is fenced because of them. Only an
 //! agent that is already running completes its start or stop.
 
-use super::{Goal, LocalState, Phase, RULES_1, RULES_2, RULES_4, Service, Services, shorten};
+use super::{Goal, LocalState, Phase, Service, Services, shorten};
 use crate::policy::ClusterPolicy;
 
 impl Services {
-    /// The policy as far as all managers in the current view support it.
-    #[must_use]
-    pub fn supported(&self, mut policies: ClusterPolicy) -> ClusterPolicy {
-        if self.supports_clones() {
-            return policies.with_instances();
-        }
-        policies.clones.clear();
-        if self.rules < RULES_1 { policies.without_modes().without_colocation() } else { policies }
-    }
-
-    /// Whether all managers in the current view support clones.
-    #[must_use]
-    pub const fn supports_clones(&self) -> bool {
-        self.rules >= RULES_2
-    }
-
-    /// Whether all managers in the current view support `with` and `apart_from`.
-    #[must_use]
-    pub const fn supports_colocation(&self) -> bool {
-        self.rules >= RULES_1
-    }
-
     /// Whether no manager may start, stop or move the service: it is frozen, or the cluster is in
     /// maintenance mode.
     #[must_use]
@@ -82,9 +60,7 @@ impl Services {
         }
         self.enter(name, Phase::Started, &format!("it failed during the maintenance: {words}"));
         // The new generation must not count as running before a check has passed.
-        if self.rules >= RULES_4
-            && let Some(service) = self.services.get_mut(name)
-        {
+        if let Some(service) = self.services.get_mut(name) {
             service.on_unanswered(shorten(words.to_owned()), true, self.clock);
         }
     }

@@ -1,20 +1,14 @@
 //! Applies the rule of [`crate::promotion`] to the placement of primaries, and explains it.
-//!
-//! While an older manager is a member, the evidence is still exchanged, but changes nothing else in
-//! the replicated state. The node agents then refuse the promotions that the rule forbids.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use health::{Precondition, Wait};
-use runtime::replica::common_rules;
 use serde::{Deserialize, Deserializer, Serialize};
 use text::quote;
 
 use super::changes::ChangeReport;
 use super::recovery::HealthReport;
-use super::{
-    Command, Goal, Job, LocalState, Operation, Phase, RULES_4, Request, Service, Services,
-};
+use super::{Command, Goal, Job, LocalState, Operation, Phase, Request, Service, Services};
 use crate::placement::Refusal;
 use crate::promotion::{Evidence, Obstacle, Presence, Report};
 
@@ -22,7 +16,7 @@ use crate::promotion::{Evidence, Obstacle, Presence, Report};
 /// Its operation is [`Operation::Enable`]. Without a target, the request announces a new clone.
 pub const CONSENT: &str = "promotion of ";
 
-/// A message among the managers. Older releases ignore all that are no [`Command`].
+/// A message among the managers.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Message {
@@ -61,7 +55,7 @@ impl<'de> Deserialize<'de> for Message {
 
 impl Services {
     /// Applies a message from the manager of node `from`.
-    pub(crate) fn on_message(&mut self, from: u32, message: Message) {
+    pub fn on_message(&mut self, from: u32, message: Message) {
         match message {
             Message::Command(command) => self.on_command(from, command),
             Message::Health(name, report, at) => self.on_health(from, &name, report, at),
@@ -79,22 +73,18 @@ impl Services {
     }
 
     fn reconsider(&mut self, name: &str) {
-        if self.rules >= RULES_4 {
-            self.touch(name);
-            self.settle();
-        }
+        self.touch(name);
+        self.settle();
     }
 
-    /// Records the consent in a request, if it is one. As in older managers, the reply says that
-    /// there is no such service.
+    /// Records the consent in a request, if it is one. The reply says that there is no such
+    /// service.
     pub(super) fn consent(&mut self, request: &Request) {
         let Some(name) = request.service.strip_prefix(CONSENT) else { return };
         let Operation::Enable { target, .. } = request.wish else { return };
         let evidence = self.evidence.entry(name.to_owned()).or_default();
         (evidence.consent, evidence.is_new) = (target, target.is_none());
-        if self.rules >= RULES_4
-            && let Some(service) = self.services.get_mut(name).filter(|it| it.owner.is_none())
-        {
+        if let Some(service) = self.services.get_mut(name).filter(|it| it.owner.is_none()) {
             service.target = target;
             self.touch(name);
         }
@@ -110,7 +100,6 @@ impl Services {
     fn withdraw_consent(&mut self, name: &str, applies: impl FnOnce(u32) -> bool) {
         let evidence = self.evidence.get_mut(name);
         if let Some(node) = evidence.and_then(|it| it.consent.take_if(|id| applies(*id)))
-            && self.rules >= RULES_4
             && let Some(service) = self.services.get_mut(name).filter(|it| it.owner.is_none())
         {
             service.target.take_if(|id| *id == node);
@@ -158,11 +147,7 @@ impl Services {
     }
 
     pub(crate) fn presence(&self, node: u32) -> Presence {
-        match self.present.get(&node) {
-            None => Presence::Absent,
-            Some(pid) if self.rules < RULES_4 && common_rules([*pid]) < RULES_4 => Presence::Old,
-            Some(_) => Presence::Present,
-        }
+        if self.present.contains_key(&node) { Presence::Present } else { Presence::Absent }
     }
 
     /// Whether the manager of a node is a member, and has found the service running there.
@@ -207,7 +192,7 @@ impl Services {
     }
 
     pub(super) fn promotion_refusal(&self, name: &str, node: u32) -> Option<Refusal> {
-        match self.promotion_obstacle(name, node).filter(|_| self.rules >= RULES_4)? {
+        match self.promotion_obstacle(name, node)? {
             Obstacle::Pending => Some(Refusal::Looking),
             Obstacle::Veto(_)
             | Obstacle::NotLast(_)

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use serde::{Deserialize, Serialize};
 
-use super::{Goal, Phase, RULES_4, Services, shorten};
+use super::{Goal, Phase, Services, shorten};
 use crate::policy::Recovery;
 
 /// Seconds for which a restart is counted, and the maximum number for one service.
@@ -78,13 +78,8 @@ pub struct Restarts {
 }
 
 impl Services {
-    /// Whether all managers run health checks and count restarts.
-    pub(crate) const fn supports_checks(&self) -> bool {
-        self.rules >= RULES_4
-    }
-
     pub(super) fn on_health(&mut self, from: u32, name: &str, report: HealthReport, at: u64) {
-        if !self.supports_checks() || !self.services.contains_key(name) {
+        if !self.services.contains_key(name) {
             return;
         }
         self.clock = at;
@@ -110,25 +105,6 @@ impl Services {
         self.settle();
     }
 
-    /// Marks the checks of these services as without a result while an older manager suspends
-    /// them. Only for the copy of the state that clients get.
-    pub(crate) fn show_suspended_checks<'n>(&mut self, names: impl Iterator<Item = &'n String>) {
-        if self.supports_checks() {
-            return;
-        }
-        let verdict = CheckOutcome::Unknown("a node runs an older rgmanager".to_owned());
-        for name in names {
-            let Some(service) = self.services.get(name) else { continue };
-            let Some(owner) = service.owner else { continue };
-            let status = CheckStatus {
-                version: self.policies.version,
-                gateway: verdict.clone(),
-                server: Some((service.generation, verdict.clone())),
-            };
-            self.health.entry(name.clone()).or_default().checks.insert(owner, status);
-        }
-    }
-
     /// Drops the reports of managers that have left.
     pub(super) fn expire_checks(&mut self, stays: impl Fn(u32) -> bool) {
         for health in self.health.values_mut() {
@@ -139,8 +115,7 @@ impl Services {
 
     /// Records that a service has failed on its owner, and restarts.
     pub(super) fn count_restart(&mut self, name: &str, words: &str) {
-        let owner = self.services.get(name).and_then(|it| it.owner);
-        let Some(owner) = owner.filter(|_| self.supports_checks()) else { return };
+        let Some(owner) = self.services.get(name).and_then(|it| it.owner) else { return };
         let (health, now) = (self.health.entry(name.to_owned()).or_default(), self.clock);
         health.restarts.retain(|at| now.saturating_sub(*at) < RESTART_WINDOW);
         if health.restarts.len() >= MAX_RESTARTS {

@@ -4,8 +4,7 @@
 //! not stopped for a relocation to a node that could not run it.
 
 use super::{
-    Code, Goal, LocalState, Operation, Phase, REMEMBERED, RULES_1, RULES_4, Reply, Request,
-    Services, Waiter,
+    Code, Goal, LocalState, Operation, Phase, REMEMBERED, Reply, Request, Services, Waiter,
 };
 use crate::placement::Refusal;
 
@@ -147,8 +146,7 @@ impl Services {
     /// Cancels a failback that is still due after a node has joined, if the operator has chosen a
     /// node. Only the next node that joins moves the service again.
     fn cancel_failback(&mut self, name: &str, target: Option<u32>) {
-        if self.rules >= RULES_1
-            && target.is_some()
+        if target.is_some()
             && let Some(service) = self.services.get_mut(name)
         {
             service.returns = false;
@@ -255,8 +253,7 @@ impl Services {
             return Err(Code::Fence);
         }
         // A primary that has stopped can no longer confirm that the target has run beside it.
-        let is_guarded = self.rules >= RULES_4 && self.is_primary(name);
-        if is_guarded && self.instance_refusal(name, goal) == Some(Refusal::Looking) {
+        if self.is_primary(name) && self.instance_refusal(name, goal) == Some(Refusal::Looking) {
             return Err(Code::Again);
         }
         self.cancel_failback(name, target);

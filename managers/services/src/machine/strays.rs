@@ -1,6 +1,6 @@
 //! Copies of a service on other nodes than its owner, such as those that were started by hand.
 
-use super::{Goal, LocalState, Phase, RULES_4, Services};
+use super::{Goal, LocalState, Phase, Services};
 
 /// A node on which a service may run, although the cluster has not started it there.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -43,7 +43,7 @@ impl Services {
 
     /// Whether a copy would keep the service from starting again on its owner.
     pub(super) fn is_blocked_by_stray(&self, name: &str) -> bool {
-        self.rules >= RULES_4 && self.stray(name).is_some_and(|it| it.error.is_some())
+        self.stray(name).is_some_and(|it| it.error.is_some())
     }
 
     /// Whether the copy on `node` has failed to stop. That remains true during the next attempt.
@@ -54,16 +54,15 @@ impl Services {
     /// Whether the service occupies `node` with a copy that has failed to stop. The local state
     /// comes first, because the record of failed stops follows it.
     pub(super) fn has_stuck_copy(&self, name: &str, node: u32) -> bool {
-        let is_stuck = match self.services.get(name).and_then(|it| it.local_states.get(&node)) {
+        match self.services.get(name).and_then(|it| it.local_states.get(&node)) {
             Some(LocalState::Stuck(_)) => true,
             Some(LocalState::Clean) => false,
             Some(LocalState::Runs | LocalState::Remains) | None => self.has_failed_stop(name, node),
-        };
-        is_stuck && self.rules >= RULES_4
+        }
     }
 
     pub(super) fn record_failed_stops(&mut self, name: &str) {
-        let Some(service) = self.services.get(name).filter(|_| self.rules >= RULES_4) else {
+        let Some(service) = self.services.get(name) else {
             return;
         };
         for (id, state) in &service.local_states {
@@ -103,9 +102,7 @@ impl Services {
     /// Has the running copies probed again before an adoption. Nothing checks them, and their nodes
     /// or an operator may have stopped them since the last probe.
     pub(super) fn probe_strays(&mut self, name: &str) {
-        if self.rules >= RULES_4
-            && let Some(service) = self.services.get_mut(name)
-        {
+        if let Some(service) = self.services.get_mut(name) {
             service.looked.retain(|id| service.local_states.get(id) != Some(&LocalState::Runs));
         }
     }

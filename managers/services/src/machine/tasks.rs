@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use runtime::planted;
 use serde::{Deserialize, Serialize};
 
-use super::{Goal, LocalState, Node, Phase, RULES_1, Service, Services};
+use super::{Goal, LocalState, Node, Phase, Service, Services};
 
 /// Job of a node for one service.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -187,9 +187,6 @@ impl Services {
     /// failed attempts.
     #[must_use]
     pub fn to_fence(&self, me: u32) -> Vec<(u32, u32)> {
-        if self.rules < RULES_1 || planted!(FencerChanges) {
-            return self.former_to_fence(me);
-        }
         let condemned = |id: &u32| self.condemned(*id).is_some();
         self.fenced_by(me).filter(|(id, _)| condemned(id)).collect()
     }
@@ -210,9 +207,6 @@ impl Services {
     /// that node reports that it has failed, or its manager has gone: otherwise a second node would
     /// start while the agents of the first are still running.
     pub(super) fn choose_fencers(&mut self) {
-        if self.rules < RULES_1 {
-            return;
-        }
         let nodes = |is: fn(&Node) -> bool| -> BTreeSet<u32> {
             self.nodes.iter().filter(|(_, node)| is(node)).map(|(id, _)| *id).collect()
         };
@@ -252,25 +246,5 @@ impl Services {
         let able = if well.is_empty() { stuck } else { well };
         let index = usize::try_from(spared).unwrap_or(usize::MAX);
         able.get(index.checked_rem(able.len())?).copied()
-    }
-
-    /// Nodes to fence according to the old rules, for clusters with a manager that supports no
-    /// others.
-    fn former_to_fence(&self, me: u32) -> Vec<(u32, u32)> {
-        let here = || self.nodes.iter().filter(|(_, node)| node.here).map(|(id, _)| *id);
-        let mut able: Vec<u32> = here().filter(|id| self.condemned(*id).is_none()).collect();
-        if able.is_empty() {
-            // Avoid mutual fencing: one node fences the others, and takes over their services
-            // before its own turn.
-            able.extend(here().next());
-        }
-        let shooter = |spared: u32| {
-            let index = usize::try_from(spared).unwrap_or(usize::MAX);
-            able.get(index.checked_rem(able.len())?).copied()
-        };
-        let victims = self.nodes.iter().filter(|(id, _)| self.condemned(**id).is_some());
-        let victims = victims.filter(|(id, _)| !able.contains(id) && !planted!(StuckIsSpared));
-        let mine = victims.filter(|(_, node)| shooter(node.spared) == Some(me));
-        mine.map(|(id, node)| (*id, node.spared)).collect()
     }
 }

@@ -9,8 +9,6 @@ mod placement;
 mod proofs;
 mod reasons;
 mod recovery;
-mod release_0_3;
-mod versions;
 
 use std::collections::BTreeMap;
 
@@ -96,7 +94,6 @@ fn services_fail_over_once_a_lost_node_is_proven_stopped() {
 fn only_a_failed_restart_in_place_disables_a_service() {
     let after = |events: fn(&mut Services)| {
         let mut services = running();
-        services.on_rules(super::RULES);
         let mut policies = services.policies().clone();
         policies.version = 2;
         let policy = policies.services.get_mut(WWW).expect("it is configured");
@@ -219,7 +216,6 @@ fn a_rejoining_node_is_checked_for_running_services_first() {
 #[test]
 fn a_start_that_only_one_of_two_partitions_has_decided_waits_for_a_proof() {
     let mut shared = running();
-    shared.on_rules(super::RULES);
     let policies = ClusterPolicy { version: 2, contest: true, ..shared.policies().clone() };
     shared.on_command(1, Command::Configure(Box::new(policies), 3));
     ask(&mut shared, 1, Operation::Disable);
@@ -301,7 +297,6 @@ fn the_same_stop_failure_fences_only_one_node() {
     policies.nodes.values_mut().for_each(|node| node.fenced = true);
     services
         .on_command(1, Command::Configure(Box::new(ClusterPolicy { version: 2, ..policies }), 3));
-    services.on_rules(super::RULES);
     cannot_stop(&mut services, 1, "no process 4711");
     assert_eq!(services.to_fence(2), [(1, 0)]);
     fenced(&mut services, 1, "boot");
@@ -340,7 +335,6 @@ fn another_node_takes_over_if_the_fencing_node_fails() {
         ..ClusterPolicy::default()
     };
     let mut services = Services::default();
-    services.on_rules(super::RULES);
     services.on_view([(1, 10), (2, 20), (3, 30)]);
     services.on_command(1, Command::Configure(Box::new(policies), 1));
     (1..=3).for_each(|id| arrive(&mut services, id, "boot"));
@@ -425,7 +419,6 @@ fn a_service_that_runs_alone_starts_only_where_all_others_were_looked_for() {
         ..ClusterPolicy::default()
     };
     let mut services = Services::default();
-    services.on_rules(super::RULES);
     services.on_view([(1, 10)]);
     services.on_command(1, Command::Configure(Box::new(policies), 1));
     arrive(&mut services, 1, "boot");
@@ -442,7 +435,6 @@ fn a_service_that_runs_alone_starts_only_where_all_others_were_looked_for() {
 #[test]
 fn the_reason_of_a_fencing_is_kept_when_an_operator_stops_the_service() {
     let mut services = running();
-    services.on_rules(super::RULES);
     services.on_view([(1, 10), (2, 20)]);
     done(&mut services, 1, Outcome::Broken(words()));
     done(&mut services, 1, Outcome::NotStopped(words()));
@@ -458,7 +450,6 @@ fn the_reason_of_a_fencing_is_kept_when_an_operator_stops_the_service() {
 #[test]
 fn the_node_that_an_operator_chose_outranks_a_pending_failback() {
     let mut services = running();
-    services.on_rules(super::RULES);
     let mut policies = services.policies().clone();
     let members = BTreeMap::from([(1, 1), (2, 2)]);
     let domain = Domain { ordered: true, members, ..Domain::default() };

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use runtime::planted;
 
 use super::explain::NOT_STARTED;
-use super::{Code, Goal, LocalState, Phase, REMEMBERED, RULES_1, RULES_4, Reply, Services, Waiter};
+use super::{Code, Goal, LocalState, Phase, REMEMBERED, Reply, Services, Waiter};
 use crate::placement::{self, Host, Rank, Refusal};
 
 /// Reason for stopping a service that was removed from the configuration.
@@ -159,12 +159,11 @@ impl Services {
         if !self.doubts(name, node).is_empty() {
             return false;
         }
-        let moves = self.rules >= RULES_1;
         // Each of two quorate partitions applies its last commands before the view that separates
         // them. The peer may not know of this decision, so only a completed start makes a holder.
-        let is_shared = !self.policies.contest || self.rules < RULES_4;
+        let is_shared = !self.policies.contest;
         let service = self.services.entry(name.to_owned()).or_default();
-        if moves && service.last_owner != Some(node) {
+        if service.last_owner != Some(node) {
             // Restarts are counted per node.
             service.restarts.clear();
         }
@@ -183,15 +182,13 @@ impl Services {
         let looks = |(id, verdict): &(u32, Result<Rank, Refusal>)| {
             Some(*id) == target && *verdict == Err(Refusal::Looking)
         };
-        self.rules >= RULES_1 && judged.iter().any(looks)
+        judged.iter().any(looks)
     }
 
     fn started(&mut self, name: &str) {
         let service = self.services.entry(name.to_owned()).or_default();
         service.recovers = false;
-        if self.rules >= RULES_4 {
-            service.holder = service.owner;
-        }
+        service.holder = service.owner;
         // Release the place that was reserved on another node.
         (service.target, service.avoid) = (None, None);
         service.tried.clear();
@@ -390,7 +387,7 @@ impl Services {
                     !it.looked.contains(&id) || it.local_states.get(&id) == Some(&LocalState::Runs);
                 sought && runs
             };
-            let hides = || self.rules >= RULES_1 && rivals.iter().any(is_hidden);
+            let hides = || rivals.iter().any(is_hidden);
             let looking = || hides().then_some(Refusal::Looking);
             Host {
                 id,
@@ -410,7 +407,7 @@ impl Services {
     /// service that waits for another one may start later, or elsewhere.
     pub(super) fn keeps_place(&self, name: &str) -> bool {
         let is_idle = self.services.get(name).is_some_and(|it| it.phase == Phase::Idle);
-        self.rules < RULES_1 || !is_idle || self.lacks(name).is_none()
+        !is_idle || self.lacks(name).is_none()
     }
 
     /// Why the service cannot start on `node`; `None` if it can.
@@ -467,7 +464,7 @@ impl Services {
     fn outcome(&self, name: &str, waiter: &Waiter) -> Option<Code> {
         let service = self.services.get(name)?;
         let lost = service.owner.is_some_and(|owner| !self.present.contains_key(&owner))
-            || self.rules >= RULES_4 && self.awaited_peer(name).is_some();
+            || self.awaited_peer(name).is_some();
         match (service.phase, service.goal) {
             (Phase::Failed, _) => Some(Code::Abort),
             (Phase::Started, _) if !waiter.runs => Some(Code::Fail),

@@ -1,9 +1,9 @@
 //! Worklist of the services that may be able to advance, so that the cost of a command does not
 //! grow with the number of services.
 //!
-//! The result equals that of passes over all services in the order of their names, as release 0.3
-//! makes them: the worklist leaves out only services that would not advance. After a service had to
-//! wait, it is examined again
+//! The result equals that of passes over all services in the order of their names: the worklist
+//! leaves out only services that would not advance. After a service had to wait, it is examined
+//! again
 //!
 //! - when a command changes it, a node or the policy;
 //! - when a service changes that it needs, or one starts that cannot share a node with it;

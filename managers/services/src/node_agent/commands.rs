@@ -42,7 +42,7 @@ impl NodeAgent {
         if first
             && newer
             && differs(&self.policies)
-            && differs(&services.supported(self.policies.clone()))
+            && differs(&self.policies.clone().with_instances())
         {
             wanted.push(Command::Configure(Box::new(self.policies.clone()), at));
         }

@@ -1,8 +1,8 @@
 //! The part of a node in [`crate::promotion`]: observes the primaries, keeps their records, and
 //! permits or refuses each promotion on this node.
 //!
-//! The observations follow from the phases and generations of services alone. So they also work
-//! with older managers, and although the node agent does not see every intermediate state.
+//! The observations follow from the phases and generations of services alone. So they work
+//! although the node agent does not see every intermediate state.
 
 mod witness;
 
@@ -201,7 +201,6 @@ impl Promotions {
         }
         if let Some(((_, since), owner)) = observed.run.zip(primary.owner) {
             let is_confirmed = owner == self.me
-                || all.presence(owner) == Presence::Old
                 || report(owner).is_some_and(|it| it.confirmed.get(&self.me) == Some(&since))
                 || planted!(RunUnconfirmed);
             observed.has_followed |= is_confirmed && all.follows(name, self.me);
@@ -255,13 +254,6 @@ impl Promotions {
         let Observed { is_fresh, is_last, .. } = self.observed[name];
         if is_fresh && !is_last && services.is_seen_on(primary, me) {
             self.adopt(services, name, primary.generation);
-        }
-        let old_owner = primary.owner.filter(|id| services.presence(*id) == Presence::Old);
-        if let Some(owner) = old_owner
-            && self.records.get(name).is_none_or(|it| it.primary != owner)
-            && !planted!(OldPrimaryUnrecorded)
-        {
-            self.begin_term(services, name, owner);
         }
         let Some(observed) = self.observed.get_mut(name) else { return };
         let reports = || services.evidence(name).into_iter().flat_map(|it| &it.reports);

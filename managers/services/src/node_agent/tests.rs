@@ -5,7 +5,7 @@ use runtime::now::Now;
 use runtime::planted::plant;
 
 use super::{Action, Input, NodeAgent, START_BACKOFF, Standing};
-use crate::machine::{CheckReport, Job, Outcome, RULES, Services};
+use crate::machine::{CheckReport, Job, Outcome, Services};
 use crate::policy::{ClusterPolicy, NodePolicy, Policy, Recovery};
 
 const WWW: &str = "service:www";
@@ -100,7 +100,6 @@ fn a_long_reason_of_a_check_without_a_result_is_sent_once() {
 #[test]
 fn the_report_of_a_check_is_not_repeated_for_a_later_job() {
     let mut node = running(Recovery::Restart);
-    node.services.on_rules(RULES);
     let report = CheckReport { words: "no answer".to_owned(), stopped: false };
     node.step(Standing::Acting, Input::Unanswered { service: WWW.to_owned(), report });
     let policies =

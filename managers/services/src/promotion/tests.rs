@@ -138,13 +138,6 @@ fn a_new_clone_does_not_wait_for_absent_nodes_unless_it_has_run_before() {
 }
 
 #[test]
-fn the_last_primary_yields_to_an_old_manager_only_if_that_has_followed_it() {
-    assert_eq!(obstacles(&restarted(&[after(&[1])]), Presence::Old), [None]);
-    let followed = LastPrimary { secondaries: BTreeSet::from([2]), ..after(&[1]) };
-    assert_eq!(obstacles(&restarted(&[followed]), Presence::Old), [Some(Obstacle::Blank(2))]);
-}
-
-#[test]
 fn planted_bugs_are_found() {
     let bugs: [(&str, fn()); 3] = [
         ("BlankIsOlder", an_absent_or_wiped_node_may_have_been_the_primary),

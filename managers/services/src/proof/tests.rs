@@ -51,17 +51,18 @@ fn only_fenced_nodes_count_as_stopped() {
 fn an_idle_member_counts_as_stopped() {
     let (mut domain, services) = known("");
     report(&mut domain, true);
+    assert_eq!(proofs(&domain, &services, true), [], "nothing is known about its services");
+    domain.on_command(2, Command::Weigh { weight: 0, known: true });
     assert_eq!(proofs(&domain, &services, false), [], "its manager may be about to start");
     assert_eq!(proofs(&domain, &services, true).len(), 1);
     domain.on_command(2, Command::Weigh { weight: 1, known: true });
     assert_eq!(proofs(&domain, &services, true), [], "its manager left services behind");
 }
 
-/// Both nodes support the new rules. The `fenced` of node 2 is not in the fence domain.
+/// The `fenced` of node 2 is not in the fence domain.
 #[test]
 fn unguarded_nodes_are_reported_to_the_fence_domain() {
     let (mut domain, mut services) = known("boot");
-    domain.on_rules(1);
     report(&mut domain, true);
     let policies = ClusterPolicy {
         nodes: (1..=2).map(|id| (id, NodePolicy::default())).collect(),

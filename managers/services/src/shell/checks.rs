@@ -113,16 +113,6 @@ async fn run(it: Definition, generation: u64, to: watch::Sender<Finding>, change
 }
 
 impl Checks {
-    /// Whether the configuration has no checks.
-    pub(super) fn is_empty(&self) -> bool {
-        self.services.is_empty()
-    }
-
-    /// The services that have checks.
-    pub(super) fn names(&self) -> impl Iterator<Item = &String> {
-        self.services.keys()
-    }
-
     /// The timeout of a check that has got no answer from a service, for the job that follows.
     pub(super) fn take_hang(&mut self, name: &str) -> Option<Duration> {
         self.services.get_mut(name)?.hang.take()
@@ -198,7 +188,7 @@ impl Checks {
         state: Option<&Services>,
         is_changing: impl Fn(&str) -> bool,
     ) -> Vec<Message> {
-        let Some(state) = state.filter(|it| it.supports_checks()) else {
+        let Some(state) = state else {
             self.services.values_mut().for_each(|it| it.server = None);
             self.outbox.clear();
             return Vec::new();

@@ -15,8 +15,7 @@ impl Manager {
         let fences = self.fences.borrow();
         let nodes = fences.domain.nodes().iter();
         let members = nodes.filter(|(_, node)| node.member).map(|(id, _)| *id).collect();
-        let mut services = (**self.state.shared).clone();
-        services.show_suspended_checks(self.checks.names());
+        let mut services = (*self.state.shared).clone();
         services.addresses = self.jobs.addresses();
         ServiceView { me: self.me, members, acting, services }
     }

@@ -38,8 +38,7 @@ impl Manager {
         let weight = self.node_agent.weight();
         let view = self.fences.borrow();
         let known = view.domain.nodes().get(&self.me).filter(|_| view.joined);
-        let new = view.domain.is_new();
-        if known.is_some_and(|node| node.weight != weight || new && !node.weighed) {
+        if known.is_some_and(|node| node.weight != weight || !node.weighed) {
             fence_client::weigh(&self.paths.run_dir, weight);
         }
     }

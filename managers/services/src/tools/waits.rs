@@ -54,7 +54,7 @@ fn follow(
     mut is_ready: impl FnMut(&ServiceView) -> io::Result<bool>,
 ) -> io::Result<Option<ServiceView>> {
     let (mut manager, start) = (Asker::open(&paths.run_dir)?, Instant::now());
-    // An older `rgmanager` may not know subscriptions, and most commands need none.
+    // Most commands need no subscription.
     if let Answer::Services(view) = manager.look(&ControlRequest::Services)?
         && is_ready(&view)?
     {

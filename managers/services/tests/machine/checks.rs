@@ -1,11 +1,10 @@
 //! Recovery after failed health checks.
 
-use runtime::replica::Shared;
 use services::machine::{Operation, Phase};
 use services::policy::Policy;
 use services::{CheckOutcome, CheckStatus, HealthReport, Message};
 
-use crate::cluster::{Cluster, ENABLE, RULES, SERVICE, busy};
+use crate::cluster::{Cluster, ENABLE, SERVICE, busy};
 
 /// A current result, with which the gateway is reachable.
 fn status(cluster: &Cluster, server: Option<CheckOutcome>) -> CheckStatus {
@@ -15,7 +14,7 @@ fn status(cluster: &Cluster, server: Option<CheckOutcome>) -> CheckStatus {
 
 fn report(cluster: &mut Cluster, node: u32, status: CheckStatus) {
     let report = HealthReport::Checks(Some(status));
-    cluster.replica.on_command(node, Message::Health(SERVICE.to_owned(), report, cluster.now));
+    cluster.replica.on_message(node, Message::Health(SERVICE.to_owned(), report, cluster.now));
 }
 
 /// The check on node 1 passes and then fails, while node 2 could take over.
@@ -32,7 +31,7 @@ fn fail(cluster: &mut Cluster) {
 fn failed_checks_restart_a_service_only_up_to_its_limit() {
     for (restart_expire, seconds, owner) in [(10, 9, 2), (10, 10, 1), (0, 1000, 2)] {
         let policy = Policy { max_restarts: 1, restart_expire, ..Policy::default() };
-        let mut cluster = Cluster::running(RULES, policy);
+        let mut cluster = Cluster::running(policy);
         cluster.now = 100;
         fail(&mut cluster);
         assert_eq!(cluster.place(SERVICE), (Phase::Started, Some(1)));
@@ -44,7 +43,7 @@ fn failed_checks_restart_a_service_only_up_to_its_limit() {
 
 #[test]
 fn restarts_without_a_limit_are_counted_but_not_listed() {
-    let mut cluster = Cluster::running(RULES, Policy::default());
+    let mut cluster = Cluster::running(Policy::default());
     fail(&mut cluster);
     let service = &cluster.services()[SERVICE];
     assert_eq!((service.count, service.restarts.len()), (1, 0));
@@ -53,7 +52,7 @@ fn restarts_without_a_limit_are_counted_but_not_listed() {
 #[test]
 fn a_check_of_an_older_start_or_configuration_has_no_result() {
     for (starts_ago, versions_ago) in [(1, 0), (0, 1)] {
-        let mut cluster = Cluster::running(RULES, Policy::default());
+        let mut cluster = Cluster::running(Policy::default());
         let mut status = status(&cluster, None);
         let generation = cluster.services()[SERVICE].generation - starts_ago;
         status.server = Some((generation, CheckOutcome::Passes));
@@ -67,7 +66,7 @@ fn a_check_of_an_older_start_or_configuration_has_no_result() {
 fn a_refused_start_or_a_move_keeps_the_record_of_restarts() {
     let relocate = Operation::Relocate { target: None };
     for (wish, is_kept) in [(ENABLE, true), (relocate, true), (Operation::Restart, false)] {
-        let mut cluster = Cluster::running(RULES, Policy::default());
+        let mut cluster = Cluster::running(Policy::default());
         fail(&mut cluster);
         cluster.ask(SERVICE, wish);
         assert_eq!(cluster.recent_restarts(SERVICE, 1).is_some(), is_kept, "{wish:?}");

@@ -3,11 +3,11 @@
 use services::machine::{Job, Operation, Phase};
 use services::policy::Policy;
 
-use crate::cluster::{CLONE, Cluster, ENABLE, RULES, SERVICE, instance, with_clone};
+use crate::cluster::{CLONE, Cluster, ENABLE, SERVICE, instance, with_clone};
 
 /// A service that runs with a clone whose instance on node 2 is still starting.
 fn with_a_slow_instance(priorities: [u32; 3]) -> Cluster {
-    let mut cluster = Cluster::new(RULES);
+    let mut cluster = Cluster::new();
     let policy = cluster.prefer(priorities);
     cluster.add_clone(None);
     cluster.add(SERVICE, with_clone(policy));
@@ -47,7 +47,7 @@ fn a_service_that_an_operator_has_placed_or_that_has_run_waits_for_no_instance()
 
 #[test]
 fn only_an_enabled_instance_on_an_absent_node_is_due_later() {
-    let (mut cluster, name) = (Cluster::new(RULES), instance(3));
+    let (mut cluster, name) = (Cluster::new(), instance(3));
     cluster.add_clone(None);
     cluster.work();
     assert!(!cluster.is_due_later(&name));
@@ -66,7 +66,7 @@ fn only_an_enabled_instance_on_an_absent_node_is_due_later() {
 
 #[test]
 fn the_instance_of_a_fenced_node_is_stopped_while_a_service_recovers() {
-    let mut cluster = Cluster::new(RULES);
+    let mut cluster = Cluster::new();
     cluster.add_clone(None);
     cluster.add(SERVICE, Policy { depend: Some(CLONE.to_owned()), ..Policy::default() });
     cluster.work();

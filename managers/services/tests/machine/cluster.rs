@@ -2,7 +2,6 @@
 
 use std::ops::Deref;
 
-use runtime::replica::{Shared, announce};
 use services::clones::ClonePolicy;
 use services::forecast::jobs;
 use services::machine::{
@@ -10,10 +9,6 @@ use services::machine::{
 };
 use services::policy::{ClusterPolicy, Domain, NodePolicy, Policy};
 use services::shell::control::ServiceView;
-use services::{Message, Replicated};
-
-/// The first version of the rules with evidence for a promotion, and with reports of changes.
-pub(crate) const RULES: u32 = 4;
 
 pub(crate) const NODES: [u32; 3] = [1, 2, 3];
 pub(crate) const SERVICE: &str = "service:db";
@@ -25,10 +20,9 @@ const BOOT: &str = "first";
 
 #[derive(Clone)]
 pub(crate) struct Cluster {
-    pub(crate) replica: Replicated,
+    pub(crate) replica: Services,
     /// The time of the next commands.
     pub(crate) now: u64,
-    rules: u32,
     policy: ClusterPolicy,
     requests: u64,
 }
@@ -43,12 +37,11 @@ impl Deref for Cluster {
 
 impl Cluster {
     /// A cluster without services.
-    pub(crate) fn new(rules: u32) -> Self {
+    pub(crate) fn new() -> Self {
         let node = |id| (id, NodePolicy { name: format!("n{id}"), fenced: true, standby: false });
         let policy = ClusterPolicy { nodes: NODES.map(node).into(), ..ClusterPolicy::default() };
-        let replica = Replicated::default();
-        let mut cluster = Self { replica, now: 1, rules, policy, requests: 0 };
-        cluster.replica.on_rules(rules);
+        let replica = Services::default();
+        let mut cluster = Self { replica, now: 1, policy, requests: 0 };
         cluster.view(&NODES);
         for id in NODES {
             cluster.arrive(id);
@@ -57,8 +50,8 @@ impl Cluster {
     }
 
     /// A cluster in which [`SERVICE`] has started on node 1.
-    pub(crate) fn running(rules: u32, policy: Policy) -> Self {
-        let mut cluster = Self::new(rules);
+    pub(crate) fn running(policy: Policy) -> Self {
+        let mut cluster = Self::new();
         cluster.add(SERVICE, policy);
         cluster.work();
         assert_eq!(cluster.place(SERVICE), (Phase::Started, Some(1)));
@@ -66,7 +59,7 @@ impl Cluster {
     }
 
     pub(crate) fn view(&mut self, managers: &[u32]) {
-        self.replica.on_view(managers.iter().map(|id| (*id, announce(1, self.rules))));
+        self.replica.on_view(managers.iter().map(|id| (*id, 1)));
     }
 
     pub(crate) fn arrive(&mut self, node: u32) {
@@ -84,7 +77,7 @@ impl Cluster {
     }
 
     pub(crate) fn send(&mut self, from: u32, command: Command) {
-        self.replica.on_command(from, Message::Command(command.at(self.now)));
+        self.replica.on_command(from, command.at(self.now));
     }
 
     fn sender(&self) -> u32 {

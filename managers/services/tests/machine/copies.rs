@@ -5,7 +5,7 @@ use services::machine::{Code, Job, Operation, Outcome, Phase};
 use services::policy::Policy;
 use services::{Caveat, Stray};
 
-use crate::cluster::{Cluster, ENABLE, NODES, OTHER, RULES, SERVICE, busy};
+use crate::cluster::{Cluster, ENABLE, NODES, OTHER, SERVICE, busy};
 
 /// Ends all jobs. The service is found on the nodes 1 and 2, and stops only on its owner.
 fn work_with_a_stuck_copy(cluster: &mut Cluster) {
@@ -23,7 +23,7 @@ fn work_with_a_stuck_copy(cluster: &mut Cluster) {
 
 /// The service runs on node 1, and has failed to stop on node 2.
 fn with_a_stuck_copy() -> Cluster {
-    let mut cluster = Cluster::new(RULES);
+    let mut cluster = Cluster::new();
     cluster.add(SERVICE, Policy::default());
     work_with_a_stuck_copy(&mut cluster);
     cluster
@@ -48,7 +48,7 @@ fn a_disabled_copy_with_a_failed_stop_is_not_probed_during_maintenance() {
 
 #[test]
 fn only_the_node_with_the_failed_stop_probes_a_disabled_copy() {
-    let mut cluster = Cluster::new(RULES);
+    let mut cluster = Cluster::new();
     cluster.add(SERVICE, Policy::default());
     for node in NODES {
         cluster.finish(node, SERVICE, Outcome::Runs);
@@ -119,7 +119,7 @@ fn only_a_stop_is_unproven_on_an_absent_node() {
 #[test]
 fn only_a_lost_node_in_two_node_mode_can_undo_a_request() {
     for (contest, is_member) in [(true, false), (true, true), (false, false)] {
-        let mut cluster = Cluster::running(RULES, Policy::default());
+        let mut cluster = Cluster::running(Policy::default());
         cluster.configure(|it| it.contest = contest);
         cluster.lose(3);
         let mut view = cluster.seen();
@@ -132,7 +132,7 @@ fn only_a_lost_node_in_two_node_mode_can_undo_a_request() {
 #[test]
 fn a_copy_that_its_manager_is_stopping_is_shown_without_an_error() {
     for (found, is_whole) in [(Outcome::Runs, true), (Outcome::Partly(busy()), false)] {
-        let mut cluster = Cluster::running(RULES, Policy::default());
+        let mut cluster = Cluster::running(Policy::default());
         cluster.arrive(2);
         cluster.finish(2, SERVICE, found);
         let expected = Stray { node: "n2".to_owned(), has_manager: true, is_whole, error: None };
@@ -155,7 +155,7 @@ fn a_stuck_copy_on_a_lost_node_needs_a_proof_only_for_the_next_start() {
 
 #[test]
 fn a_start_is_undone_when_a_copy_fails_to_stop() {
-    let mut cluster = Cluster::new(RULES);
+    let mut cluster = Cluster::new();
     cluster.add(SERVICE, Policy::default());
     cluster.work_until_start();
     cluster.arrive(2);

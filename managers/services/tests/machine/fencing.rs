@@ -3,7 +3,7 @@
 use services::machine::{Command, Outcome};
 use services::policy::Policy;
 
-use crate::cluster::{Cluster, OTHER, RULES, SERVICE, busy};
+use crate::cluster::{Cluster, OTHER, SERVICE, busy};
 
 fn fail_to_stop(cluster: &mut Cluster, node: u32, name: &str) {
     cluster.finish(node, name, Outcome::Broken(busy()));
@@ -17,32 +17,28 @@ fn attempts(cluster: &Cluster) -> Vec<(u32, u32, u32)> {
 }
 
 #[test]
-fn a_returning_manager_takes_over_a_fencing_only_with_the_oldest_rules() {
-    for (rules, fencer) in [(0, 2), (1, 3)] {
-        let mut cluster = Cluster::running(rules, Policy::default());
-        cluster.lose(2);
-        fail_to_stop(&mut cluster, 1, SERVICE);
-        cluster.view(&[1, 2, 3]);
-        cluster.arrive(2);
-        assert_eq!(attempts(&cluster), [(fencer, 1, 0)], "rules {rules}");
-    }
+fn a_returning_manager_does_not_take_over_a_fencing() {
+    let mut cluster = Cluster::running(Policy::default());
+    cluster.lose(2);
+    fail_to_stop(&mut cluster, 1, SERVICE);
+    cluster.view(&[1, 2, 3]);
+    cluster.arrive(2);
+    assert_eq!(attempts(&cluster), [(3, 1, 0)]);
 }
 
 #[test]
 fn two_nodes_with_failed_stops_fence_neither_themselves_nor_each_other_at_once() {
-    for rules in [0, RULES] {
-        let mut cluster = Cluster::running(rules, Policy::default());
-        cluster.fence(3);
-        cluster.add(OTHER, Policy::default());
-        cluster.work();
-        fail_to_stop(&mut cluster, 1, SERVICE);
-        fail_to_stop(&mut cluster, 2, OTHER);
-        for _ in 0..4 {
-            let all = attempts(&cluster);
-            let [(fencer, node, spared)] = all[..] else { panic!("rules {rules}: {all:?}") };
-            assert_ne!(fencer, node);
-            let words = busy();
-            cluster.send(fencer, Command::Spared { node, spared, words, in_vain: false, at: 0 });
-        }
+    let mut cluster = Cluster::running(Policy::default());
+    cluster.fence(3);
+    cluster.add(OTHER, Policy::default());
+    cluster.work();
+    fail_to_stop(&mut cluster, 1, SERVICE);
+    fail_to_stop(&mut cluster, 2, OTHER);
+    for _ in 0..4 {
+        let all = attempts(&cluster);
+        let [(fencer, node, spared)] = all[..] else { panic!("{all:?}") };
+        assert_ne!(fencer, node);
+        let words = busy();
+        cluster.send(fencer, Command::Spared { node, spared, words, in_vain: false, at: 0 });
     }
 }

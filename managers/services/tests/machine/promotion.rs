@@ -1,19 +1,18 @@
 //! Where the primary of a clone may start, and what an operator is told about that.
 
-use runtime::replica::{Shared, announce};
 use serde_json::{Value, json};
 use services::CONSENT;
 use services::machine::{Job, Operation, Outcome, Phase};
 use services::policy::Policy;
 
-use crate::cluster::{CLONE, Cluster, NODES, OTHER, RULES, SERVICE, instance, with_clone};
+use crate::cluster::{CLONE, Cluster, OTHER, SERVICE, instance, with_clone};
 
 const PROMOTE: &str = "cluster service promote service:db n1";
 
 /// Sends the evidence of a node, in the format of the managers.
 fn report(cluster: &mut Cluster, node: u32, fields: &Value) {
     let message = serde_json::from_value(json!({ "report": [SERVICE, fields] }));
-    cluster.replica.on_command(node, message.expect("it is a report"));
+    cluster.replica.on_message(node, message.expect("it is a report"));
 }
 
 fn consent(cluster: &mut Cluster, node: u32) {
@@ -31,7 +30,7 @@ fn veto() -> Value {
 
 /// A clone that may have had its primary on node 3, which is fenced. No job has run yet.
 fn without_proof() -> Cluster {
-    let mut cluster = Cluster::new(RULES);
+    let mut cluster = Cluster::new();
     cluster.fence(3);
     cluster.add_clone(Some(Policy::default()));
     for node in [1, 2] {
@@ -42,7 +41,7 @@ fn without_proof() -> Cluster {
 
 /// A clone whose primary was found on node 1. No node has sent a report.
 fn adopted() -> Cluster {
-    let mut cluster = Cluster::new(RULES);
+    let mut cluster = Cluster::new();
     cluster.add_clone(Some(Policy::default()));
     cluster.work_except(|_, name, _| name == SERVICE);
     cluster.finish(1, SERVICE, Outcome::Runs);
@@ -53,7 +52,7 @@ fn adopted() -> Cluster {
 
 #[test]
 fn a_new_clone_gets_its_primary_although_a_node_is_absent() {
-    let mut cluster = Cluster::new(RULES);
+    let mut cluster = Cluster::new();
     cluster.fence(3);
     cluster.add_clone(Some(Policy::default()));
     assert_eq!(cluster.after_all_jobs().services()[SERVICE].phase, Phase::Started);
@@ -71,15 +70,8 @@ fn another_service_that_runs_with_the_clone_is_not_its_primary() {
 }
 
 #[test]
-fn an_upgraded_manager_accepts_a_consent_beside_an_older_one() {
-    let mut cluster = Cluster::new(RULES - 1);
-    cluster.replica.on_view([(1, announce(1, RULES)), (2, announce(1, RULES - 1))].into_iter());
-    assert_eq!(NODES.map(|node| cluster.accepts_consent(node)), [true, false, false]);
-}
-
-#[test]
 fn a_primary_waits_for_the_report_of_the_node_that_it_prefers() {
-    let mut cluster = Cluster::new(RULES);
+    let mut cluster = Cluster::new();
     let policy = cluster.prefer([2, 1, 3]);
     cluster.add_clone(Some(policy));
     report(&mut cluster, 1, &current());
@@ -146,11 +138,9 @@ fn no_consent_is_asked_for_while_an_instance_starts_or_the_primary_is_not_wanted
 }
 
 #[test]
-fn a_consent_chooses_the_node_only_if_all_managers_support_it() {
-    for (rules, target) in [(RULES - 1, None), (RULES, Some(2))] {
-        let mut cluster = Cluster::new(rules);
-        cluster.add_clone(Some(Policy::default()));
-        consent(&mut cluster, 2);
-        assert_eq!(cluster.services()[SERVICE].target, target, "rules {rules}");
-    }
+fn a_consent_chooses_the_node() {
+    let mut cluster = Cluster::new();
+    cluster.add_clone(Some(Policy::default()));
+    consent(&mut cluster, 2);
+    assert_eq!(cluster.services()[SERVICE].target, Some(2));
 }

@@ -3,13 +3,13 @@
 use services::machine::{Goal, Operation, Outcome, Phase};
 use services::policy::{Policy, Recovery};
 
-use crate::cluster::{Cluster, NODES, RULES, SERVICE, busy};
+use crate::cluster::{Cluster, NODES, SERVICE, busy};
 
 #[test]
 fn a_restart_stops_counting_when_its_time_has_expired() {
     for (seconds, owner) in [(9, 2), (10, 1)] {
         let policy = Policy { max_restarts: 1, restart_expire: 10, ..Policy::default() };
-        let mut cluster = Cluster::running(RULES, policy);
+        let mut cluster = Cluster::running(policy);
         for now in [100, 100 + seconds] {
             cluster.now = now;
             cluster.finish(1, SERVICE, Outcome::Broken(busy()));
@@ -20,19 +20,17 @@ fn a_restart_stops_counting_when_its_time_has_expired() {
 }
 
 #[test]
-fn a_failed_failover_disables_a_service_only_with_the_oldest_rules() {
-    for (rules, goal) in [(0, Goal::Off), (1, Goal::Run)] {
-        let policy = Policy { recovery: Recovery::RestartDisable, ..Policy::default() };
-        let mut cluster = Cluster::running(rules, policy);
-        cluster.fence(1);
-        cluster.finish(2, SERVICE, Outcome::NotStarted(busy()));
-        assert_eq!(cluster.services()[SERVICE].goal, goal, "rules {rules}");
-    }
+fn a_failed_failover_does_not_disable_a_service() {
+    let policy = Policy { recovery: Recovery::RestartDisable, ..Policy::default() };
+    let mut cluster = Cluster::running(policy);
+    cluster.fence(1);
+    cluster.finish(2, SERVICE, Outcome::NotStarted(busy()));
+    assert_eq!(cluster.services()[SERVICE].goal, Goal::Run);
 }
 
 #[test]
 fn a_service_that_starts_nowhere_shows_the_error_and_the_time_of_its_first_failure() {
-    let mut cluster = Cluster::new(RULES);
+    let mut cluster = Cluster::new();
     cluster.add(SERVICE, Policy::default());
     for node in NODES {
         cluster.work_until_start();
@@ -48,7 +46,7 @@ fn a_service_that_starts_nowhere_shows_the_error_and_the_time_of_its_first_failu
 #[test]
 fn the_summary_has_a_command_after_a_failure_but_not_for_a_disabled_service() {
     let has_command = |cluster: &Cluster| cluster.seen().summary(SERVICE).contains("clusvcadm");
-    let running = || Cluster::running(RULES, Policy::default());
+    let running = || Cluster::running(Policy::default());
     for (result, expected) in [(Outcome::Stopped, false), (Outcome::NotStopped(busy()), true)] {
         let mut cluster = running();
         cluster.ask(SERVICE, Operation::Disable);

@@ -1,38 +1,27 @@
 //! Which messages count, and what a replica remembers.
 
-use runtime::replica::{Shared, announce};
 use services::machine::{Command, Done, Operation, Outcome, Phase, REMEMBERED};
 use services::policy::Policy;
 use services::{ChangeReport, Message};
 
-use crate::cluster::{Cluster, NODES, RULES, SERVICE, busy};
+use crate::cluster::{Cluster, NODES, SERVICE, busy};
 
 fn report_change(cluster: &mut Cluster) {
     let services = [SERVICE.to_owned()].into();
     let report = ChangeReport { version: 2, services, missing: [].into() };
-    cluster.replica.on_command(1, Message::Changes(report, 7));
+    cluster.replica.on_message(1, Message::Changes(report, 7));
 }
 
 /// Applies a view in which the manager of this node is another process.
 fn restart_manager(cluster: &mut Cluster, node: u32) {
-    let pid = |id| announce(if id == node { 2 } else { 1 }, RULES);
+    let pid = |id| if id == node { 2 } else { 1 };
     cluster.replica.on_view(NODES.into_iter().map(|id| (id, pid(id))));
-}
-
-#[test]
-fn a_report_of_changes_counts_only_if_all_managers_support_it() {
-    for (rules, counts) in [(RULES - 1, false), (RULES, true)] {
-        let mut cluster = Cluster::new(rules);
-        let before = cluster.replica.clone();
-        report_change(&mut cluster);
-        assert_eq!(cluster.replica != before, counts, "rules {rules}");
-    }
 }
 
 #[test]
 fn a_report_of_changes_ends_with_the_manager_that_sent_it() {
     for (restarted, counts) in [(1, false), (2, true)] {
-        let mut cluster = Cluster::running(RULES, Policy::default());
+        let mut cluster = Cluster::running(Policy::default());
         report_change(&mut cluster);
         restart_manager(&mut cluster, restarted);
         assert_eq!(cluster.is_changing(SERVICE), counts, "node {restarted}");
@@ -41,7 +30,7 @@ fn a_report_of_changes_ends_with_the_manager_that_sent_it() {
 
 #[test]
 fn a_result_counts_only_for_its_generation_and_after_the_arrival_of_its_manager() {
-    let mut cluster = Cluster::running(RULES, Policy::default());
+    let mut cluster = Cluster::running(Policy::default());
     let (service, generation) = (SERVICE.to_owned(), cluster.services()[SERVICE].generation - 1);
     let result = Outcome::Broken(busy());
     cluster.send(1, Command::Done(Done { service, generation, result: result.clone(), at: 0 }));
@@ -53,15 +42,10 @@ fn a_result_counts_only_for_its_generation_and_after_the_arrival_of_its_manager(
 
 #[test]
 fn only_the_newest_events_and_replies_are_kept() {
-    let mut cluster = Cluster::running(RULES, Policy::default());
+    let mut cluster = Cluster::running(Policy::default());
     let wishes = [Operation::Freeze, Operation::Thaw].into_iter().cycle().take(REMEMBERED + 1);
     let tickets = Vec::from_iter(wishes.map(|wish| cluster.ask(SERVICE, wish)));
     assert_eq!(cluster.events().len(), REMEMBERED);
     assert_eq!(cluster.events().back().map(|it| it.why.as_str()), Some("an operator froze it"));
     assert_eq!([0, 1].map(|index| cluster.knows(tickets[index])), [false, true]);
-}
-
-#[test]
-fn colocation_needs_the_first_version_of_the_rules() {
-    assert_eq!([0, 1].map(|rules| Cluster::new(rules).supports_colocation()), [false, true]);
 }

@@ -4,7 +4,7 @@ use services::forecast::{Change, forecast};
 use services::machine::{Code, Operation};
 use services::policy::Policy;
 
-use crate::cluster::{Cluster, ENABLE, OTHER, RULES, SERVICE};
+use crate::cluster::{Cluster, ENABLE, OTHER, SERVICE};
 
 /// Scripts read these numbers and texts, which are those of `rg_strerror`.
 #[test]
@@ -33,14 +33,14 @@ fn replies_have_the_numbers_and_texts_of_the_original() {
 
 #[test]
 fn an_unknown_service_is_reported_also_during_maintenance() {
-    let mut cluster = Cluster::new(RULES);
+    let mut cluster = Cluster::new();
     cluster.configure(|it| it.maintenance = true);
     assert_eq!(cluster.try_to(SERVICE, ENABLE), Some(Code::NoService));
 }
 
 #[test]
 fn a_forecast_of_several_stops_names_the_frozen_service() {
-    let mut cluster = Cluster::running(RULES, Policy::default());
+    let mut cluster = Cluster::running(Policy::default());
     cluster.add(OTHER, Policy::default());
     cluster.work();
     cluster.ask(OTHER, Operation::Freeze);
@@ -50,7 +50,7 @@ fn a_forecast_of_several_stops_names_the_frozen_service() {
 
 /// Two-node mode, with a disabled service.
 fn two_nodes() -> Cluster {
-    let mut cluster = Cluster::new(RULES);
+    let mut cluster = Cluster::new();
     cluster.fence(3);
     cluster.configure(|it| it.contest = true);
     cluster.add(SERVICE, Policy { autostart: false, ..Policy::default() });

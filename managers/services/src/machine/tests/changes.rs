@@ -1,9 +1,9 @@
 //! Running services whose resources follow a new configuration.
 
-use super::WWW;
-use super::modes::{configure, maintain, new};
+use super::modes::{configure, maintain};
+use super::{WWW, running};
+use crate::machine::Services;
 use crate::machine::promotion::Message;
-use crate::machine::{RULES_3, Services};
 
 /// The owner has read the active configuration, and still has to change these services.
 fn report_changes(services: &mut Services, names: &[String]) {
@@ -14,7 +14,7 @@ fn report_changes(services: &mut Services, names: &[String]) {
 #[test]
 fn a_change_is_pending_until_the_owner_has_applied_it() {
     let progress = |services: &Services| (services.may_change(WWW), services.is_changing(WWW));
-    let mut services = new();
+    let mut services = running();
     report_changes(&mut services, &[]);
     configure(&mut services, |_| {});
     assert_eq!(progress(&services), (true, false), "the owner has not read the new version");
@@ -27,21 +27,19 @@ fn a_change_is_pending_until_the_owner_has_applied_it() {
 }
 
 #[test]
-fn a_report_is_due_only_if_it_is_new_and_all_managers_support_it() {
+fn a_report_is_due_only_if_it_is_new() {
     let is_due = |services: &Services| {
         services.due_changes(1, services.policies().version, [].iter(), [].into()).is_some()
     };
-    let mut services = new();
+    let mut services = running();
     assert!(is_due(&services));
     report_changes(&mut services, &[]);
     assert!(!is_due(&services), "the state has this report");
-    services.on_rules(RULES_3);
-    assert!(!is_due(&services), "an older manager cannot read it");
 }
 
 #[test]
 fn only_the_report_of_the_owner_counts_for_missing_resources() {
-    let mut services = new();
+    let mut services = running();
     // The next report of the owner differs from this one only in the missing resources.
     report_changes(&mut services, &[]);
     for (node, expected) in [(2, None), (1, Some(format!("{WWW} runs without fs:a, ip:b")))] {

@@ -6,8 +6,7 @@ use crate::clones::ClonePolicy;
 use crate::forecast::{Change, forecast};
 use crate::machine::promotion::{CONSENT, Message};
 use crate::machine::{
-    Code, Command, Done, Job, Operation, Outcome, Phase, RULES, RULES_3, Request, Services, Task,
-    Ticket,
+    Code, Command, Done, Job, Operation, Outcome, Phase, Request, Services, Task, Ticket,
 };
 use crate::policy::{ClusterPolicy, Domain, NodePolicy, Policy};
 use crate::promotion::Report;
@@ -47,7 +46,6 @@ impl Cluster {
         };
         let (services, up, running) = Default::default();
         let mut cluster = Self { services, policies, up, running, count: 0 };
-        cluster.services.on_rules(RULES);
         (1..=3).for_each(|id| cluster.boot(id));
         cluster.configure(|_| {});
         cluster
@@ -223,34 +221,6 @@ fn a_disabled_clone_is_the_reason_why_its_primary_waits() {
     assert_eq!(cluster.services.explain(PRIMARY, &[1, 2, 3]).next, "clusvcadm -e clone:db");
 }
 
-/// An older manager has the same state machine, without the field `clones`.
-#[test]
-fn all_replicas_drop_clones_while_an_older_manager_is_a_member() {
-    let without_clones = |mut value: serde_json::Value, path: &str| {
-        let policy = value.pointer_mut(path).and_then(|it| it.as_object_mut());
-        policy.expect("it is the policy").remove("clones").expect("it has the field");
-        value
-    };
-    let mut cluster = Cluster::started();
-    let mut state = without_clones(serde_json::to_value(&cluster.services).unwrap(), "/book");
-    state.as_object_mut().unwrap().remove("evidence").expect("it has the field");
-    let mut old: Services = serde_json::from_value(state).unwrap();
-    let command = Command::Configure(Box::new(cluster.policies.clone()), 1);
-    let decoded = without_clones(serde_json::to_value(&command).unwrap(), "/configure/0");
-    old.on_rules(1);
-    cluster.services.on_rules(1);
-    assert_eq!(old, cluster.services);
-    old.on_command(1, serde_json::from_value(decoded).unwrap());
-    cluster.services.on_command(1, command);
-    assert_eq!(old, cluster.services);
-    cluster.work();
-    assert!(cluster.running.is_empty() && cluster.services.services().is_empty());
-    cluster.services.on_rules(RULES);
-    cluster.configure(|_| {});
-    cluster.work();
-    assert_eq!(cluster.placed(), (vec![1, 2, 3], vec![3]));
-}
-
 #[test]
 fn a_consent_that_leads_to_no_start_expires() {
     let mut cluster = Cluster::started();
@@ -344,37 +314,6 @@ fn a_forecast_of_a_forecast_does_not_repeat_its_reply() {
     let started = forecast(&consented, &start(PRIMARY.to_owned()));
     assert_eq!(started.refusal, None);
     assert_eq!(started.after.services.services()[PRIMARY].owner, Some(2));
-}
-
-/// A manager of release 0.4 cannot decode a report, and has no field for it.
-#[test]
-fn evidence_changes_nothing_else_while_a_manager_of_release_0_4_is_a_member() {
-    let mut cluster = Cluster::started();
-    cluster.services.on_rules(RULES_3);
-    let report = Report { veto: Some("late".to_owned()), ..Report::default() };
-    let message = Message::Report(PRIMARY.to_owned(), report);
-    assert!(serde_json::from_value::<Command>(serde_json::to_value(&message).unwrap()).is_err());
-    let mut old = cluster.services.clone();
-    cluster.services.on_message(2, message);
-    let request = |service: String, target, number| {
-        let wish = Operation::Enable { target, only: true };
-        Command::Ask(Request { ticket: Ticket { node: 1, number }, service, wish, at: 1 })
-    };
-    let (boot, how) = (old.nodes()[&3].boot.clone(), "fenced".to_owned());
-    for services in [&mut old, &mut cluster.services] {
-        services.on_view([(1, 1), (2, 1)]);
-    }
-    let consent = request(format!("{CONSENT}{PRIMARY}"), Some(1), 100);
-    let unknown = request("service:unknown".to_owned(), Some(1), 100);
-    let off = Command::Off { node: 3, boot, how, at: 1 };
-    for (for_old, for_new) in [(unknown, consent), (off.clone(), off)] {
-        old.on_command(1, for_old);
-        let encoded = serde_json::to_value(for_new).unwrap();
-        cluster.services.on_message(1, serde_json::from_value(encoded).unwrap());
-    }
-    assert_eq!(old.services()[PRIMARY].owner, Some(2));
-    cluster.services.evidence.clear();
-    assert_eq!(old, cluster.services);
 }
 
 #[test]

@@ -1,9 +1,9 @@
 //! Services that run together, and services that never share a node.
 
-use super::modes::{configure, new};
-use super::{WWW, arrive};
+use super::modes::configure;
+use super::{WWW, arrive, running};
 use crate::machine::{
-    Code, Command, Done, Job, Operation, Outcome, Phase, RULES, Request, Services, Ticket,
+    Code, Command, Done, Job, Operation, Outcome, Phase, Request, Services, Ticket,
 };
 use crate::policy::{Domain, Policy};
 
@@ -55,7 +55,7 @@ fn ask(services: &mut Services, name: &str, wish: Operation) -> Option<Code> {
 
 /// `www` runs on node 1, and `app` has this policy.
 fn with_app(policy: Policy) -> Services {
-    let mut services = new();
+    let mut services = running();
     configure(&mut services, |policies| drop(policies.services.insert(APP.to_owned(), policy)));
     settle(&mut services);
     services
@@ -195,18 +195,4 @@ fn a_node_for_both_services_is_preferred() {
     let enable = Operation::Enable { target: None, only: false };
     assert_eq!(ask(&mut services, WWW, enable), None);
     assert_eq!(settle(&mut services), [Some(2), Some(2)]);
-}
-
-#[test]
-fn managers_with_the_old_rules_ignore_the_constraints() {
-    for policy in [follower(), apart()] {
-        let mut services = with_app(policy);
-        let before = places(&services);
-        services.on_rules(0);
-        assert_eq!(settle(&mut services), before);
-        let policy = &services.policies().services[APP];
-        assert!(policy.with.is_none() && policy.apart_from.is_empty());
-        services.on_rules(RULES);
-        assert_eq!(settle(&mut services), before);
-    }
 }

@@ -59,7 +59,6 @@ fn finish_jobs(services: &mut Services, nodes: &[u32], deadline: Duration) {
 fn cost(count: u32, limit: Duration) -> Duration {
     let began = thread_time();
     let mut services = Services::default();
-    services.on_rules(super::super::RULES);
     services.on_view([(1, 10), (2, 20), (3, 30)]);
     services.on_command(1, Command::Configure(Box::new(policies(count)), 1));
     for id in 1..=3 {

@@ -1,6 +1,6 @@
 //! New configurations that forbid a running service on its node.
 
-use super::modes::{configure, maintain, new};
+use super::modes::{configure, maintain};
 use super::{WWW, arrive, ask, done, job, running};
 use crate::machine::{Code, Command, Done, Job, LocalState, Operation, Outcome, Phase, Services};
 use crate::policy::{Domain, Policy};
@@ -24,7 +24,7 @@ fn runs_on(services: &Services, name: &str) -> Option<u32> {
 
 #[test]
 fn a_service_moves_when_its_node_is_forbidden() {
-    let mut services = new();
+    let mut services = running();
     restrict(&mut services, &[2]);
     assert_eq!((job(&services, 1), job(&services, 2)), (Some(Job::Stop), None));
     assert_eq!(services.services()[WWW].why, "the configuration does not allow it on iscsi1");
@@ -41,7 +41,7 @@ fn a_service_moves_when_its_node_is_forbidden() {
 
 #[test]
 fn a_service_stays_on_a_forbidden_node_while_no_other_can_run_it() {
-    let mut services = new();
+    let mut services = running();
     services.on_view([(1, 10)]);
     let off = Command::Off { node: 2, boot: "boot".into(), how: "fenced".into(), at: 2 };
     services.on_command(1, off);
@@ -67,7 +67,7 @@ fn a_service_stays_on_a_forbidden_node_while_no_other_can_run_it() {
 
 #[test]
 fn held_services_stay_on_a_forbidden_node() {
-    let mut services = new();
+    let mut services = running();
     assert_eq!(ask(&mut services, 1, Operation::Freeze), Some(Code::Success));
     restrict(&mut services, &[2]);
     assert_eq!(runs_on(&services, WWW), Some(1));
@@ -84,7 +84,7 @@ fn held_services_stay_on_a_forbidden_node() {
 
 /// Two services run on the first node. The given ones become exclusive.
 fn crowded(exclusive: &[&str]) -> Services {
-    let mut services = new();
+    let mut services = running();
     configure(&mut services, |policies| {
         policies.services.insert(DB.to_owned(), Policy::default());
     });
@@ -127,7 +127,6 @@ fn the_others_leave_an_exclusive_service_that_cannot_move() {
 fn a_service_makes_room_when_its_new_rival_has_started() {
     const NEW: &str = "service:new";
     let mut services = running();
-    services.on_rules(1);
     let mut policies = services.policies().clone();
     let members = [(1, 0)].into();
     policies

@@ -1,7 +1,7 @@
 //! Standby nodes and the maintenance mode.
 
 use super::{WWW, arrive, ask, done, job, report, running, words};
-use crate::machine::{Code, Command, Job, Operation, Outcome, Phase, RULES, Services};
+use crate::machine::{Code, Command, Job, Operation, Outcome, Phase, Services};
 use crate::policy::ClusterPolicy;
 
 /// Applies a changed policy.
@@ -20,16 +20,9 @@ pub(super) fn maintain(services: &mut Services, on: bool) {
     configure(services, |policies| policies.maintenance = on);
 }
 
-/// A running service. All managers support the modes.
-pub(super) fn new() -> Services {
-    let mut services = running();
-    services.on_rules(RULES);
-    services
-}
-
 #[test]
 fn services_leave_a_node_in_standby_and_none_starts_there() {
-    let mut services = new();
+    let mut services = running();
     set_standby(&mut services, 1, true);
     assert_eq!((job(&services, 1), job(&services, 2)), (Some(Job::Stop), None));
     assert_eq!(services.services()[WWW].why, "iscsi1 is in standby");
@@ -55,7 +48,7 @@ fn services_leave_a_node_in_standby_and_none_starts_there() {
 
 #[test]
 fn maintenance_mode_only_checks_services() {
-    let mut services = new();
+    let mut services = running();
     maintain(&mut services, true);
     assert_eq!((job(&services, 1), job(&services, 2)), (Some(Job::Watch), None));
     assert_eq!(ask(&mut services, 1, Operation::Restart), Some(Code::Frozen));
@@ -78,7 +71,7 @@ fn maintenance_mode_only_checks_services() {
 
 #[test]
 fn a_service_that_stops_during_the_maintenance_is_shown_as_stopped() {
-    let mut services = new();
+    let mut services = running();
     maintain(&mut services, true);
     report(&mut services, 1, "systemd:nginx: it does not run any more", true, 50);
     report(&mut services, 1, "ip:10.0.0.1: it does not run any more", true, 60);
@@ -92,7 +85,7 @@ fn a_service_that_stops_during_the_maintenance_is_shown_as_stopped() {
 /// During the maintenance, the service stops, and an administrator starts it on the other node.
 #[test]
 fn every_node_is_probed_after_the_maintenance() {
-    let mut services = new();
+    let mut services = running();
     maintain(&mut services, true);
     arrive(&mut services, 1, "boot");
     done(&mut services, 1, Outcome::Absent);
@@ -106,7 +99,7 @@ fn every_node_is_probed_after_the_maintenance() {
 
 #[test]
 fn a_failed_stop_causes_no_fencing_during_the_maintenance() {
-    let mut services = new();
+    let mut services = running();
     done(&mut services, 1, Outcome::Broken(words()));
     maintain(&mut services, true);
     done(&mut services, 1, Outcome::NotStopped(words()));
@@ -116,26 +109,9 @@ fn a_failed_stop_causes_no_fencing_during_the_maintenance() {
 }
 
 #[test]
-fn old_managers_disable_the_modes() {
-    let mut services = new();
-    set_standby(&mut services, 2, true);
-    services.on_rules(0);
-    assert!(!services.policies().is_standby(2));
-    set_standby(&mut services, 2, true);
-    assert!(!services.policies().is_standby(2));
-    services.on_rules(RULES);
-    set_standby(&mut services, 2, true);
-    assert!(services.policies().is_standby(2));
-    // The maintenance ends in the same way as by command.
-    maintain(&mut services, true);
-    services.on_rules(0);
-    assert_eq!([1, 2].map(|id| job(&services, id)), [Some(Job::Look); 2]);
-}
-
-#[test]
 fn a_copy_that_is_being_stopped_is_not_adopted() {
     for (found, next) in [(Outcome::Absent, Phase::Starting), (Outcome::Runs, Phase::Started)] {
-        let mut services = new();
+        let mut services = running();
         maintain(&mut services, true);
         maintain(&mut services, false);
         done(&mut services, 2, Outcome::Runs);
@@ -149,7 +125,7 @@ fn a_copy_that_is_being_stopped_is_not_adopted() {
 
 #[test]
 fn a_copy_that_does_not_stop_prevents_restarts_also_without_its_manager() {
-    let mut services = new();
+    let mut services = running();
     arrive(&mut services, 2, "boot");
     done(&mut services, 2, Outcome::Runs);
     done(&mut services, 2, Outcome::NotStopped(words()));
@@ -163,7 +139,7 @@ fn a_copy_that_does_not_stop_prevents_restarts_also_without_its_manager() {
 
 #[test]
 fn the_copy_of_a_disabled_service_is_probed_again_before_it_is_adopted() {
-    let mut services = new();
+    let mut services = running();
     ask(&mut services, 1, Operation::Disable);
     done(&mut services, 1, Outcome::Stopped);
     arrive(&mut services, 2, "boot");

@@ -2,7 +2,7 @@ use serde_json::{json, to_value};
 
 use super::*;
 
-/// Replicas of older releases read the state and the commands by these names.
+/// Replicas of the last release read the state and the commands by these names.
 #[test]
 fn serialized_names_do_not_follow_the_code() {
     let services = running();

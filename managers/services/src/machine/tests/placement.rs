@@ -1,7 +1,7 @@
 //! The load of the nodes, and failback.
 
-use super::modes::{configure, new};
-use super::{WWW, arrive, ask, done, job};
+use super::modes::configure;
+use super::{WWW, arrive, ask, done, job, running};
 use crate::machine::{Code, Command, Job, Operation, Outcome, Services};
 use crate::policy::Domain;
 
@@ -13,7 +13,7 @@ fn loads(services: &Services) -> [usize; 2] {
 
 #[test]
 fn a_moving_service_counts_once_on_its_owner_and_its_target() {
-    let mut services = new();
+    let mut services = running();
     assert_eq!(loads(&services), [1, 0]);
     // The probe of the target delays the start.
     arrive(&mut services, 2, "boot");
@@ -27,7 +27,7 @@ fn a_moving_service_counts_once_on_its_owner_and_its_target() {
 
 /// The service runs on node 1. Its preferred node 2 has just joined.
 fn with_preferred_node() -> Services {
-    let mut services = new();
+    let mut services = running();
     let domain = Domain { ordered: true, members: [(2, 1), (1, 2)].into(), ..Domain::default() };
     configure(&mut services, |policies| {
         policies.domains.insert("www".to_owned(), domain);

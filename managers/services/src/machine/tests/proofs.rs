@@ -1,15 +1,15 @@
 //! Nodes on which a service may be running, and the wait for a proof that it has stopped.
 
 use super::colocation::report;
-use super::modes::{configure, new};
+use super::modes::configure;
 use super::{WWW, arrive, ask, done, job, running, words};
 use crate::machine::caveats::Caveat;
-use crate::machine::{Code, Command, Job, Operation, Outcome, RULES_3, RULES_4, Services};
+use crate::machine::{Code, Command, Job, Operation, Outcome, Services};
 use crate::policy::{NodePolicy, Policy};
 
 /// The service runs on node 1. The manager of node 3 has never joined.
 fn with_unknown_node() -> Services {
-    let mut services = new();
+    let mut services = running();
     configure(&mut services, |policies| drop(policies.nodes.insert(3, NodePolicy::default())));
     services
 }
@@ -34,9 +34,9 @@ fn a_lost_owner_needs_a_proof_unless_its_service_is_frozen_or_failed() {
         services.on_view([(2, 20)]);
         services.awaits(1)
     };
-    assert!(needs_proof(new()));
+    assert!(needs_proof(running()));
     assert!(!needs_proof(disabled(Outcome::NotStopped(words()))));
-    let mut frozen = new();
+    let mut frozen = running();
     assert_eq!(ask(&mut frozen, 1, Operation::Freeze), Some(Code::Success));
     assert!(!needs_proof(frozen));
 }
@@ -76,7 +76,7 @@ fn a_service_keeps_running_while_its_dependency_may_still_be_found() {
 
 #[test]
 fn only_the_present_manager_of_the_owner_is_responsible_for_a_service() {
-    let mut services = new();
+    let mut services = running();
     assert_eq!([1, 2].map(|id| services.runs_on(id)), [true, false]);
     services.on_view([(2, 20)]);
     assert_eq!(Vec::from_iter(services.present()), [2]);
@@ -85,7 +85,7 @@ fn only_the_present_manager_of_the_owner_is_responsible_for_a_service() {
 
 #[test]
 fn the_failed_stop_of_a_second_copy_is_retried_after_a_backoff() {
-    let mut services = new();
+    let mut services = running();
     arrive(&mut services, 2, "boot");
     done(&mut services, 2, Outcome::Runs);
     done(&mut services, 2, Outcome::NotStopped(words()));
@@ -102,13 +102,11 @@ fn end_backoff(services: &mut Services) {
 }
 
 /// A copy has failed to stop on node 2. The service was disabled during the next attempt.
-fn disabled_after_failed_stop(rules: [u32; 2]) -> Services {
-    let mut services = new();
-    services.on_rules(rules[0]);
+fn disabled_after_failed_stop() -> Services {
+    let mut services = running();
     arrive(&mut services, 2, "boot");
     done(&mut services, 2, Outcome::Runs);
     done(&mut services, 2, Outcome::NotStopped(words()));
-    services.on_rules(rules[1]);
     end_backoff(&mut services);
     ask(&mut services, 1, Operation::Disable);
     done(&mut services, 1, Outcome::Stopped);
@@ -117,24 +115,21 @@ fn disabled_after_failed_stop(rules: [u32; 2]) -> Services {
 
 #[test]
 fn a_disabled_copy_with_a_failed_stop_is_probed_until_it_has_stopped() {
-    assert_eq!(disabled_after_failed_stop([RULES_4, RULES_3]).rests(WWW), None);
-    for rules in [RULES_3, RULES_4] {
-        let mut services = disabled_after_failed_stop([rules, RULES_4]);
-        let caveat = |it: &Services| it.caveat(&[WWW.to_owned()], Operation::Disable, &[1, 2]);
-        for result in [Outcome::Runs, Outcome::Partly(words()), Outcome::Absent] {
-            assert!(matches!(caveat(&services), Some(Caveat::NotStopped(_))));
-            assert_eq!(job(&services, 2), None);
-            end_backoff(&mut services);
-            assert_eq!((job(&services, 2), services.rests(WWW)), (Some(Job::Look), None));
-            done(&mut services, 2, result);
-        }
-        assert_eq!((caveat(&services), services.rests(WWW)), (None, None));
+    let mut services = disabled_after_failed_stop();
+    let caveat = |it: &Services| it.caveat(&[WWW.to_owned()], Operation::Disable, &[1, 2]);
+    for result in [Outcome::Runs, Outcome::Partly(words()), Outcome::Absent] {
+        assert!(matches!(caveat(&services), Some(Caveat::NotStopped(_))));
+        assert_eq!(job(&services, 2), None);
+        end_backoff(&mut services);
+        assert_eq!((job(&services, 2), services.rests(WWW)), (Some(Job::Look), None));
+        done(&mut services, 2, result);
     }
+    assert_eq!((caveat(&services), services.rests(WWW)), (None, None));
 }
 
 #[test]
 fn an_open_probe_does_not_delay_the_next_stop_of_such_a_copy() {
-    let mut services = disabled_after_failed_stop([RULES_4; 2]);
+    let mut services = disabled_after_failed_stop();
     end_backoff(&mut services);
     services.on_command(2, Command::Leave { at: 63 });
     assert_eq!(job(&services, 2), Some(Job::Stop));
@@ -148,7 +143,7 @@ fn disabled_and_failed_services_have_no_backoff() {
 
 #[test]
 fn clients_receive_the_nodes_whose_managers_hang() {
-    let sent = serde_json::to_string(&Services { unresponsive: vec![2], ..new() }).unwrap();
+    let sent = serde_json::to_string(&Services { unresponsive: vec![2], ..running() }).unwrap();
     assert_eq!(serde_json::from_str::<Services>(&sent).unwrap().unresponsive(), [2]);
 }
 

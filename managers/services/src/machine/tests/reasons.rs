@@ -3,12 +3,6 @@
 use super::*;
 use crate::shell::events::log_entry;
 
-fn current() -> Services {
-    let mut services = running();
-    services.on_rules(super::super::RULES);
-    services
-}
-
 /// Completes jobs at this time until none is left. `start` is the result of each start.
 fn finish_jobs(services: &mut Services, start: &Outcome, at: u64) {
     let next = |services: &Services| {
@@ -49,7 +43,7 @@ fn reason(services: &Services, name: &str) -> String {
 
 #[test]
 fn an_outage_keeps_its_start_through_retries() {
-    let mut services = current();
+    let mut services = running();
     let since = |services: &Services| services.facts(&[1, 2], true)[0].since;
     done(&mut services, 1, Outcome::Broken(words()));
     for at in [10, 70, 130] {
@@ -65,7 +59,7 @@ fn an_outage_keeps_its_start_through_retries() {
 #[test]
 fn a_new_service_does_not_claim_to_have_been_configured_before() {
     const APP: &str = "service:app";
-    let mut services = current();
+    let mut services = running();
     configure(&mut services, |it| drop(it.services.insert(APP.to_owned(), Policy::default())));
     assert_eq!(reason(&services, APP), "it starts by itself");
 }
@@ -73,7 +67,7 @@ fn a_new_service_does_not_claim_to_have_been_configured_before() {
 #[test]
 fn a_running_service_does_not_show_a_condition_that_has_ended() {
     const APP: &str = "service:app";
-    let mut services = current();
+    let mut services = running();
     let app = Policy { depend: Some(WWW.to_owned()), ..Policy::default() };
     configure(&mut services, |policies| drop(policies.services.insert(APP.to_owned(), app)));
     ask(&mut services, 1, Operation::Stop);
@@ -95,24 +89,10 @@ fn the_log_has_a_stop_only_for_a_service_that_ran() {
         let entries = services.events().iter().filter_map(|it| log_entry(services, it));
         entries.filter(|it| it.text.starts_with("service:www stopped")).count()
     };
-    let mut services = current();
+    let mut services = running();
     assert!(services.events().iter().any(|it| it.state == "stopped"));
     assert_eq!(stops(&services), 0);
     ask(&mut services, 1, Operation::Stop);
     finish_jobs(&mut services, &Outcome::Started, 3);
     assert_eq!(stops(&services), 1);
-}
-
-#[test]
-fn the_state_has_no_new_fields_while_a_manager_of_release_0_3_is_a_member() {
-    let mut services = current();
-    done(&mut services, 1, Outcome::Broken(words()));
-    finish_jobs(&mut services, &Outcome::NotStarted(words()), 10);
-    let fields = |services: &Services| {
-        let state = serde_json::to_value(services).unwrap();
-        ["outages", "start_reasons"].map(|name| state.get(name).is_some())
-    };
-    assert_eq!(fields(&services), [true; 2]);
-    services.on_rules(2);
-    assert_eq!(fields(&services), [false; 2]);
 }

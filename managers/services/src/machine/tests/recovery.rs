@@ -1,15 +1,14 @@
 //! Failed health checks, and the count of restarts.
 
-use super::modes::{configure, maintain, new};
-use super::{WWW, ask, done, job, words};
+use super::modes::{configure, maintain};
+use super::{WWW, ask, done, job, running, words};
 use crate::machine::promotion::Message;
 use crate::machine::recovery::{CheckOutcome, CheckStatus, HealthReport};
-use crate::machine::{Job, Operation, Outcome, Phase, RULES, RULES_3, RULES_4, Services};
+use crate::machine::{Job, Operation, Outcome, Phase, Services};
 use crate::policy::Recovery;
 
 fn with_recovery(recovery: Recovery) -> Services {
-    let mut services = new();
-    services.on_rules(RULES);
+    let mut services = running();
     configure(&mut services, |it| it.services.get_mut(WWW).unwrap().recovery = recovery);
     services
 }
@@ -95,15 +94,11 @@ fn a_node_that_cannot_start_the_service_is_tried_once() {
 }
 
 #[test]
-fn checks_cause_nothing_in_maintenance_or_beside_an_old_manager() {
+fn checks_cause_nothing_in_maintenance() {
     let mut services = with_recovery(Recovery::Restart);
     maintain(&mut services, true);
     assert_eq!(run(&mut services, &[2], &[], BOTH), [0; 0]);
     assert!(services.fails_check(WWW));
-    services.on_rules(RULES_3);
-    maintain(&mut services, false);
-    assert_eq!(run(&mut services, &[2], &[], BOTH), [0; 0]);
-    assert!(services.health.is_empty());
 }
 
 #[test]
@@ -126,7 +121,7 @@ fn three_restarts_are_a_crash_loop_until_they_are_old_or_reset() {
 
 #[test]
 fn a_restart_drops_the_records_that_are_a_day_old() {
-    let mut services = new();
+    let mut services = running();
     for at in [10, 11, 86_410] {
         let report = HealthReport::Repaired(words());
         services.on_message(1, Message::Health(WWW.to_owned(), report, at));
@@ -137,27 +132,15 @@ fn a_restart_drops_the_records_that_are_a_day_old() {
 
 #[test]
 fn a_broken_service_is_shown_as_recovering() {
-    let mut services = new();
+    let mut services = running();
     done(&mut services, 1, Outcome::Broken(words()));
     assert_eq!(services.condition(WWW, BOTH, true).state, "recovering");
 }
 
 #[test]
 fn check_results_expire_when_their_manager_restarts() {
-    let mut services = new();
+    let mut services = running();
     run(&mut services, BOTH, BOTH, BOTH);
     services.on_view([(1, 10), (2, 21)]);
     assert_eq!([1, 2].map(|id| services.checks_on(id).count()), [1, 0]);
-}
-
-#[test]
-fn checks_are_shown_as_suspended_beside_an_old_manager() {
-    let shown = |rules| {
-        let mut services = new();
-        services.on_rules(rules);
-        services.show_suspended_checks([WWW.to_owned()].iter());
-        services.last_check_verdict(WWW)
-    };
-    let suspended = CheckOutcome::Unknown("a node runs an older rgmanager".to_owned());
-    assert_eq!((shown(RULES_3), shown(RULES_4)), (Some(suspended), None));
 }

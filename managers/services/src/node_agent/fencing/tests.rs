@@ -4,7 +4,7 @@ use std::time::Duration;
 use runtime::now::Now;
 
 use super::super::{Action, Input, NodeAgent, Standing};
-use crate::machine::{Command, Done, Outcome, RULES, Services};
+use crate::machine::{Command, Done, Outcome, Services};
 use crate::policy::{ClusterPolicy, NodePolicy, Policy};
 
 const WWW: &str = "service:www";
@@ -28,7 +28,6 @@ impl Cluster {
         };
         let mut services = Services::default();
         services.on_view((1..=nodes).map(|id| (id, 10 * id)));
-        services.on_rules(RULES);
         services.on_command(1, Command::Configure(Box::new(policies), 1));
         let done = |services: &mut Services, id: u32, result: Outcome| {
             let generation = services.services()[WWW].generation;

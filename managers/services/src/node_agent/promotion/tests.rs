@@ -11,9 +11,7 @@ use runtime::witness::WitnessView;
 use super::{MAX_PAUSE, Promotions, Records};
 use crate::clones::ClonePolicy;
 use crate::machine::promotion::CONSENT;
-use crate::machine::{
-    Command, Job, Operation, Outcome, Phase, RULES, RULES_3, Request, Services, Ticket,
-};
+use crate::machine::{Command, Job, Operation, Outcome, Phase, Request, Services, Ticket};
 use crate::node_agent::{Action, Input, NodeAgent};
 use crate::policy::{ClusterPolicy, NodePolicy, Policy};
 use crate::promotion::{Evidence, Obstacle, Presence, Report};
@@ -34,9 +32,9 @@ struct Pair {
 }
 
 impl Pair {
-    /// Starts a clone with its primary on node 1, whose manager has these rules.
-    fn new(rules: u32) -> Self {
-        let mut pair = Self::among(2, rules);
+    /// Starts a clone with its primary on node 1.
+    fn new() -> Self {
+        let mut pair = Self::among(2);
         if pair.services.services()[PRIMARY].owner != Some(1) {
             pair.request(PRIMARY, Operation::Relocate { target: Some(1) });
         }
@@ -45,7 +43,7 @@ impl Pair {
     }
 
     /// Starts the first two of this many nodes. The others are off.
-    fn among(nodes: u32, rules: u32) -> Self {
+    fn among(nodes: u32) -> Self {
         let node = |id| NodePolicy { name: format!("node{id}"), fenced: true, standby: false };
         let primary = Policy { with: Some("clone:db".to_owned()), ..Policy::default() };
         let primary = Some((PRIMARY.to_owned(), primary));
@@ -57,13 +55,10 @@ impl Pair {
             ..ClusterPolicy::default()
         };
         let mut pair = Self::default();
-        pair.services.on_rules(rules);
-        pair.services.on_view([(1, announce(10, rules)), (2, announce(10, RULES))]);
+        pair.services.on_view([(1, 10), (2, 10)]);
         for id in [1, 2] {
             let mut agent = NodeAgent::new(id, format!("boot{id}"), 1, true);
-            if id == 2 || rules == RULES {
-                Promotions::attach(&mut agent, Records::new());
-            }
+            Promotions::attach(&mut agent, Records::new());
             pair.agents.insert(id, agent);
         }
         pair.run([1, 2].map(|id| (id, Input::Configured(Box::new(policies.clone())))));
@@ -145,7 +140,7 @@ impl Pair {
 
 #[test]
 fn a_secondary_that_restarts_without_a_primary_is_not_current() {
-    let mut pair = Pair::new(RULES);
+    let mut pair = Pair::new();
     pair.request(PRIMARY, Operation::Disable);
     assert_eq!(pair.are_current(), [true, true]);
     pair.request("clone:db@node2", Operation::Restart);
@@ -155,7 +150,7 @@ fn a_secondary_that_restarts_without_a_primary_is_not_current() {
 /// The state shows a running primary until its manager reports the opposite.
 #[test]
 fn a_secondary_is_current_only_after_the_manager_of_the_primary_has_seen_it() {
-    let mut pair = Pair::new(RULES);
+    let mut pair = Pair::new();
     pair.paused = Some(1);
     pair.request("clone:db@node2", Operation::Restart);
     assert_eq!(pair.are_current(), [true, false]);
@@ -168,7 +163,7 @@ fn a_secondary_is_current_only_after_the_manager_of_the_primary_has_seen_it() {
 
 #[test]
 fn no_secondary_becomes_current_during_a_change_of_the_primary() {
-    let mut pair = Pair::new(RULES);
+    let mut pair = Pair::new();
     for is_demoted in [true, false] {
         let promotions = Promotions::of(pair.agents.get_mut(&1).unwrap()).unwrap();
         promotions.demoted = is_demoted.then(|| PRIMARY.to_owned()).into_iter().collect();
@@ -183,7 +178,7 @@ fn no_secondary_becomes_current_during_a_change_of_the_primary() {
 fn a_primary_whose_stop_has_begun_confirms_no_secondary_until_it_runs_again() {
     let failure = Outcome::NotStopped("the demotion has failed".to_owned());
     for (outcome, runs) in [(Outcome::Stopped, false), (failure, false), (Outcome::Started, true)] {
-        let mut pair = Pair::new(RULES);
+        let mut pair = Pair::new();
         let promotions = Promotions::of(pair.agents.get_mut(&1).unwrap()).unwrap();
         assert_eq!(promotions.begin_job(&pair.services, PRIMARY, Job::Stop), None);
         promotions.end_job(PRIMARY, &outcome);
@@ -196,7 +191,7 @@ fn a_primary_whose_stop_has_begun_confirms_no_secondary_until_it_runs_again() {
 
 #[test]
 fn a_former_primary_counts_as_a_secondary() {
-    let mut pair = Pair::new(RULES);
+    let mut pair = Pair::new();
     pair.request(PRIMARY, Operation::Relocate { target: Some(2) });
     pair.request(PRIMARY, Operation::Disable);
     pair.request("clone:db@node1", Operation::Restart);
@@ -205,7 +200,7 @@ fn a_former_primary_counts_as_a_secondary() {
 
 #[test]
 fn a_failed_promotion_makes_no_last_primary() {
-    let mut pair = Pair::new(RULES);
+    let mut pair = Pair::new();
     pair.broken = Some(2);
     pair.request(PRIMARY, Operation::Disable);
     pair.request("clone:db@node1", Operation::Disable);
@@ -218,7 +213,7 @@ fn a_failed_promotion_makes_no_last_primary() {
 
 #[test]
 fn a_consent_whose_start_fails_makes_no_last_primary() {
-    let mut pair = Pair::new(RULES);
+    let mut pair = Pair::new();
     pair.request(PRIMARY, Operation::Disable);
     // Node 2 was the primary in the meantime.
     let promotions = Promotions::of(pair.agents.get_mut(&2).unwrap()).unwrap();
@@ -235,7 +230,7 @@ fn a_consent_whose_start_fails_makes_no_last_primary() {
 
 #[test]
 fn a_promoted_secondary_is_the_last_primary() {
-    let mut pair = Pair::new(RULES);
+    let mut pair = Pair::new();
     pair.request(PRIMARY, Operation::Relocate { target: Some(2) });
     pair.request(PRIMARY, Operation::Disable);
     pair.request("clone:db@node2", Operation::Restart);
@@ -244,7 +239,7 @@ fn a_promoted_secondary_is_the_last_primary() {
 
 #[test]
 fn a_frozen_secondary_is_current_again_only_beside_the_primary() {
-    let mut pair = Pair::new(RULES);
+    let mut pair = Pair::new();
     pair.request("clone:db@node2", Operation::Freeze);
     assert_eq!(pair.are_current(), [true, false]);
     pair.request("clone:db@node2", Operation::Thaw);
@@ -257,7 +252,7 @@ fn a_frozen_secondary_is_current_again_only_beside_the_primary() {
 
 #[test]
 fn a_frozen_primary_makes_no_secondary_current() {
-    let mut pair = Pair::new(RULES);
+    let mut pair = Pair::new();
     pair.request(PRIMARY, Operation::Freeze);
     pair.request("clone:db@node2", Operation::Restart);
     assert_eq!(pair.are_current(), [true, false]);
@@ -266,7 +261,7 @@ fn a_frozen_primary_makes_no_secondary_current() {
 #[test]
 fn the_secondary_of_a_held_primary_cannot_use_the_witness() {
     let are_in_sync = |pair: &Pair| [1, 2].map(|node| pair.report(node).record.is_in_sync);
-    let mut pair = Pair::new(RULES).with_witness();
+    let mut pair = Pair::new().with_witness();
     assert_eq!(are_in_sync(&pair), [true, true]);
     pair.request(PRIMARY, Operation::Freeze);
     assert_eq!(are_in_sync(&pair), [true, false]);
@@ -282,11 +277,11 @@ fn the_secondary_of_a_held_primary_cannot_use_the_witness() {
 fn only_an_uninterrupted_last_primary_restarts_alone_while_the_witness_is_gone() {
     let on_node_1 = || Operation::Enable { target: Some(1), only: true };
     let phase = |pair: &Pair| pair.services.services()[PRIMARY].phase;
-    let mut pair = Pair::new(RULES).with_witness();
+    let mut pair = Pair::new().with_witness();
     pair.agents.get_mut(&2).unwrap().leave();
     pair.run([]);
     pair.paused = Some(2);
-    pair.services.on_view([(1, announce(10, RULES))]);
+    pair.services.on_view([(1, 10)]);
     pair.request(PRIMARY, Operation::Disable);
     assert_eq!(phase(&pair), Phase::Idle);
     pair.request(PRIMARY, on_node_1());
@@ -301,7 +296,7 @@ fn only_an_uninterrupted_last_primary_restarts_alone_while_the_witness_is_gone()
 
 #[test]
 fn a_promotion_waits_for_its_record() {
-    let mut pair = Pair::new(RULES);
+    let mut pair = Pair::new();
     pair.stalled = Some(2);
     pair.request(PRIMARY, Operation::Relocate { target: Some(2) });
     assert_eq!(pair.services.services()[PRIMARY].phase, Phase::Starting);
@@ -312,7 +307,7 @@ fn a_promotion_waits_for_its_record() {
 
 #[test]
 fn a_long_pause_discards_the_observations() {
-    let mut pair = Pair::new(RULES);
+    let mut pair = Pair::new();
     pair.request(PRIMARY, Operation::Disable);
     pair.now += MAX_PAUSE;
     pair.run([]);
@@ -321,7 +316,7 @@ fn a_long_pause_discards_the_observations() {
 
 #[test]
 fn a_running_primary_gets_a_new_term_only_from_a_new_manager() {
-    let mut pair = Pair::new(RULES);
+    let mut pair = Pair::new();
     // The record of a failover that has missed all later reports of node 1.
     let mut failover = pair.report(2).record.clone();
     failover.promote(2);
@@ -339,12 +334,12 @@ fn a_running_primary_gets_a_new_term_only_from_a_new_manager() {
 
 #[test]
 fn a_promotion_on_a_wiped_node_is_not_mistaken_for_its_first_one() {
-    let mut pair = Pair::new(RULES);
+    let mut pair = Pair::new();
     for node in [2, 1] {
         pair.request(PRIMARY, Operation::Relocate { target: Some(node) });
     }
     // Later, node 2 has an empty disk, and is promoted without a node that has a record.
-    let mut wiped = Pair::among(3, RULES);
+    let mut wiped = Pair::among(3);
     wiped.now = pair.now;
     let start = Operation::Enable { target: Some(2), only: true };
     wiped.request(&format!("{CONSENT}{PRIMARY}"), start);
@@ -366,13 +361,8 @@ fn a_promotion_on_a_wiped_node_is_not_mistaken_for_its_first_one() {
 }
 
 #[test]
-fn a_primary_under_an_old_manager_is_recorded() {
-    assert_eq!(Pair::new(RULES_3).report(2).record.primary, 1);
-}
-
-#[test]
 fn planted_bugs_are_found() {
-    let bugs: [(&str, fn()); 6] = [
+    let bugs: [(&str, fn()); 5] = [
         (
             "RunUnconfirmed",
             a_secondary_is_current_only_after_the_manager_of_the_primary_has_seen_it,
@@ -381,7 +371,6 @@ fn planted_bugs_are_found() {
         ("RestartStaysCurrent", a_secondary_that_restarts_without_a_primary_is_not_current),
         ("LastForEver", a_former_primary_counts_as_a_secondary),
         ("ObservationsOutlast", a_long_pause_discards_the_observations),
-        ("OldPrimaryUnrecorded", a_primary_under_an_old_manager_is_recorded),
     ];
     for (bug, test) in bugs {
         plant(Some(bug));
@@ -394,7 +383,7 @@ fn a_consent_needs_no_witness_if_most_nodes_store_the_promotion() {
     for (nodes, stalled, phase) in
         [(3, None, Phase::Started), (3, Some(1), Phase::Starting), (4, None, Phase::Starting)]
     {
-        let mut pair = Pair::among(nodes, RULES).with_witness();
+        let mut pair = Pair::among(nodes).with_witness();
         assert_eq!(pair.services.services()[PRIMARY].owner, None);
         pair.stalled = stalled;
         let start = Operation::Enable { target: Some(2), only: true };

@@ -12,7 +12,7 @@ use runtime::witness::{Health, Request, WitnessView};
 
 use super::Promotions;
 use crate::machine::Services;
-use crate::promotion::{Presence, Report};
+use crate::promotion::Report;
 
 /// The ballots and the current instances of the clone of a primary.
 fn side<'s>(services: &'s Services, name: &str, me: u32) -> Side<'s> {
@@ -37,14 +37,9 @@ impl Promotions {
         std::mem::take(&mut self.requests)
     }
 
-    /// A manager of release 0.4 promotes its instance without the witness.
-    fn uses_witness(&self, services: &Services) -> bool {
-        self.view.is_some() && services.present().all(|id| services.presence(id) != Presence::Old)
-    }
-
     /// Completes the report of this node, and decides its request.
     pub(super) fn step_witness(&mut self, services: &Services, name: &str, report: &mut Report) {
-        let (me, topic, is_used) = (self.me, format!("clone/{name}"), self.uses_witness(services));
+        let (me, topic, is_used) = (self.me, format!("clone/{name}"), self.view.is_some());
         let mut side = side(services, name, me);
         let owner = services.services().get(name).and_then(|it| it.owner);
         let record = self.records.entry(name.to_owned()).or_default();
@@ -81,7 +76,7 @@ impl Promotions {
     /// Whether the witness has granted the claim of the primary, and whether no instance that
     /// misses its promotion can be promoted by the record afterwards.
     pub(super) fn witness_permits(&self, services: &Services, name: &str) -> (bool, bool) {
-        if !self.uses_witness(services) {
+        if self.view.is_none() {
             return (false, true);
         }
         let (side, nodes) = (side(services, name, self.me), services.instance_nodes(name));
