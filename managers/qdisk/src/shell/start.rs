@@ -25,9 +25,6 @@ use super::{HostPaths, Qdiskd, clock, realtime, requests, status};
 use crate::disk::Source;
 use crate::election::Settings;
 
-/// First release of the cluster daemon that limits a vote to the time that the disk allows.
-const OLDEST_DAEMON: (u32, u32) = (0, 3);
-
 /// Time until a refused registration is repeated.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
@@ -52,13 +49,9 @@ pub async fn serve() -> Result<(), Box<dyn StdError>> {
         return Ok(());
     };
     info!("Quorum Daemon Initializing");
-    let (me, release) =
-        daemon.ask(|it| Ok((it.status()?.me.id, it.welcome().daemon.clone()))).await?;
+    let me = daemon.ask(Connection::status).await?.me.id;
     if me > MAX_NODE_ID {
         return Err(format!("the quorum disk has no block for node id {me}").into());
-    }
-    if is_older(&release) {
-        return Err(format!("restart clusterd first, which is still release {release}").into());
     }
     let mut stop = event_loop::signals(&event_loop::STOP)?;
     let handover = Handover::new(&paths.run_dir, &config.name, me);
@@ -168,13 +161,6 @@ async fn register(daemon: &Daemon, config: &QuorumDisk, inherits: bool) -> Resul
     }
 }
 
-/// Whether a release such as `clusterd 0.2.0` is older than [`OLDEST_DAEMON`].
-fn is_older(release: &str) -> bool {
-    let numbers = release.rsplit(' ').next().unwrap_or_default().split('.');
-    let numbers: Vec<u32> = numbers.map_while(|number| number.parse().ok()).collect();
-    matches!(numbers[..], [major, minor, ..] if (major, minor) < OLDEST_DAEMON)
-}
-
 /// A random number other than 0.
 pub(super) fn random() -> u64 {
     RandomState::new().build_hasher().finish().max(1)
@@ -194,6 +180,3 @@ fn log_file(tree: &Tree, paths: &HostPaths) -> PathBuf {
     };
     configured().unwrap_or_else(|| paths.log_dir.join("qdiskd.log"))
 }
-
-#[cfg(test)]
-mod tests;
