@@ -135,8 +135,7 @@ impl World {
             let runs = host.powered && host.running.contains_key(service);
             (*other != id && runs && !host.strays.contains(service)).then_some(*other)
         };
-        // Managers with the old rules violate this in some runs.
-        let other = self.hosts.iter().find_map(runs).filter(|_| self.is_new());
+        let other = self.hosts.iter().find_map(runs);
         self.require(
             other.is_none(),
             format_args!("{service} starts on {id}, and runs on {other:?}"),

@@ -1,6 +1,6 @@
 //! Worlds with a promotable clone, whose instances copy the writes of the primary while they run.
 //! Hosts lose their power one by one or all at once, and return in any order, some with an empty
-//! disk or an older copy of it. In every fourth world, managers of release 0.4 are upgraded.
+//! disk or an older copy of it.
 //!
 //! Properties: an instance that has missed writes is promoted only after an operator's consent; a
 //! failover, a first start and a restart of all hosts need none, unless a promotion is unfinished;
@@ -9,12 +9,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use services::clones::ClonePolicy;
-use services::machine::{Job, Operation, Outcome};
+use services::machine::{Job, Operation};
 use services::node_agent::Input;
 use services::policy::{ClusterPolicy, Domain, Policy};
 use services::{CONSENT, LastPrimary, Promotions, Records};
 
-use crate::agents::{Agent, Running};
+use crate::agents::Running;
 use crate::witness::{self, Witness};
 use crate::world::World;
 
@@ -73,12 +73,6 @@ pub(crate) struct Database {
     vetoed: BTreeSet<u32>,
     /// Hosts whose last pause was longer than [`MAX_PAUSE`].
     frozen: BTreeSet<u32>,
-    /// Hosts with a manager of release 0.4.
-    pub(crate) release_0_4: BTreeSet<u32>,
-    /// The primary has run only beside such managers, so the next start counts as the first one.
-    is_unrecorded: bool,
-    /// Such a manager has promoted old data.
-    is_spoiled: bool,
     /// Evidence was destroyed or overruled, so that the end may need an operator.
     may_need_consent: bool,
     pub(crate) witness: Option<Witness>,
@@ -129,7 +123,6 @@ impl World {
         let database = self.database();
         database.vetoed.retain(|_| database.promoted.is_empty());
         database.may_need_consent |= !database.vetoed.is_empty();
-        ids.iter().for_each(|id| self.upgrade_manager(*id));
         self.make_peace();
         self.database().witness.iter_mut().for_each(|it| it.set_gone(false));
         for _ in 0..3 {
@@ -157,20 +150,9 @@ impl World {
             ..self.policies.clone()
         };
         self.disable_faults();
-        let ids = self.hosts.keys().copied();
-        let release_0_4: BTreeSet<u32> = ids
-            .clone()
-            .filter(|_| seed % 4 == 3 && seed < witness::FIRST_SEED && self.rng.bool())
-            .collect();
-        let disks = ids.map(|id| (id, Disk::default())).collect();
-        let may_need_consent = !release_0_4.is_empty();
-        let is_unrecorded = may_need_consent;
-        let rest = Database {
-            witness: (seed >= witness::FIRST_SEED).then(Witness::default),
-            ..Database::default()
-        };
-        self.database =
-            Some(Database { disks, release_0_4, is_unrecorded, may_need_consent, ..rest });
+        let disks = self.hosts.keys().map(|id| (*id, Disk::default())).collect();
+        let witness = (seed >= witness::FIRST_SEED).then(Witness::default);
+        self.database = Some(Database { disks, witness, ..Database::default() });
     }
 
     fn pass(&mut self, millis: u64) {
@@ -278,7 +260,6 @@ impl World {
                 set(&mut self.database().vetoed, id, !is_vetoed);
                 self.step_manager(id, Input::Nothing);
             }
-            22 => self.upgrade_manager(id),
             23 => self.copy_disks(),
             24..=26 if loses_disks => self.replace_disk(id),
             27 if loses_disks => self.consent(id),
@@ -292,12 +273,6 @@ impl World {
         let host = self.hosts.get_mut(&id).expect("it exists");
         if host.running.contains_key(&name) {
             host.breaks(&name, Some(Running::Partly), noticed);
-        }
-    }
-
-    fn upgrade_manager(&mut self, id: u32) {
-        if self.database().release_0_4.remove(&id) && self.hosts[&id].manager.node_agent.is_some() {
-            self.end_manager(id, self.now + 500);
         }
     }
 
@@ -370,16 +345,7 @@ impl World {
                 if id == primary || runs && is_awake(id) && !database.vetoed.contains(id) {
                     (disk.data, disk.is_restored) = (self.now, false);
                 }
-                let acts = |id: &u32| {
-                    let is_new = !database.release_0_4.contains(id);
-                    is_new && self.known(*id).is_some() && self.is_steady(*id)
-                };
-                // A manager that starts after a crash stops the primary, and never sees it run.
-                let stops = |it: &Agent| {
-                    it.service == PRIMARY && matches!(it.result, Some((_, Outcome::Stopped)))
-                };
-                let is_seen = !self.hosts[primary].agents.iter().any(stops);
-                database.is_unrecorded &= !(acts(id) && is_seen);
+                let acts = |id: &u32| self.known(*id).is_some() && self.is_steady(*id);
                 let has_manager = acts(id) && acts(primary);
                 if let Some(witness) = &mut database.witness {
                     let is_noted = disk.data < self.now && acts(primary);
@@ -462,17 +428,16 @@ impl World {
             && !disk.is_known_behind
             && disk.data >= database.promoted_at;
         let (data, is_old) = (disk.data, disk.data < newest && is_noticeable && !is_excused);
-        if database.release_0_4.contains(&id) {
-            database.is_spoiled |= is_old;
-        }
-        let holds = !is_old || database.is_spoiled || database.is_unrecorded;
         // Each promotion stores a later record at once.
         for disk in database.disks.values_mut().chain(database.backups.values_mut()) {
             disk.complete_at = 0;
         }
         // The loss is accepted from here on.
         database.disks.entry(id).and_modify(|disk| disk.data = newest);
-        self.require(holds, format_args!("{id} is promoted with the data of {data}, not {newest}"));
+        self.require(
+            !is_old,
+            format_args!("{id} is promoted with the data of {data}, not {newest}"),
+        );
         true
     }
 }

@@ -67,9 +67,7 @@ impl World {
     fn is_fenced_by_another(&self, by: u32, victim: u32, caller: &Caller) -> bool {
         let same = |call: &Call| match (&call.caller, caller) {
             (Caller::Fenced(_), Caller::Fenced(_)) => call.connected,
-            (Caller::Manager, Caller::Manager) => {
-                call.connected && !call.forgotten && self.is_new()
-            }
+            (Caller::Manager, Caller::Manager) => call.connected && !call.forgotten,
             _ => false,
         };
         self.calls.iter().any(|call| call.victim == victim && call.by != by && same(call))
@@ -93,7 +91,7 @@ impl World {
         };
         let has_rival = self.is_fenced_by_another(by, victim, &caller);
         self.require(!has_rival, format_args!("two nodes fence the same one"));
-        if caller == Caller::Manager && self.is_new() {
+        if caller == Caller::Manager {
             self.expect_pauses(victim);
         }
         if let Caller::Fenced(attempt) = &caller

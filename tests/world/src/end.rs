@@ -7,11 +7,6 @@ use services::policy::{Policy, Recovery};
 use crate::world::World;
 
 impl World {
-    /// All managers support the new rules.
-    pub(crate) fn is_new(&self) -> bool {
-        self.hosts.values().all(|host| !host.old)
-    }
-
     pub(crate) fn make_peace(&mut self) {
         self.log(format_args!("peace"));
         (self.calm, self.sloppy) = (true, None);
@@ -23,8 +18,7 @@ impl World {
             let dead = self.dead == Some(id);
             let host = self.hosts.get_mut(&id).expect("it exists");
             (host.paused, host.dark) = (host.paused.min(self.now), dead);
-            if std::mem::take(&mut host.old) {
-                // The last managers with the old rules are replaced.
+            if std::mem::take(&mut host.awaits_upgrade) {
                 self.upgrade(id);
             }
             // A service that does not stop blocks the shutdown, and without `fenced` no other node
@@ -42,13 +36,9 @@ impl World {
         }
     }
 
+    /// Restarts both managers of a host, which leaves its services running.
     fn upgrade(&mut self, id: u32) {
         let back = self.now + self.rng.u64(1000..5000);
-        self.hosts.values_mut().for_each(|host| host.suspect = true);
-        // Proofs from the time of the old rules may be wrong, until the next report expires them.
-        let until = self.now + 12_000;
-        self.spared.extend(self.hosts.keys().map(|id| (*id, until)));
-        self.forget_attempts();
         if self.hosts[&id].powered && self.hosts[&id].daemon <= self.now {
             self.end_fenced(id, back);
             self.end_manager(id, back);

@@ -44,7 +44,7 @@ impl World {
             agents: Duration::from_millis(VALIDATION_TIMEOUT),
         };
         let nodes = u32::try_from(self.hosts.len()).expect("they are few");
-        let (now, old) = (self.now, self.hosts[&id].old);
+        let now = self.now;
         let host = self.hosts.get_mut(&id).expect("it exists");
         let me =
             domain::Host { name: format!("node{id}"), boot: host.boot.to_string(), at: now / 1000 };
@@ -57,7 +57,7 @@ impl World {
         }
         (host.fenced.node_agent, host.fenced.leaving, host.look) =
             (Some(node_agent), false, now + 1);
-        self.fences.join(now, id, old);
+        self.fences.join(now, id);
         self.start_watchdog(id);
         self.log(format_args!("fenced of host {id} joins"));
     }
@@ -178,9 +178,7 @@ impl World {
 
     /// Requires that nodes that the domain counts as stopped do not run.
     pub(crate) fn expect_stopped(&self, id: u32) {
-        let Some(domain) =
-            self.domain(id).filter(|_| self.is_new() && !self.fences.is_left_out(id))
-        else {
+        let Some(domain) = self.domain(id).filter(|_| !self.fences.is_left_out(id)) else {
             return;
         };
         for (victim, node) in domain.nodes() {

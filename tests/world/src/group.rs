@@ -41,10 +41,6 @@ pub(crate) struct Observed {
     pub(crate) delivered: Vec<(u32, Vec<u8>)>,
     /// A new state was created, and the previous one is lost.
     pub(crate) recreated: bool,
-    /// Managers with the old rules have joined or left, and some fields of the state were dropped.
-    pub(crate) dropped: bool,
-    /// Version of the rules in the last view.
-    rules: u32,
     /// A view was installed since the replicas were last compared.
     has_new_view: bool,
 }
@@ -63,13 +59,7 @@ pub(crate) struct Group<S: Shared> {
 
 impl<S: Shared> Default for Group<S> {
     fn default() -> Self {
-        let observed = Observed {
-            delivered: Vec::new(),
-            recreated: false,
-            dropped: false,
-            rules: S::RULES,
-            has_new_view: false,
-        };
+        let observed = Observed { delivered: Vec::new(), recreated: false, has_new_view: false };
         Self {
             managers: BTreeMap::new(),
             observed,
@@ -83,13 +73,8 @@ impl<S: Shared> Default for Group<S> {
 }
 
 impl<S: Shared + PartialEq + Debug> Group<S> {
-    /// Starts a manager with the current rules, or with the `old` ones of release 0.2.
-    pub(crate) fn join(&mut self, now: u64, host: u32, old: bool) {
-        self.join_with(now, host, if old { 0 } else { S::RULES });
-    }
-
-    pub(crate) fn join_with(&mut self, now: u64, host: u32, rules: u32) {
-        self.join_as(now, Member { node: host, pid: announce(self.sessions + 1, rules) });
+    pub(crate) fn join(&mut self, now: u64, host: u32) {
+        self.join_as(now, Member { node: host, pid: announce(self.sessions + 1, S::RULES) });
     }
 
     pub(crate) fn join_as(&mut self, now: u64, member: Member) {
@@ -313,10 +298,10 @@ impl<S: Shared + PartialEq + Debug> Group<S> {
         true
     }
 
-    /// Checks that all members of a view have the same state. While all have the same rules, once
-    /// for each view is enough, and saves time.
+    /// Checks that all members of a view have the same state. Once for each view is enough, and
+    /// saves time.
     fn compare(&mut self, ring: &Ring) {
-        if !std::mem::take(&mut self.observed.has_new_view) && self.observed.rules == S::RULES {
+        if !std::mem::take(&mut self.observed.has_new_view) {
             return;
         }
         let is_current = |it: &&Manager<S>| it.is_on(ring) && it.is_running && it.core.is_open();

@@ -41,7 +41,7 @@ impl World {
     pub(crate) fn begin_hang(&mut self) {
         let host = *self.rng.choice(self.hosts.keys()).expect("there are some");
         let program = if self.rng.bool() { Program::Fenced } else { Program::Manager };
-        if self.hang.is_none() && self.stall.is_none() && self.is_new() {
+        if self.hang.is_none() && self.stall.is_none() {
             let until = self.now + self.rng.u64(1000..80_000);
             self.hang_program(host, program, until);
         }

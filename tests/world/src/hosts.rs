@@ -58,8 +58,8 @@ pub(crate) struct Host {
     pub(crate) stopped: BTreeSet<String>,
     /// The fence devices of this host do not respond.
     pub(crate) dark: bool,
-    /// The managers of this host only support the old rules.
-    pub(crate) old: bool,
+    /// The managers of this host restart when the faults end, as for an upgrade.
+    pub(crate) awaits_upgrade: bool,
     /// Time when an operator last locked the host.
     pub(crate) locked: u64,
     /// An operator is shutting the host down.
@@ -123,7 +123,7 @@ impl Host {
             lost: None,
             stopped: BTreeSet::new(),
             dark: false,
-            old: false,
+            awaits_upgrade: false,
             locked: 0,
             closing: false,
             suspect: true,
@@ -229,10 +229,12 @@ impl World {
         }
         let up = self.now + self.rng.u64(3000..20_000);
         let delays = [self.rng.u64(50..2000), self.rng.u64(50..2000)];
-        let Host { boot, side, dark, old, supplies, switching, late_incarnation, .. } =
-            self.hosts[&id];
+        let Host {
+            boot, side, dark, awaits_upgrade, supplies, switching, late_incarnation, ..
+        } = self.hosts[&id];
         let host = Host::new(boot + 1, up, delays);
-        let mut host = Host { side, dark, old, supplies, switching, late_incarnation, ..host };
+        let mut host =
+            Host { side, dark, awaits_upgrade, supplies, switching, late_incarnation, ..host };
         if !self.calm && self.rng.u32(0..8) == 0 {
             // The access to shared disks cannot be restored, so `fenced` does not join the domain.
             host.fenced.starts = NEVER;

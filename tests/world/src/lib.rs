@@ -10,8 +10,8 @@
 //! bound, and none without quorum; every recommended command works at the moment when it is
 //! shown; no node is fenced twice for the same reason, or by two nodes at once; a running service
 //! is not touched without a reason, such as a crash of a daemon that restarts; and each start and
-//! stop follows the configured policy (`oracle.rs`). In every fifth world some hosts have managers
-//! with the rules of release 0.2.0-edec647: all copies stay alike. In some worlds, watchdogs are
+//! stop follows the configured policy (`oracle.rs`). In every fifth world some hosts restart both
+//! managers at the end, as for an upgrade. All replicas stay alike. In some worlds, watchdogs are
 //! the only fence devices, and often fire late. In two of eleven worlds, services run together or
 //! apart. In some, the fence devices have `trust_status`, and answer late or lie (`power.rs`).
 //! Worlds of their own have a promotable clone, and hosts that return with old data

@@ -1,6 +1,6 @@
 //! Runs `rgmanager` on each simulated host, with the fencing proofs that it gets from `fenced`.
 
-use runtime::replica::{Shared, Standing};
+use runtime::replica::Standing;
 use services::machine::{LocalState, Operation, Phase, Request, Services, Ticket};
 use services::node_agent::{Action, Input, NodeAgent};
 use services::proof::{lost, proofs, unguarded};
@@ -20,12 +20,11 @@ const BOUND: u64 = 20_000;
 
 impl World {
     pub(crate) fn start_manager(&mut self, id: u32) {
-        let (now, old) = (self.now, self.hosts[&id].old);
+        let now = self.now;
         let host = self.hosts.get_mut(&id).expect("it exists");
         let first = !std::mem::replace(&mut host.marked, true);
         let mut node_agent = NodeAgent::new(id, host.boot.to_string(), now + 1, first);
-        let is_0_4 = self.database.as_ref().is_some_and(|it| it.release_0_4.contains(&id));
-        if let Some(database) = self.database.as_ref().filter(|_| !is_0_4) {
+        if let Some(database) = &self.database {
             Promotions::attach(&mut node_agent, database.records(id));
         }
         (host.manager.node_agent, host.manager.leaving, host.lost) =
@@ -33,11 +32,7 @@ impl World {
         if let Some(fenced) = &mut host.fenced.node_agent {
             fenced.set_weight(1);
         }
-        if is_0_4 {
-            self.services.join_with(now, id, <Services as Shared>::RULES);
-        } else {
-            self.services.join(now, id, old);
-        }
+        self.services.join(now, id);
         self.log(format_args!("the manager of host {id} starts"));
         self.configure(id);
     }
@@ -55,7 +50,7 @@ impl World {
     /// Returns the services as this host sees them, if it is quorate.
     pub(crate) fn known(&self, id: u32) -> Option<&Services> {
         let manager = self.services.managers.get(&id)?;
-        (manager.standing == Standing::Acting).then_some(&**manager.copy)
+        (manager.standing == Standing::Acting).then_some(&*manager.copy)
     }
 
     pub(crate) fn step_manager(&mut self, id: u32, input: Input) {
@@ -134,8 +129,8 @@ impl World {
             Some(domain) => (proofs(domain, copy, settled), unguarded(domain, copy), lost(domain)),
             None => Default::default(),
         };
-        let known = domain.and_then(|domain| Some((domain.is_new(), domain.nodes().get(&id)?)));
-        let known = known.map(|(new, node)| (node.weight, !new || node.weighed));
+        let known = domain.and_then(|domain| domain.nodes().get(&id));
+        let known = known.map(|node| (node.weight, node.weighed));
         let acts = self.standing(id) == Standing::Acting;
         let listens = !self.fenced_hangs(id);
         let host = self.hosts.get_mut(&id).expect("it exists");

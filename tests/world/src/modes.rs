@@ -22,7 +22,8 @@ impl World {
 
     /// Turns off all modes, as an operator does in the end.
     pub(crate) fn end_modes(&mut self) {
-        let policies = self.policies.clone().without_modes();
+        let mut policies = ClusterPolicy { maintenance: false, ..self.policies.clone() };
+        policies.nodes.values_mut().for_each(|node| node.standby = false);
         if policies != self.policies {
             self.set_modes(policies);
         }

@@ -149,7 +149,7 @@ impl World {
         // The managers may apply another version of the configuration than the one read here.
         // After a hang, a manager sends the version that it has missed before this failure.
         let is_outdated = copy.policies().version < self.hosts[&id].version;
-        let (new, configured) = (self.is_new(), self.ledger.configured);
+        let configured = self.ledger.configured;
         let (now, steady) = (self.now / 1000, self.ring_of(id).whole && self.is_member(id));
         let account = self.ledger.services.entry(service.to_owned()).or_default();
         account.broke = self.now;
@@ -159,7 +159,7 @@ impl World {
         // nodes, the failure is not counted.
         let is_recent = self.now < account.requested.max(configured) + LATE;
         let unsure = !steady || depends || is_outdated || is_recent;
-        account.blurred |= unsure || !new;
+        account.blurred |= unsure;
         let expires = policy.restart_expire;
         let blurs = |at: &u64| expires != 0 && (now - at).abs_diff(expires) < MARGIN;
         account.blurred |= account.restarts.iter().any(blurs);
@@ -320,7 +320,7 @@ impl World {
 
     /// Counts the hosts that a resource manager fences because a service failed to stop there.
     pub(crate) fn charge(&mut self, victim: u32) {
-        if self.hosts.values().any(|host| host.old) || !self.hosts[&victim].powered {
+        if !self.hosts[&victim].powered {
             return;
         }
         let ids: Vec<u32> = self.hosts.keys().copied().collect();
@@ -362,7 +362,7 @@ fn crowds(copy: &Services, service: &str, id: u32) -> bool {
         |needed: &str| copy.services().get(needed).is_some_and(|it| it.phase == Phase::Started);
     let waits = |name: &String| {
         let policy = copy.policies().services.get(name);
-        copy.supports_colocation() && policy.is_some_and(|policy| !policy.needed().all(runs))
+        policy.is_some_and(|policy| !policy.needed().all(runs))
     };
     let there = |(name, it): (&String, &services::machine::Service)| {
         // A service that restarts or is about to start also occupies its node.

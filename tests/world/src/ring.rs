@@ -78,10 +78,9 @@ impl World {
             let host = self.hosts.get_mut(id).expect("it exists");
             (host.look, host.changed, host.left) = (look, now, false);
         }
-        let new = self.is_new();
         for id in self.rings[side].members.difference(&members) {
             let host = self.hosts.get_mut(id).expect("it exists");
-            if host.crashed && new {
+            if host.crashed {
                 host.refused = host.refused.or(Some(now + GRACE));
             } else {
                 host.suspect |= host.powered;

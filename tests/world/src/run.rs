@@ -154,7 +154,7 @@ fn scripted_worlds_violate_a_property_only_with_their_planted_bug() {
 /// Too rare for these worlds are `AdoptionForgotten`, `AnyBootOfWatchdog`, `ContestIgnored`,
 /// `NoPredecessor`, `OffIsProof`, `PauseForEver`, `ProofNeverExpires` and `SameBootProves`, which
 /// unit tests cover. Others have a scripted world: see [`SCRIPTS`].
-const BUGS: [(&str, u64); 46] = [
+const BUGS: [(&str, u64); 45] = [
     ("AbortForgotten", 1031),
     ("AbortProves", 12),
     ("AbsentIsIdle", 10),
@@ -169,7 +169,6 @@ const BUGS: [(&str, u64); 46] = [
     ("FailureIsSuccess", 5),
     ("FalseSuccessCounts", 111),
     ("FencedForEver", 48),
-    ("FencerChanges", 121),
     ("ForbiddenStays", 113),
     ("FrozenMoves", 13),
     ("IncarnationKept", 1),

@@ -25,8 +25,7 @@ pub(crate) struct Script {
     play: fn(&mut World),
 }
 
-pub(crate) const SCRIPTS: [Script; 6] = [
-    Script { bug: "AbsentForgotten", property: "does not run in the end", play: World::miss_start },
+pub(crate) const SCRIPTS: [Script; 5] = [
     Script { bug: "BeginUnchecked", property: "two nodes fence", play: World::change_fencer },
     Script { bug: "CallBeforeBegun", property: "was not lost since", play: World::pause_fencer },
     // The service is either shown on the lost host, or waits for it.
@@ -43,15 +42,6 @@ impl World {
         let number = usize::try_from(seed - FIRST_SEED).expect("they are few");
         (SCRIPTS[number % SCRIPTS.len()].play)(&mut self);
         self.conclude();
-    }
-
-    /// A host is off from the start, and no operator switches it on. One host has the old rules:
-    /// under the new ones, `rgmanager` would request the fencing as well.
-    fn miss_start(&mut self) {
-        self.host_mut(1).old = true;
-        self.power_off(2);
-        self.run_for(START);
-        self.enable_on(1);
     }
 
     /// The host of the service loses its power, and no operator intervenes.

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use fence::domain::Domain;
 use runtime::now::Now;
-use services::Replicated;
+use services::machine::Services;
 use services::policy::ClusterPolicy;
 
 use crate::databases::{self, Database};
@@ -46,7 +46,7 @@ pub(crate) struct World {
     pub(crate) rings: [Ring; 2],
     pub(crate) generation: u64,
     pub(crate) fences: Group<Domain>,
-    pub(crate) services: Group<Replicated>,
+    pub(crate) services: Group<Services>,
     pub(crate) calls: Vec<Call>,
     /// Times of the latest attempts of resource managers to fence each host.
     pub(crate) attempts: BTreeMap<u32, Vec<u64>>,
@@ -110,15 +110,16 @@ impl World {
         if colocated {
             configurations::colocate(&mut policies, rng.clone(), lame.is_some());
         }
-        let mixed = !quiet && rng.u32(0..5) == 0 && watchdogs.is_none();
+        let has_upgrades = !quiet && rng.u32(0..5) == 0 && watchdogs.is_none();
         let mut host = |id| {
             let delays = [rng.u64(50..2000), rng.u64(50..2000)];
-            (id, Host { old: mixed && rng.bool(), ..Host::new(1, rng.u64(0..3000), delays) })
+            let awaits_upgrade = has_upgrades && rng.bool();
+            (id, Host { awaits_upgrade, ..Host::new(1, rng.u64(0..3000), delays) })
         };
         let hosts: BTreeMap<u32, Host> = (1..=nodes).map(&mut host).collect();
         let sloppy = (!quiet && rng.u32(0..3) == 0).then(|| "service:a".to_owned());
         // Services of a dead host need an operator who follows the advice of the managers.
-        let dead = (!quiet && !mixed && rng.u32(0..4) == 0).then(|| rng.u32(1..=nodes));
+        let dead = (!quiet && !has_upgrades && rng.u32(0..4) == 0).then(|| rng.u32(1..=nodes));
         let dead = dead.filter(|_| watchdogs.is_none());
         Self {
             rng,
@@ -161,7 +162,7 @@ impl World {
         (self.calm, self.hangs, self.crashes) = (true, false, false);
         (self.sloppy, self.lame, self.dead) = (None, None, None);
         (self.watchdogs, self.power) = (None, None);
-        self.hosts.values_mut().for_each(|host| host.old = false);
+        self.hosts.values_mut().for_each(|host| host.awaits_upgrade = false);
     }
 
     /// Runs the simulation for a seed. With `logs`, a failure report contains all events.
@@ -237,8 +238,7 @@ impl World {
         self.services.advance(now, &self.rings, runs, || rng.u64(2..60));
         self.watch();
         self.joined();
-        let dropped = std::mem::take(&mut self.fences.observed.dropped);
-        if std::mem::take(&mut self.fences.observed.recreated) || dropped {
+        if std::mem::take(&mut self.fences.observed.recreated) {
             // The record of stopped nodes is lost, so any host may be fenced.
             self.hosts.values_mut().for_each(|host| host.suspect = true);
         }

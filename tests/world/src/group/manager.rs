@@ -10,30 +10,10 @@ use client::strict::Event;
 use client::strict::core::{Action, Core, Input};
 use runtime::replica::heartbeat::Pulse;
 use runtime::replica::rules::{self as replica, Replica, Snapshot};
-use runtime::replica::{Shared, Standing, State, common_rules};
-use serde_json::Value;
+use runtime::replica::{Shared, Standing, State};
 
 use super::{Observed, Session};
 use crate::ring::Ring;
-
-/// Fields that managers with the old rules do not support, and drop.
-const NEW_FIELDS: [&str; 12] = [
-    "rules",
-    "daemons",
-    "weighed",
-    "outside",
-    "ended",
-    "blamed",
-    "fencer",
-    "former_fencer",
-    "restart_grace",
-    "standby",
-    "maintenance",
-    "clones",
-];
-
-/// Fields that managers of release 0.4 drop as well.
-const FIELDS_AFTER_0_4: [&str; 2] = ["evidence", "health"];
 
 /// The start of the simulated time. The production code uses only differences to it.
 static EPOCH: LazyLock<Instant> = LazyLock::new(Instant::now);
@@ -78,17 +58,12 @@ pub(crate) struct Manager<S: Shared> {
 
 impl<S: Shared> Manager<S> {
     pub(super) fn new(now: u64, session: Session) -> Self {
-        let mut options = replica::options::<S>();
-        if common_rules([session.member.pid]) == 0 {
-            // Without a timeout, the core is never left out, like that of an old release.
-            options = options.flush_timeout(None);
-        }
         Self {
             copy: Arc::default(),
             standing: Standing::Outside,
             changed: true,
             viewed: true,
-            core: Core::new(session.member, false, options),
+            core: Core::new(session.member, false, replica::options::<S>()),
             replica: Replica::new(session.member),
             snapshot: Snapshot::default(),
             pulse: Pulse::new(instant(now)),
@@ -211,9 +186,9 @@ impl<S: Shared> Manager<S> {
     fn on_event(&mut self, now: u64, event: &Event, observed: &mut Observed) {
         self.observe(event, observed);
         let action = self.replica.on_event(event, self.core.is_left_out());
-        match action.expect("every release decodes the state") {
+        match action.expect("every manager decodes the state") {
             Some(replica::Action::Give(state)) => {
-                let message = self.core.snapshot(&self.without_unknown_fields(state));
+                let message = self.core.snapshot(&state);
                 self.post(now, message.expect("the view is installed"));
             }
             Some(replica::Action::DiscardState) => {
@@ -221,6 +196,7 @@ impl<S: Shared> Manager<S> {
                 let actions = self.core.discard_state();
                 self.execute(now, actions, observed);
             }
+            Some(replica::Action::Refuse(_)) => unreachable!("all managers have the same rules"),
             None => {}
         }
     }
@@ -233,9 +209,7 @@ impl<S: Shared> Manager<S> {
                 let is_holder = !view.newcomers.contains(&me);
                 observed.recreated |= is_holder && !self.has_state;
                 self.has_state = is_holder;
-                let rules = common_rules(view.members.iter().map(|it| it.pid));
-                observed.dropped |= rules.min(observed.rules) == 0;
-                (observed.rules, observed.has_new_view) = (rules, true);
+                observed.has_new_view = true;
             }
             Event::State(_) => self.has_state = true,
             Event::Message(from, message) if *from == me => {
@@ -243,28 +217,5 @@ impl<S: Shared> Manager<S> {
             }
             Event::Message(..) | Event::Wanted | Event::Suspended => {}
         }
-    }
-
-    /// Returns a state as the release of this manager sends it.
-    fn without_unknown_fields(&self, state: Vec<u8>) -> Vec<u8> {
-        let unknown = match common_rules([self.session.member.pid]) {
-            0 => [&NEW_FIELDS[..], &FIELDS_AFTER_0_4].concat(),
-            rules if rules < S::RULES => FIELDS_AFTER_0_4.to_vec(),
-            _ => return state,
-        };
-        let mut value: Value = serde_json::from_slice(&state).expect("a state is always JSON");
-        strip(&mut value, &unknown);
-        replica::encode(&value)
-    }
-}
-
-fn strip(value: &mut Value, unknown: &[&str]) {
-    match value {
-        Value::Object(fields) => {
-            fields.retain(|name, _| !unknown.contains(&name.as_str()));
-            fields.values_mut().for_each(|it| strip(it, unknown));
-        }
-        Value::Array(values) => values.iter_mut().for_each(|it| strip(it, unknown)),
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
     }
 }

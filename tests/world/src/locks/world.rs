@@ -264,7 +264,7 @@ impl World {
         }
         match manager.standing {
             Standing::Acting => {}
-            Standing::Outside => return,
+            Standing::Outside | Standing::Refusing(_) => return,
             Standing::Lost => return agent.lose_held("no quorum"),
         }
         for client in host.clients.values().filter(|_| !host.leaving) {

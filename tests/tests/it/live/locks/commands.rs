@@ -225,7 +225,6 @@ fn holders_and_waiting_requests_survive_a_crash_of_the_cluster_daemon() {
 mod long {
     use super::{CTRL_C, Host};
 
-    /// Uses no option that release 0.4 lacks.
     #[test]
     #[ignore = "root"]
     fn ctrl_c_ends_the_loop_of_a_shell() {

@@ -2,14 +2,13 @@
 //!
 //! The hosts have no fence devices, so the test decides when a lost node is proven to be off.
 
-use lab::old_release::{SECOND, built};
 use lab::programs;
 use lab::systemd::Machines;
 use testbed::scratch::Scratch;
 
 use super::super::adopt::with_ssh;
 use super::super::systemd::node;
-use super::units::{PAGE, SERVICE, managed, with_managers};
+use super::units::{PAGE, with_managers};
 
 /// Takes a moment to start, so that a command which does not wait for it returns too early.
 const SLOW: &str = "[Service]\nExecStartPre=/bin/sleep 2\nExecStart=/bin/sleep infinity\n";
@@ -244,49 +243,4 @@ fn removal(site: &Site) {
     site.hosts.until(0, "clustat -l -s app | grep 'Waits For.*clone:web'");
     site.ok("clusvcadm -e clone:web@iscsi1");
     site.until_started("", 2);
-}
-
-#[test]
-#[ignore = "root"]
-fn clones_wait_until_all_managers_support_them() {
-    let programs = programs();
-    let former = built(SECOND);
-    let image = managed(SERVICE);
-    let image = image
-        .copy(&programs.join("rg_test"), "/usr/sbin/rg_test")
-        .copy(&former.programs.join("rgmanager"), "/usr/sbin/rgmanager.old")
-        .copy(&programs.join("rgmanager"), "/usr/sbin/rgmanager.new")
-        .with("/etc/systemd/system/page.service", PAGE, 0o644)
-        .with("/etc/systemd/system/slow.service", SLOW, 0o644);
-    let mut hosts = Machines::new(&image, 2);
-    (0..2).for_each(|host| hosts.boot(host, &[]));
-    let site = Site { hosts };
-    let install = |host, release: &str| {
-        let line = format!(
-            "systemctl stop rgmanager && ln -f /usr/sbin/rgmanager.{release} /usr/sbin/rgmanager \
-             && systemctl start rgmanager"
-        );
-        let _ = site.hosts.run_ok(host, &line);
-        site.hosts.until(0, "test $(clustat | grep -c rgmanager) = 2");
-    };
-    site.until_started("service:www", 1);
-    install(1, "old");
-    let add = "cluster service add web --systemd slow --clone";
-    site.refused(add, "iscsi2: its rgmanager does not support clones");
-    install(1, "new");
-    site.prints(add, "clone:web runs on iscsi1 and iscsi2");
-    // The manager of the first node sends the policy.
-    for old in [0, 1] {
-        install(old, "old");
-        // The old manager may get its instance before the policy without clones, and fail it.
-        let instance = format!("clone:web@iscsi{}", old + 1);
-        let confirm =
-            format!("clustat 2>&1 | grep 'clusvcadm -d {instance}' && clusvcadm -d {instance}");
-        let stopped = "! systemctl is-active slow && ! clustat | grep clone:";
-        site.hosts.until(1 - old, &format!("{confirm}; {stopped}"));
-        site.hosts.until(1 - old, "grep 'clones do not run until' /var/log/cluster/rgmanager.log");
-        site.until_started("service:www", 1);
-        install(old, "new");
-        site.until_started("", 3);
-    }
 }

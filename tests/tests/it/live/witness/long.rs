@@ -2,7 +2,6 @@
 
 mod data;
 mod pacemaker;
-mod releases;
 mod services;
 
 use std::fs;

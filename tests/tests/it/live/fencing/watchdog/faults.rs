@@ -128,8 +128,8 @@ fn a_watchdog_without_a_way_out_is_fed_after_it_has_left_the_configuration() {
 
 #[test]
 #[ignore = "root"]
-fn proofs_between_this_release_and_0_3_are_true() {
-    let old = old_release::built("0.3.0");
+fn proofs_between_this_release_and_the_last_one_are_true() {
+    let old = old_release::former();
     for hosts in [&[0, 1][..], &[2]] {
         with_cluster(Variant { old: Some((hosts, &old.programs)), ..USUAL }, |cluster| {
             cluster.close_late();

@@ -106,7 +106,7 @@ fn the_log_names_the_resource_behind_a_fencing() {
 fn the_log_has_a_fencing_after_all_nodes_were_off() {
     with_site(|site| {
         fence_after_a_failed_stop(site);
-        // The managers store their events with a delay. Release 0.4 has no such files.
+        // The managers store their events with a delay.
         let are_stored = "grep 'started (iscsi2)' service-events.jsonl && grep 'fenced by' \
                           fencing-events.jsonl";
         let wait = format!("for _ in $(seq 100); do {are_stored} && break; sleep 0.2; done");

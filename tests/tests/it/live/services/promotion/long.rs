@@ -1,6 +1,6 @@
 //! Hosts return with old data: after they were off, wiped, or restored from a copy.
 
-use lab::old_release::built;
+use lab::old_release::former;
 
 use super::{Site, with_site};
 
@@ -28,8 +28,7 @@ impl Site<'_> {
         command.lines().next().unwrap_or_default().to_owned()
     }
 
-    /// Boots all hosts, and waits until the first one is the primary. Release 0.4 may promote the
-    /// second one first.
+    /// Boots all hosts, and waits until the first one is the primary.
     fn boot_all(&self) {
         self.rack.on(&[0, 1, 2]);
         self.until(0, "clustat | grep 'service:db .* started' && cluster service move db iscsi1");
@@ -228,8 +227,8 @@ fn a_move_and_a_standby_are_refused_while_the_secondary_still_starts() {
 
 #[test]
 #[ignore = "root"]
-fn the_rule_holds_beside_a_manager_of_release_0_4() {
-    let former = built("0.4.0");
+fn the_rule_holds_beside_a_manager_of_the_last_release() {
+    let former = former();
     with_site(false, |site| {
         let old = former.programs.join("rgmanager").display().to_string();
         site.ok(0, &format!("sed -i 's|^rgmanager|{old}|' {}/also", site.home(0)));

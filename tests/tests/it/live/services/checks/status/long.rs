@@ -47,7 +47,6 @@ fn a_script_that_only_checks_causes_no_fencing_after_its_alarm() {
             &format!("case $1 in start|status) exec test ! -e {track}.down;; esac"),
         );
         site.add(&format!("--script {track}"));
-        // Release 0.4 has no option for the interval.
         let action = r#"<action name="status" depth="*" interval="1"/>"#;
         let edit = format!("sed -i 's,-track\"/>,-track\">{action}</script>,' \"$1\"");
         write_script(&format!("{track}.edit"), &edit);
