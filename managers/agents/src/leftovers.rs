@@ -6,6 +6,8 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use procfs_core::FromRead;
+use procfs_core::process::Stat;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::process::{Pid, PidfdFlags, Signal, kill_process_group, pidfd_open};
 use tokio::task::spawn_blocking;
@@ -35,10 +37,8 @@ pub(crate) fn note(folder: &Path, leader: Pid) -> PidFile {
 /// Start time of a process in clock ticks since boot. `None` if there is no such process or only a
 /// zombie.
 fn began(process: Pid) -> Option<String> {
-    let stat = fs::read_to_string(format!("/proc/{}/stat", process.as_raw_nonzero())).ok()?;
-    // The process name in parentheses may itself contain parentheses.
-    let fields: Vec<&str> = stat.rsplit_once(')')?.1.split_whitespace().collect();
-    (*fields.first()? != "Z").then(|| fields.get(19).map(|field| (*field).to_owned()))?
+    let stat = Stat::from_file(format!("/proc/{}/stat", process.as_raw_nonzero())).ok()?;
+    (stat.state != 'Z').then(|| stat.starttime.to_string())
 }
 
 /// Kills every agent that has a pid file in `folder` and still runs, with its process group, and

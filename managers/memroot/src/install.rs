@@ -47,21 +47,17 @@ const DIRECTORIES: [(&str, u32); 11] = [
 
 /// Whether the tmpfs is mounted at `root`.
 #[must_use]
-pub fn is_mounted(root: &Path) -> bool {
-    let mounts = fs::read_to_string("/proc/self/mountinfo").unwrap_or_default();
-    let at_root = |line: &&str| line.split(' ').nth(4).is_some_and(|path| Path::new(path) == root);
-    // A later mount hides the earlier ones.
-    mounts.lines().rfind(at_root).is_some_and(|line| {
-        line.split_once(" - ")
-            .is_some_and(|(_, kind)| kind.starts_with(&format!("tmpfs {SOURCE} ")))
-    })
+pub(crate) fn is_mounted(root: &Path) -> bool {
+    let mounts = runtime::mounts::mounts().unwrap_or_default();
+    let visible = mounts.iter().rfind(|mount| mount.mount_point == root);
+    visible.is_some_and(|it| it.fs_type == "tmpfs" && it.mount_source.as_deref() == Some(SOURCE))
 }
 
 /// Mounts the tmpfs, or sets the limit of the existing one.
 ///
 /// # Errors
 /// The kernel refuses.
-pub fn mount_at(root: &Path, limit: u64) -> io::Result<()> {
+pub(crate) fn mount_at(root: &Path, limit: u64) -> io::Result<()> {
     let size = format!("size={limit},mode=0755");
     if is_mounted(root) {
         let flags = MsFlags::MS_REMOUNT | MsFlags::MS_NOSUID;
@@ -82,7 +78,7 @@ pub fn mount_at(root: &Path, limit: u64) -> io::Result<()> {
 /// # Errors
 /// The memory or the limit is exhausted, or a file cannot be read. The root still has a complete
 /// copy of each file: the new or the old one.
-pub fn install(root: &Path, contents: &Contents) -> io::Result<()> {
+pub(crate) fn install(root: &Path, contents: &Contents) -> io::Result<()> {
     for (path, mode) in DIRECTORIES {
         let path = root.join(path);
         DirBuilder::new().recursive(true).mode(0o755).create(&path)?;
@@ -124,14 +120,14 @@ pub fn install(root: &Path, contents: &Contents) -> io::Result<()> {
 
 /// Files of the root that the host still has.
 #[must_use]
-pub fn files(root: &Path) -> BTreeSet<PathBuf> {
+pub(crate) fn files(root: &Path) -> BTreeSet<PathBuf> {
     let is_file = |path: &PathBuf| fs::symlink_metadata(path).is_ok_and(|it| it.is_file());
     list(root).into_iter().filter(is_file).collect()
 }
 
 /// Whether all copies in the root equal the files and links of the host.
 #[must_use]
-pub fn is_current(root: &Path) -> bool {
+pub(crate) fn is_current(root: &Path) -> bool {
     let same = |path: &PathBuf| {
         let copied = inside(root, path);
         match fs::read_link(&copied) {

@@ -65,9 +65,9 @@ pub fn observe(list: &Path, program: &OsStr, arguments: &[OsString]) -> io::Resu
     let flags = InitFlags::FAN_CLASS_NOTIF | InitFlags::FAN_CLOEXEC | InitFlags::FAN_NONBLOCK;
     let group = Fanotify::init(flags, EventFFlags::O_RDONLY | EventFFlags::O_CLOEXEC)
         .map_err(|why| io::Error::other(format!("the kernel reports no opened files: {why}")))?;
-    let mounts = fs::read_to_string("/proc/self/mountinfo")?;
+    let mounts = runtime::mounts::mounts()?.into_iter().map(|mount| mount.mount_point);
     let add = MarkFlags::FAN_MARK_ADD | MarkFlags::FAN_MARK_MOUNT;
-    for mount in mounts.lines().filter_map(mount_point).filter(|path| !is_volatile(path)) {
+    for mount in mounts.filter(|path| !is_volatile(path)) {
         let marked = group.mark(add, MaskFlags::FAN_OPEN, rustix::fs::CWD, Some(&mount));
         // Other mounts may be hidden by later ones, or not be accessible.
         if mount == Path::new("/") {
@@ -126,10 +126,6 @@ fn fd_path(file: &std::os::fd::BorrowedFd<'_>) -> String {
     format!("/proc/self/fd/{}", file.as_raw_fd())
 }
 
-/// Mount point in a line of `mountinfo`, where blanks are written as `\040`.
-fn mount_point(line: &str) -> Option<PathBuf> {
-    line.split(' ').nth(4).map(|path| PathBuf::from(path.replace("\\040", " ")))
-}
 
 /// Whether a file belongs to a directory that is not copied.
 #[must_use]

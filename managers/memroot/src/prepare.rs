@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use agents::{Call, Metadata, run};
+use procfs::{Current, Meminfo};
 use client::Connection;
 use confdb::tree::{Handle, Tree};
 use fence::plan::{Agents, Device, Plan};
@@ -271,10 +272,7 @@ fn fits(setup: &Setup, size: u64) -> Result<(), Problem> {
             ),
         ));
     }
-    let memory = fs::read_to_string("/proc/meminfo").unwrap_or_default();
-    let available = memory.lines().find_map(|line| line.strip_prefix("MemAvailable:"));
-    let available = available.and_then(|it| it.trim().trim_end_matches(" kB").parse::<u64>().ok());
-    let available = available.map_or(u64::MAX, |it| it.saturating_mul(1024));
+    let available = Meminfo::current().ok().and_then(|it| it.mem_available).unwrap_or(u64::MAX);
     let new = if install::is_mounted(&setup.root) { 0 } else { size };
     if available < new.saturating_add(RESERVE) {
         return Err(Problem::new(

@@ -276,11 +276,11 @@ fn seal(data: &[u8], counter: u64, time: u64, sector: usize) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(sector);
     bytes.extend(CHECKSUM_MAGIC.to_le_bytes());
     bytes.extend([0; 4]);
-    bytes.extend(crc32(data).to_le_bytes());
+    bytes.extend(crc32fast::hash(data).to_le_bytes());
     bytes.extend(u32::try_from(data.len()).unwrap_or(u32::MAX).to_le_bytes());
     bytes.extend(counter.to_le_bytes());
     bytes.extend(time.to_le_bytes());
-    let crc = crc32(&bytes).to_le_bytes();
+    let crc = crc32fast::hash(&bytes).to_le_bytes();
     bytes[CRC_AT..CRC_AT + 4].copy_from_slice(&crc);
     bytes.extend(data);
     bytes.resize(sector.max(bytes.len()), 0);
@@ -296,20 +296,11 @@ fn unseal(sector: &[u8]) -> Option<(u64, &[u8])> {
     let mut next = || Some(u32::from_le_bytes(take(&mut rest)?));
     let (magic, crc, data_crc, length) = (next()?, next()?, next()?, next()?);
     let data = data.get(..usize::try_from(length).ok()?)?;
-    let is_valid = magic == CHECKSUM_MAGIC && crc == crc32(&zeroed) && data_crc == crc32(data);
+    let is_valid = magic == CHECKSUM_MAGIC && crc == crc32fast::hash(&zeroed) && data_crc == crc32fast::hash(data);
     is_valid.then_some(())?;
     Some((u64::from_le_bytes(take(&mut rest)?), data))
 }
 
-/// CRC-32 as in zlib.
-fn crc32(bytes: &[u8]) -> u32 {
-    const POLYNOMIAL: u32 = 0xEDB8_8320;
-    !bytes.iter().fold(!0_u32, |crc, byte| {
-        (0..8).fold(crc ^ u32::from(*byte), |crc, _| {
-            crc >> 1 ^ if crc & 1 == 1 { POLYNOMIAL } else { 0 }
-        })
-    })
-}
 
 /// Takes the first bytes of `from`.
 fn take<const N: usize>(from: &mut &[u8]) -> Option<[u8; N]> {

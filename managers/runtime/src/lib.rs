@@ -2,9 +2,9 @@
 //! machine ([`replica`]), commands that are sent again until the state reflects them ([`outbox`]),
 //! the control socket for their tools ([`control`]), log files ([`log`]), the current time
 //! ([`now`]), the marker of services that may still be running after a crash ([`service_marker`]),
-//! crashes of the cluster daemon ([`outage`]), paths of this host ([`host_paths`]), the limit of
-//! open files ([`descriptors`]), output of tools ([`terminal`]), and fault injection for the
-//! simulators ([`mod@planted`]).
+//! crashes of the cluster daemon ([`outage`]), paths of this host ([`host_paths`]), its mounts
+//! ([`mounts`]), the limit of open files ([`descriptors`]), output of tools ([`terminal`]), and
+//! fault injection for the simulators ([`mod@planted`]).
 //!
 //! The crate contains no fencing or failover policy.
 
@@ -15,6 +15,7 @@ pub mod event_loop;
 pub mod files;
 pub mod host_paths;
 pub mod log;
+pub mod mounts;
 pub mod now;
 pub mod outage;
 pub mod outbox;

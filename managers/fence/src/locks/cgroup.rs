@@ -8,6 +8,7 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use procfs_core::{FromRead, ProcessCGroups};
 use rustix::process::{Pid, getpid};
 
 /// Mount points of the unified hierarchy: the usual one, and the one beside cgroup v1.
@@ -20,8 +21,8 @@ pub(crate) struct Cgroup(pub(super) PathBuf);
 impl Cgroup {
     /// The group of this process. `None` if the unified hierarchy is not mounted.
     pub(crate) fn own() -> Option<Self> {
-        let groups = fs::read_to_string("/proc/self/cgroup").ok()?;
-        let own = groups.lines().find_map(|line| line.strip_prefix("0::/"))?;
+        let groups = ProcessCGroups::from_file("/proc/self/cgroup").ok()?;
+        let own = groups.0.iter().find(|it| it.hierarchy == 0)?.pathname.strip_prefix('/')?;
         let mount =
             MOUNT_POINTS.iter().map(Path::new).find(|it| it.join("cgroup.controllers").exists())?;
         // In a container, the mount may show another part of the hierarchy.

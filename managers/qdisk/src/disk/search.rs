@@ -7,7 +7,9 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError, mpsc};
 use std::time::{Duration, Instant};
-use std::{fs, io, thread};
+use std::{io, thread};
+
+use procfs_core::{FromRead, PartitionEntry};
 
 use super::{Found, examine, identity};
 
@@ -26,10 +28,8 @@ fn reading() -> MutexGuard<'static, BTreeSet<PathBuf>> {
 
 /// All block devices.
 pub(super) fn devices() -> Vec<PathBuf> {
-    let partitions = fs::read_to_string("/proc/partitions").unwrap_or_default();
-    // The first line is a title.
-    let names = partitions.lines().skip(1).filter_map(|line| line.split_whitespace().nth(3));
-    names.map(|name| Path::new("/dev").join(name.replace('!', "/"))).collect()
+    let partitions = Vec::<PartitionEntry>::from_file("/proc/partitions").unwrap_or_default();
+    partitions.iter().map(|it| Path::new("/dev").join(it.name.replace('!', "/"))).collect()
 }
 
 /// The quorum disks among these devices, in their order.

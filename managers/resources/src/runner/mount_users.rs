@@ -63,3 +63,31 @@ fn uses(process: &Path, directory: &Path) -> bool {
     let inside = |link: PathBuf| fs::read_link(link).is_ok_and(|to| to.starts_with(directory));
     is_process && own.into_iter().chain(links("fd")).chain(links("map_files")).any(inside)
 }
+
+#[cfg(test)]
+mod tests {
+    use std::process::Command;
+
+    use super::*;
+
+    /// The mount point that the second run of the test has to find.
+    const MOUNT: &str = "MOUNT_BELOW";
+
+    /// Runs itself again, in a mount namespace of its own.
+    #[test]
+    #[ignore = "root"]
+    fn a_mount_below_a_path_with_a_blank_is_found() {
+        if let Some(mount) = std::env::var_os(MOUNT).map(PathBuf::from) {
+            let users = describe(mount.parent().unwrap()).unwrap_or_default();
+            return assert!(users.ends_with(&format!("by the mount {}", mount.display())), "{users}");
+        }
+        let dir = tempfile::tempdir().unwrap();
+        let mount = dir.path().join("my data/below");
+        fs::create_dir_all(&mount).unwrap();
+        let script = format!("mount -t tmpfs none \"${MOUNT}\" && exec \"$@\"");
+        let mut again = Command::new("unshare");
+        again.args(["--mount", "sh", "-c", &script, "sh"]).arg(std::env::current_exe().unwrap());
+        let ran = again.args(["--ignored", "path_with_a_blank"]).env(MOUNT, mount).output().unwrap();
+        assert!(String::from_utf8_lossy(&ran.stdout).contains("ok. 1 passed"), "{ran:?}");
+    }
+}

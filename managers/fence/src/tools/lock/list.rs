@@ -1,6 +1,9 @@
 //! `cluster-lock --list`: holders and waiting requests of all nodes.
 
+use std::io::Write;
+
 use jiff::{Timestamp, tz::TimeZone};
+use tabwriter::TabWriter;
 
 use super::{Failure, unavailable};
 use crate::locks::control::{Answer, Asker, ControlRequest, Line, List};
@@ -40,17 +43,12 @@ fn table(list: &List, zone: &TimeZone) -> String {
         ]
         .map(|cell| text::printable(&cell).into_owned())
     };
-    let rows: Vec<[String; 6]> = std::iter::once(head).chain(list.locks.iter().map(row)).collect();
-    let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max();
-    let widths: Vec<usize> = (0..5).map(|column| width(column).unwrap_or(0)).collect();
-    let mut text = String::new();
-    for row in &rows {
-        for (cell, width) in row.iter().zip(widths.iter().copied()) {
-            text.push_str(&format!("{cell:width$}  "));
-        }
-        text.push_str(&row[5]);
-        text.push('\n');
+    let mut columns = TabWriter::new(Vec::new()).minwidth(0);
+    for row in std::iter::once(head).chain(list.locks.iter().map(row)) {
+        writeln!(columns, "{}", row.join("\t")).expect("a vector has room");
     }
+    let columns = columns.into_inner().expect("a vector has room");
+    let mut text = String::from_utf8_lossy(&columns).into_owned();
     for why in &list.obstacles {
         text.push_str(&format!("No lock is granted now: {}\n", text::printable(why)));
     }

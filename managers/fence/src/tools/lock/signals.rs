@@ -1,18 +1,17 @@
 //! Signals that `cluster-lock` passes on to its command.
 
-use std::fs;
 use std::future::poll_fn;
 use std::task::Poll;
 
+use procfs_core::FromRead;
+use procfs_core::process::Status;
 use rustix::process::Signal;
 use tokio::signal::unix::{self, SignalKind};
 
 /// Whether this process ignores a signal.
 pub(super) fn is_ignored(signal: Signal) -> bool {
-    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
-    let ignored = ignored.and_then(|mask| u128::from_str_radix(mask.trim(), 16).ok());
-    ignored.unwrap_or(0) >> (signal.as_raw() - 1) & 1 == 1
+    let status = Status::from_file("/proc/self/status");
+    status.is_ok_and(|status| status.sigign >> (signal.as_raw() - 1) & 1 == 1)
 }
 
 /// Handlers of the signals that are passed on.

@@ -10,6 +10,7 @@ use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
+use procfs_core::{FromRead, ProcessCGroups};
 use rustix::fs::{CWD, Mode, OFlags, mkfifoat, open};
 use rustix::io::Errno;
 use tracing::warn;
@@ -63,8 +64,8 @@ pub(super) fn dismiss(run_dir: &Path) {
 
 /// Moves a process out of `fenced.service`, because systemd ends all processes of a stopped unit.
 fn leave_unit(pid: u32) -> io::Result<()> {
-    let groups = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
-    if !groups.contains("/fenced.service") {
+    let groups = ProcessCGroups::from_file("/proc/self/cgroup");
+    if !groups.into_iter().flatten().any(|group| group.pathname.contains("/fenced.service")) {
         return Ok(());
     }
     let is_mounted = |root: &&Path| root.join("cgroup.controllers").exists();
