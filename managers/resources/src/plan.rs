@@ -118,9 +118,11 @@ pub struct Policy {
 }
 
 /// Reaction to the failure of a service.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub enum Recovery {
     /// Restart on the same node. If that fails, relocate to another node.
+    #[default]
     Restart,
     /// Relocate to another node.
     Relocate,

@@ -194,12 +194,8 @@ impl Runner {
     }
 
     /// Applies a new configuration to a running service, and restarts only the affected resources.
-    pub async fn apply(&self, old: &Service, new: &Service) -> Applied {
-        self.apply_with(old, new, || ()).await
-    }
-
-    /// Like [`Runner::apply`]. Calls `before_starts` when all stops have succeeded.
-    pub async fn apply_with(
+    /// Calls `before_starts` when all stops have succeeded.
+    pub async fn apply(
         &self,
         old: &Service,
         new: &Service,

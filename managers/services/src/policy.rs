@@ -6,6 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+pub use resources::Recovery;
 use serde::{Deserialize, Serialize};
 
 use crate::clones::ClonePolicy;
@@ -83,21 +84,6 @@ pub struct Policy {
     pub apart_from: BTreeSet<String>,
     /// Whether a node is fenced if the service fails to stop there.
     pub fences: bool,
-}
-
-/// Reaction to the failure of a service.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Recovery {
-    /// Restart on the same node. If that fails, relocate to another node.
-    #[default]
-    Restart,
-    /// Relocate to another node.
-    Relocate,
-    /// Stop until an operator enables the service.
-    Disable,
-    /// Restart once on the same node. If that fails, stop until an operator enables the service.
-    RestartDisable,
 }
 
 impl Default for Policy {

@@ -235,7 +235,7 @@ async fn a_new_configuration_restarts_only_changed_resources() {
     assert_eq!(lab.runner.start(&old).await, Outcome::Done);
     lab.log();
     let new = lab.service(&TWO.replace("\"db\"", "\"db\" colour=\"red\"")).await;
-    let applied = lab.runner.apply(&old, &new).await;
+    let applied = lab.runner.apply(&old, &new, || ()).await;
     assert_eq!(applied.outcome, Outcome::Done);
     assert_eq!(applied.delta.to_string(), "ocf:db restarts; ocf:disk, ocf:web stay");
     assert_eq!(lab.log(), ["stop db", "start db"]);

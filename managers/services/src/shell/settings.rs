@@ -13,7 +13,7 @@ use fence::tools::HostPaths;
 use resources::{Folders, Plan, Service, Types};
 
 use crate::clones::ClonePolicy;
-use crate::policy::{ClusterPolicy, Domain, NodePolicy, Policy, Recovery};
+use crate::policy::{ClusterPolicy, Domain, NodePolicy, Policy};
 
 /// Configuration that the cluster applies.
 pub(super) struct Text {
@@ -153,12 +153,7 @@ fn policy(policy: &resources::Policy) -> Policy {
         autostart: policy.autostart,
         exclusive: policy.exclusive,
         domain: policy.domain.clone(),
-        recovery: match policy.recovery {
-            resources::Recovery::Restart => Recovery::Restart,
-            resources::Recovery::Relocate => Recovery::Relocate,
-            resources::Recovery::Disable => Recovery::Disable,
-            resources::Recovery::RestartDisable => Recovery::RestartDisable,
-        },
+        recovery: policy.recovery,
         max_restarts: policy.max_restarts,
         restart_expire: policy.restart_expire.as_secs(),
         depend: policy.depend.clone(),

@@ -54,7 +54,7 @@ async fn follow(seed: u64) {
         } else {
             colours[at] += rng.u8(..2);
             let old = std::mem::replace(&mut current, service(&lab, &mut rng, colours).await);
-            lab.runner.apply(&old, &current).await.outcome
+            lab.runner.apply(&old, &current, || ()).await.outcome
         };
         assert_order(&lab.log(), before, broken);
         if !outcome.is_good() {

@@ -79,7 +79,7 @@ async fn a_part_is_not_given_up_once_a_change_starts_it_removes_it_or_makes_it_c
         lab.mark("web");
         assert!(lab.runner.probe(&old).await.is_up);
         assert_eq!(lab.runner.given_up()["service:s"], ["ocf:cache"]);
-        assert_eq!(lab.runner.apply(&old, &new).await.outcome, Outcome::Done);
+        assert_eq!(lab.runner.apply(&old, &new, || ()).await.outcome, Outcome::Done);
         assert!(lab.runner.given_up().is_empty(), "{content}");
         assert!(lab.runner.probe(&new).await.stopped.is_empty(), "{content}");
     }
@@ -103,7 +103,7 @@ async fn a_change_starts_no_child_of_a_part_that_was_given_up() {
     let (old, new) = (lab.service(NON_CRITICAL).await, lab.service(&changed).await);
     lab.mark("web");
     assert!(lab.runner.probe(&old).await.is_up);
-    let applied = lab.runner.apply(&old, &new).await;
+    let applied = lab.runner.apply(&old, &new, || ()).await;
     assert_eq!(lab.log(), ["stop feed"]);
     assert_eq!(applied.delta.to_string(), "ocf:web stays");
 }
@@ -128,7 +128,7 @@ async fn the_next_job_finishes_the_interrupted_stop_of_a_part() {
         lab.log();
         let outcome = match job {
             "check" => lab.runner.check(&service).await.outcome,
-            "apply" => lab.runner.apply(&service, &service).await.outcome,
+            "apply" => lab.runner.apply(&service, &service, || ()).await.outcome,
             _ => lab.runner.start(&service).await,
         };
         assert!(outcome.is_good(), "{job}");
@@ -157,6 +157,6 @@ async fn a_change_that_interrupts_a_restart_starts_the_parent_first() {
         () = restarts => fs::remove_file(hang).unwrap(),
     }
     lab.log();
-    assert!(lab.runner.apply(&old, &new).await.outcome.is_good());
+    assert!(lab.runner.apply(&old, &new, || ()).await.outcome.is_good());
     assert_eq!(lab.log(), ["stop db", "stop disk", "start disk", "start db"]);
 }

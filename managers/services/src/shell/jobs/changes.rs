@@ -143,7 +143,7 @@ impl Jobs {
                 return Err(words);
             }
             let reach = || reached.send_modify(|all| put_first(all, &new));
-            let applied = runner.apply_with(&old, &new, reach).await;
+            let applied = runner.apply(&old, &new, reach).await;
             drop(alone);
             journal.log_service(&new.name, &applied.delta.to_string());
             runner.hold_triggers(&new, true).await;
