@@ -59,26 +59,39 @@ pub enum NextStep {
     Fence { boot: String, why: String },
 }
 
+/// Invalid input from `dlm_controld`.
+#[derive(Debug, thiserror::Error)]
+pub enum InputError {
+    #[error(
+        "action {0:?} is not supported: remove unfence_all from dlm.conf, fenced restores the \
+         access of this node itself"
+    )]
+    Action(String),
+    #[error("the input has no line {0}")]
+    Missing(&'static str),
+    #[error("{0:?} is not a node id")]
+    Node(String),
+    #[error("{0:?} is not a Unix time")]
+    Time(String),
+}
+
 impl Lost {
     /// Parses the input of a fence agent. Unknown lines are ignored.
     ///
     /// # Errors
     /// A value is missing or invalid, or something else than fencing is requested.
-    pub fn parse(input: &str) -> Result<Self, String> {
+    pub fn parse(input: &str) -> Result<Self, InputError> {
         let value = |name: &str| {
             let values = input.lines().filter_map(|line| line.trim().split_once('='));
             values.filter(|(key, _)| key.trim() == name).map(|(_, value)| value.trim()).next_back()
         };
         if let Some(action) = value("action").filter(|it| !["off", "reboot"].contains(it)) {
-            return Err(format!(
-                "action {action:?} is not supported: remove unfence_all from dlm.conf, fenced \
-                 restores the access of this node itself"
-            ));
+return Err(InputError::Action(action.to_owned()));
         }
-        let node = value("node").ok_or("the input has no line node=ID")?;
-        let node = node.parse().map_err(|_| format!("{node:?} is not a node id"))?;
-        let time = value("fail_time").ok_or("the input has no line fail_time=SECONDS")?;
-        let fail_time = time.parse().map_err(|_| format!("{time:?} is not a Unix time"))?;
+        let node = value("node").ok_or(InputError::Missing("node=ID"))?;
+        let node = node.parse().map_err(|_| InputError::Node(node.to_owned()))?;
+        let time = value("fail_time").ok_or(InputError::Missing("fail_time=SECONDS"))?;
+        let fail_time = time.parse().map_err(|_| InputError::Time(time.to_owned()))?;
         Ok(Self { node, fail_time, boot: None })
     }
 

@@ -7,7 +7,7 @@
 //! | 2 | usage error |
 
 use std::ffi::OsString;
-use std::io::{self, Write};
+use std::io::Write;
 use std::path::PathBuf;
 
 use clap::{Parser, Subcommand};
@@ -72,37 +72,36 @@ pub fn run(arguments: Vec<OsString>, out: &mut impl Write, err: &mut impl Write)
     })
 }
 
-fn execute(options: Options, out: &mut impl Write) -> Result<u8, String> {
-    let text = |why: io::Error| why.to_string();
+fn execute(options: Options, out: &mut impl Write) -> Result<u8, Box<dyn std::error::Error>> {
     let setup = Setup::of_process()?;
     match options.command.unwrap_or(Command::Status) {
         Command::Status => {
             let report = Report::now(&setup);
             let shown = if options.json {
-                let json = serde_json::to_string(&report).map_err(|why| why.to_string())?;
+                let json = serde_json::to_string(&report)?;
                 format!("{json}\n")
             } else {
                 report.text()
             };
-            out.write_all(shown.as_bytes()).map_err(text)?;
+            out.write_all(shown.as_bytes())?;
             Ok(u8::from(!report.problems.is_empty()))
         }
         Command::Enter { program } => {
             let Some((program, arguments)) = program.split_first() else { return Ok(2) };
             let why = enter::exec(&setup, program, arguments);
-            Err(format!("cannot run {} in the root: {why}", program.display()))
+            Err(format!("cannot run {} in the root: {why}", program.display()).into())
         }
         Command::Refresh { programs: true } => {
-            prepare::update(&setup).map(|()| 0).map_err(|problem| problem.what)
+            prepare::update(&setup).map(|()| 0).map_err(|problem| problem.what.into())
         }
         Command::Refresh { programs: false } => {
             let report = service::refresh(&setup, Depth::Devices)?;
             Ok(u8::from(!report.problems.is_empty()))
         }
-        Command::Serve => service::serve(&setup).map(|()| 0),
+        Command::Serve => Ok(service::serve(&setup).map(|()| 0)?),
         Command::Observe { list, program } => {
             let Some((program, arguments)) = program.split_first() else { return Ok(2) };
-            observe::observe(&list, program, arguments).map_err(text)
+            Ok(observe::observe(&list, program, arguments)?)
         }
     }
 }

@@ -59,12 +59,16 @@ pub struct Setup {
     pub paths: HostPaths,
 }
 
+#[derive(Debug, thiserror::Error)]
+#[error("CLUSTER_MEMORY_ROOT_SIZE is not a number of megabytes")]
+pub struct InvalidSize;
+
 impl Setup {
     /// Reads the variables that `/etc/default/cman` documents. Empty variables are ignored.
     ///
     /// # Errors
     /// The size is not a number of MiB.
-    pub fn of_process() -> Result<Self, String> {
+    pub fn of_process() -> Result<Self, InvalidSize> {
         let text = |name| std::env::var(name).ok().filter(|it| !it.trim().is_empty());
         let size = text("CLUSTER_MEMORY_ROOT_SIZE");
         let size = size.as_deref().map_or(Some(DEFAULT_LIMIT), |it| {
@@ -76,7 +80,7 @@ impl Setup {
         let read = FILE_VARIABLES.into_iter().filter_map(text).map(PathBuf::from);
         Ok(Self {
             root: PathBuf::from(ROOT),
-            limit: limit.ok_or("CLUSTER_MEMORY_ROOT_SIZE is not a number of megabytes")?,
+            limit: limit.ok_or(InvalidSize)?,
             more: more.split_whitespace().map(PathBuf::from).chain(read).collect(),
             conf: conf.map_or_else(|| PathBuf::from("/etc/cluster/cluster.conf"), PathBuf::from),
             paths: HostPaths::of_process(),

@@ -4,7 +4,7 @@
 use std::ffi::CStr;
 use std::io;
 use std::mem::MaybeUninit;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
@@ -23,14 +23,27 @@ const INTERVAL: Duration = Duration::from_secs(3600);
 /// well, and some accept only one connection.
 const SETTLED: Duration = Duration::from_secs(10);
 
+/// Why the root cannot be kept up to date.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ServiceError {
+    #[error(transparent)]
+    Runtime(io::Error),
+    #[error("{}", .0.what)]
+    Preparation(Problem),
+    #[error("{}: {why}", run_dir.display())]
+    Report { run_dir: PathBuf, why: io::Error },
+    #[error("cannot watch files: {0}")]
+    Watch(io::Error),
+}
+
 /// Prepares the root, and stores the result for `cluster check`.
 ///
 /// # Errors
 /// No daemon can run in the root.
-pub fn refresh(setup: &Setup, depth: Depth) -> Result<Report, String> {
-    let failed = |why: io::Error| format!("{}: {why}", setup.paths.run_dir.display());
+pub(crate) fn refresh(setup: &Setup, depth: Depth) -> Result<Report, ServiceError> {
+    let failed = |why| ServiceError::Report { run_dir: setup.paths.run_dir.clone(), why };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let runtime = runtime.map_err(|why| why.to_string())?;
+    let runtime = runtime.map_err(ServiceError::Runtime)?;
     let prepared = runtime.block_on(prepare(setup, depth));
     let report = prepared.as_ref().map_or_else(
         // The root still has the files of the last success.
@@ -41,21 +54,21 @@ pub fn refresh(setup: &Setup, depth: Depth) -> Result<Report, String> {
     for Problem { what, remedy } in &report.problems {
         eprintln!("<4>{what}: {remedy}");
     }
-    prepared.map_err(|problem| problem.what)
+    prepared.map_err(ServiceError::Preparation)
 }
 
 /// Serves until the process is killed.
 ///
 /// # Errors
 /// The first preparation has failed, or changes of the configuration cannot be watched.
-pub fn serve(setup: &Setup) -> Result<(), String> {
+pub(crate) fn serve(setup: &Setup) -> Result<(), ServiceError> {
     let report = refresh(setup, Depth::Agents)?;
     let size = megabytes(report.size);
     let status = format!("{size} MB, for version {} of the configuration", report.version);
     // Fails without a service manager, which is harmless.
     let _ = sd_notify::notify(&[NotifyState::Ready, NotifyState::Status(&status)]);
     println!("the root in memory is ready: {status}");
-    let changes = Changes::new(setup).map_err(|why| format!("cannot watch files: {why}"))?;
+    let changes = Changes::new(setup).map_err(ServiceError::Watch)?;
     let pending = PendingRefresh::new(&setup.paths.run_dir);
     // Left by a process that was killed.
     pending.end();
@@ -67,7 +80,7 @@ pub fn serve(setup: &Setup) -> Result<(), String> {
             let status = format!("{size} MB, for version {} of the configuration", report.version);
             let _ = sd_notify::notify(&[NotifyState::Status(&status)]);
         }
-        changes.wait(&pending).map_err(|why| format!("cannot watch files: {why}"))?;
+        changes.wait(&pending).map_err(ServiceError::Watch)?;
     }
 }
 

@@ -53,27 +53,47 @@ pub enum CheckResult {
     Unknown(String),
 }
 
+/// An attribute of a check that is missing, or has this invalid value.
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+pub enum InvalidCheck {
+    #[error("its {0} is not given in cluster.conf")]
+    Missing(&'static str),
+    #[error("{name} {text:?} is not a time from {min:?} to 1d")]
+    Time { name: &'static str, text: String, min: Duration },
+    #[error("failures {0:?} is not a number above 0")]
+    Failures(String),
+    /// The value is left out, because it may contain a password.
+    #[error("its url is not of the form http://HOST/PATH")]
+    Url,
+    #[error("status {0:?} is not a list like 200,300-399")]
+    Status(String),
+    #[error("address {0:?} is not HOST:PORT")]
+    Endpoint(String),
+    #[error("address {0:?} is not an IP address")]
+    Address(String),
+}
+
 /// The health checks of a service, each with its `type:name`. An invalid one is its error.
 #[must_use]
-pub fn checks_of(service: &Service) -> Vec<(String, Result<Check, String>)> {
+pub fn checks_of(service: &Service) -> Vec<(String, Result<Check, InvalidCheck>)> {
     let all = service.root.all().into_iter();
     all.filter_map(|it| Some((it.id(), Check::of(it)?))).collect()
 }
 
 impl Check {
     /// Parses a resource; `None` if it is no check.
-    pub(crate) fn of(resource: &Resource) -> Option<Result<Self, String>> {
+    pub(crate) fn of(resource: &Resource) -> Option<Result<Self, InvalidCheck>> {
         // A custom agent with the same name takes precedence.
         let is_check = confdb::resources::checks::is_check(&resource.kind)
             && resource.means == ResourceBackend::Nothing;
         is_check.then(|| Self::parse(&resource.kind, &resource.attributes))
     }
 
-    fn parse(kind: &str, given: &Attributes) -> Result<Self, String> {
-        let time = |name: &str, min: Duration| {
+    fn parse(kind: &str, given: &Attributes) -> Result<Self, InvalidCheck> {
+        let time = |name: &'static str, min: Duration| {
             let text = given.get(name).unwrap_or("0");
             let time = span(text).filter(|it| (min..=MAX_TIME).contains(it));
-            time.ok_or_else(|| format!("{name} {text:?} is not a time from {min:?} to 1d"))
+            time.ok_or_else(|| InvalidCheck::Time { name, text: text.to_owned(), min })
         };
         let text = given.get("failures").unwrap_or_default();
         let failures = text.parse().ok().filter(|count| *count > 0);
@@ -81,7 +101,7 @@ impl Check {
             target: Target::parse(kind, given)?,
             interval: time("interval", MIN_TIME)?,
             timeout: time("timeout", MIN_TIME)?,
-            failures: failures.ok_or(format!("failures {text:?} is not a number above 0"))?,
+            failures: failures.ok_or_else(|| InvalidCheck::Failures(text.to_owned()))?,
             grace: time("grace", Duration::ZERO)?,
         })
     }
@@ -141,9 +161,9 @@ impl Counter {
 }
 
 impl Target {
-    fn parse(kind: &str, given: &Attributes) -> Result<Self, String> {
-        let required = |name: &str| {
-            given.get(name).ok_or_else(|| format!("its {name} is not given in cluster.conf"))
+    fn parse(kind: &str, given: &Attributes) -> Result<Self, InvalidCheck> {
+        let required = |name: &'static str| {
+            given.get(name).ok_or(InvalidCheck::Missing(name))
         };
         let text = given.get("text").unwrap_or_default().to_owned();
         match kind {
@@ -153,11 +173,11 @@ impl Target {
                 let is_odd = |letter: char| letter.is_whitespace() || letter.is_control();
                 if rest.is_none_or(|it| it.is_empty() || it.starts_with('/') || it.contains(is_odd))
                 {
-                    return Err("its url is not of the form http://HOST/PATH".to_owned());
+                    return Err(InvalidCheck::Url);
                 }
                 let statuses = list.split(',').map(status_range).collect::<Option<_>>();
                 let statuses =
-                    statuses.ok_or(format!("status {list:?} is not a list like 200,300-399"))?;
+                    statuses.ok_or_else(|| InvalidCheck::Status(list.to_owned()))?;
                 Ok(Self::Http { url: url.to_owned(), statuses, text })
             }
             "check_tcp" => {
@@ -165,13 +185,13 @@ impl Target {
                 let is_port = |port: &str| port.parse::<u16>().is_ok_and(|port| port > 0);
                 let parts = address.rsplit_once(':');
                 if !parts.is_some_and(|(host, port)| !host.is_empty() && is_port(port)) {
-                    return Err(format!("address {address:?} is not HOST:PORT"));
+                    return Err(InvalidCheck::Endpoint(address.to_owned()));
                 }
                 Ok(Self::Tcp { address: address.to_owned(), text })
             }
             "check_gateway" => {
                 let address = required("address")?;
-                let invalid = |_| format!("address {address:?} is not an IP address");
+                let invalid = |_| InvalidCheck::Address(address.to_owned());
                 address.parse().map(Self::Gateway).map_err(invalid)
             }
             _ => Ok(Self::Command(required("command")?.to_owned())),

@@ -29,7 +29,7 @@ pub mod runner;
 pub mod schedule;
 pub mod types;
 
-pub use self::check::{Check, CheckResult, checks_of};
+pub use self::check::{Check, CheckResult, InvalidCheck, checks_of};
 pub use self::runner::shared::{Primary, Shared, Vetoes};
 pub use plan::{Domain, Plan, Policy, Recovery, Resource, Role, Service, Warning};
 pub use runner::{Applied, Checked, Failure, Found, Outcome, Runner};

@@ -124,7 +124,7 @@ impl World {
         let service = watchdogs.services.get_mut(&by).ok_or("fenced does not run")?;
         watchdogs.requests += 1;
         let table = &watchdogs.table.managers[&by].copy;
-        service.judge.request(watchdogs.requests, &format!("node{victim}"), &boot, table)?;
+        service.judge.request(watchdogs.requests, &format!("node{victim}"), &boot, table).map_err(|why| why.to_string())?;
         Ok(watchdogs.requests)
     }
 

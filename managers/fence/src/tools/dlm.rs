@@ -60,7 +60,7 @@ pub async fn run(arguments: Vec<OsString>, paths: &HostPaths) -> u8 {
     // `dlm_controld` discards standard error.
     let _ = log::start("fence", Some(LogFile { path, daemon: NAME }));
     let lost = match request(arguments) {
-        Ok(Some(input)) => Lost::parse(&input),
+        Ok(Some(input)) => Lost::parse(&input).map_err(|why| why.to_string()),
         Ok(None) => return 0,
         Err(why) => Err(why.to_string()),
     };

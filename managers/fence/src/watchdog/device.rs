@@ -33,6 +33,37 @@ const BUSY_INTERVAL: Duration = Duration::from_millis(20);
 /// Device number of `/dev/watchdog`, which is another name of `/dev/watchdog0`.
 const LEGACY_DEVICE: (u32, u32) = (10, 130);
 
+/// Why the watchdog at this path cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub enum DeviceError {
+    #[error("{path}: {1}", path = .0.display())]
+    Io(PathBuf, io::Error),
+    #[error(
+        "another program uses {}; if it is systemd, remove RuntimeWatchdogSec from \
+         /etc/systemd/system.conf",
+        .0.display()
+    )]
+    Busy(PathBuf),
+    #[error("{path} is no watchdog: {1}", path = .0.display())]
+    NoWatchdog(PathBuf, Errno),
+    #[error(
+        "the driver of {} stops it when fenced is killed (no magic close); load the driver with \
+         nowayout=1, or use another watchdog",
+        .0.display()
+    )]
+    NoMagicClose(PathBuf),
+    #[error(
+        "{} would not reset this host, because the action of ipmi_watchdog is \"{action}\"; load \
+         the driver with action=reset",
+        path.display()
+    )]
+    HarmlessAction { path: PathBuf, action: String },
+    #[error("the timeout of {} cannot be set to {seconds} s: {why}", path.display())]
+    Timeout { path: PathBuf, seconds: u32, why: Errno },
+    #[error("cannot keep {path} open: {1}", path = .0.display())]
+    NoHolder(PathBuf, io::Error),
+}
+
 /// An open watchdog. Unless it was stopped, it keeps running when this value is dropped.
 #[derive(Debug)]
 pub struct Device {
@@ -49,9 +80,9 @@ impl Device {
     ///
     /// # Errors
     /// There is no such device, it is no watchdog, or another program uses it.
-    pub async fn open(path: &Path, run_dir: &Path) -> Result<Self, String> {
+    pub async fn open(path: &Path, run_dir: &Path) -> Result<Self, DeviceError> {
         holder::dismiss(run_dir);
-        let (name, began) = (path.display(), Instant::now());
+        let began = Instant::now();
         let flags = OFlags::WRONLY | OFlags::NONBLOCK | OFlags::NOCTTY | OFlags::CLOEXEC;
         let file = loop {
             match open(path, flags, Mode::empty()) {
@@ -59,17 +90,12 @@ impl Device {
                 Err(Errno::BUSY) if began.elapsed() < BUSY_TIMEOUT => {
                     tokio::time::sleep(BUSY_INTERVAL).await;
                 }
-                Err(Errno::BUSY) => {
-                    return Err(format!(
-                        "another program uses {name}; if it is systemd, remove RuntimeWatchdogSec \
-                         from /etc/systemd/system.conf"
-                    ));
-                }
-                Err(why) => return Err(format!("{name}: {why}")),
+Err(Errno::BUSY) => return Err(DeviceError::Busy(path.to_owned())),
+                Err(why) => return Err(DeviceError::Io(path.to_owned(), why.into())),
             }
         };
         let (has_magic_close, identity) =
-            ioctl::support(&file).map_err(|why| format!("{name} is no watchdog: {why}"))?;
+            ioctl::support(&file).map_err(|why| DeviceError::NoWatchdog(path.to_owned(), why))?;
         let ipmi = Ipmi::of(&identity, Path::new(ipmi::PARAMETERS));
         Ok(Self { file, path: path.to_owned(), has_magic_close, ipmi, holder: None })
     }
@@ -79,28 +105,25 @@ impl Device {
     ///
     /// # Errors
     /// The driver is unsuitable, or refuses the timeout. The watchdog is still running.
-    pub fn arm(&mut self, timeout: Duration, run_dir: &Path) -> Result<Duration, String> {
-        let name = self.path.display();
+    pub fn arm(&mut self, timeout: Duration, run_dir: &Path) -> Result<Duration, DeviceError> {
         if !self.has_magic_close && self.ipmi.is_none() && !self.is_nowayout() {
-            return Err(format!(
-                "the driver of {name} stops it when fenced is killed (no magic close); load the \
-                 driver with nowayout=1, or use another watchdog"
-            ));
+return Err(DeviceError::NoMagicClose(self.path.clone()));
         }
         let mut wanted = u32::try_from(timeout.as_secs()).unwrap_or(u32::MAX);
         if let Some(ipmi) = &self.ipmi {
-            ipmi.check().map_err(|why| format!("{name} {why}"))?;
+            if let Some(action) = ipmi.harmless_action() {
+return Err(DeviceError::HarmlessAction { path: self.path.clone(), action });
+}
             wanted = wanted.min(ipmi::MAX_TIMEOUT);
         }
         let seconds = ioctl::set_timeout(&self.file, wanted)
             .and_then(|seconds| if seconds == 0 { Err(Errno::RANGE) } else { Ok(seconds) })
-            .map_err(|why| format!("the timeout of {name} cannot be set to {wanted} s: {why}"))?;
+            .map_err(|why| DeviceError::Timeout { path: self.path.clone(), seconds: wanted, why })?;
         // The kernel may still remember the letter `V` of the previous user.
-        self.feed().map_err(|why| format!("{}: {why}", self.path.display()))?;
-        let name = self.path.display();
+        self.feed().map_err(|why| DeviceError::Io(self.path.clone(), why))?;
         if self.holder.is_none() {
             let started = Holder::start(&self.file, run_dir);
-            self.holder = Some(started.map_err(|why| format!("cannot keep {name} open: {why}"))?);
+            self.holder = Some(started.map_err(|why| DeviceError::NoHolder(self.path.clone(), why))?);
         }
         Ok(Duration::from_secs(seconds.into()))
     }

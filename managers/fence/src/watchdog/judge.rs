@@ -38,15 +38,36 @@ struct Request {
 
 /// Next step for a request.
 enum Step {
-    Done(Result<String, String>),
+    Done(Result<String, NoProof>),
     Wait(Duration),
     /// Ask the node to let its watchdog expire.
     Reset,
     Query,
 }
 
+/// Why the watchdog of the node with this name proves nothing.
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+pub enum NoProof {
+    #[error("{0} has not reported a running watchdog since the cluster was started")]
+    Unreported(String),
+    #[error("{0} has reported its watchdog in another boot")]
+    OtherBoot(String),
+    #[error("the watchdog of {0} is not known any more")]
+    Forgotten(String),
+    #[error("the watchdog of {0} is not running")]
+    NotRunning(String),
+    #[error("the watchdog of {name} is not running: {trouble}")]
+    Trouble { name: String, trouble: String },
+    #[error("{0} has announced no limit for its reset")]
+    NoLimit(String),
+    #[error("{0} has returned")]
+    Returned(String),
+    #[error("the watchdog of {0} has not reset it")]
+    NotReset(String),
+}
+
 /// The result of a request with this id: how the node was stopped, or why that is not proven.
-pub type Reply = (u64, Result<String, String>);
+pub type Reply = (u64, Result<String, NoProof>);
 
 impl Judge {
     /// Creates the judge of node `me`. `query` must be higher than that of any earlier daemon.
@@ -75,11 +96,11 @@ impl Judge {
         name: &str,
         boot: &str,
         table: &Table,
-    ) -> Result<(), String> {
+    ) -> Result<(), NoProof> {
         let (node, first) = find(name, table)?;
         if first.boot != boot && !boot.is_empty() && !planted!(AnyBootOfWatchdog) {
             // The node may run without a watchdog since it has rebooted.
-            return Err(format!("{name} has reported its watchdog in another boot"));
+            return Err(NoProof::OtherBoot(name.to_owned()));
         }
         let first = first.clone();
         self.requests.push(Request { id, node, first, query: None, resend_at: Duration::ZERO });
@@ -144,10 +165,7 @@ impl Judge {
     fn next_step(&self, now: Duration, request: &Request, table: &Table) -> Step {
         let Request { node: id, first, query, .. } = request;
         let Some((node, since)) = self.states.get(id) else {
-            return Step::Done(Err(format!(
-                "the watchdog of {} is not known any more",
-                first.name
-            )));
+            return Step::Done(Err(NoProof::Forgotten(first.name.clone())));
         };
         let name = &node.name;
         if node.boot != first.boot {
@@ -158,7 +176,7 @@ impl Judge {
         }
         if node.present && !node.condemned {
             // A lost node that has returned must not be reset for its absence.
-            let returned = format!("{name} has returned");
+            let returned = NoProof::Returned(name.clone());
             return if first.present { Step::Reset } else { Step::Done(Err(returned)) };
         }
         let limit = if planted!(LimitIsTimeout) {
@@ -174,7 +192,7 @@ impl Judge {
             return Step::Query;
         }
         if node.present {
-            return Step::Done(Err(format!("the watchdog of {name} has not reset it")));
+            return Step::Done(Err(NoProof::NotReset(name.clone())));
         }
         // A node without quorum cannot report that it has stopped its watchdog.
         Step::Done(Ok(format!("{name} was reset by its watchdog, or stopped with nothing running")))
@@ -185,22 +203,20 @@ impl Judge {
 ///
 /// # Errors
 /// The reason why it is not.
-pub fn find<'t>(name: &str, table: &'t Table) -> Result<(u32, &'t Node), String> {
+pub fn find<'t>(name: &str, table: &'t Table) -> Result<(u32, &'t Node), NoProof> {
     let named = |(_, node): &(&u32, &Node)| node.name.eq_ignore_ascii_case(name);
     let Some((id, node)) = table.nodes().iter().find(named) else {
-        return Err(format!(
-            "{name} has not reported a running watchdog since the cluster was started"
-        ));
+        return Err(NoProof::Unreported(name.to_owned()));
     };
     running(node).map(|()| (*id, node))
 }
 
-fn running(node: &Node) -> Result<(), String> {
+fn running(node: &Node) -> Result<(), NoProof> {
     let Node { name, timeout, trouble, .. } = node;
     match (timeout, trouble.as_str()) {
-        (0, "") => Err(format!("the watchdog of {name} is not running")),
-        (0, trouble) => Err(format!("the watchdog of {name} is not running: {trouble}")),
-        _ if !is_marked(*timeout) => Err(format!("{name} has announced no limit for its reset")),
+        (0, "") => Err(NoProof::NotRunning(name.clone())),
+        (0, _) => Err(NoProof::Trouble { name: name.clone(), trouble: trouble.clone() }),
+        _ if !is_marked(*timeout) => Err(NoProof::NoLimit(name.clone())),
         (..) => Ok(()),
     }
 }
@@ -216,11 +232,20 @@ mod tests {
     fn a_watchdog_of_another_boot_proves_nothing() {
         let mut table = Table::default();
         let (name, boot) = ("node2".to_owned(), "first".to_owned());
-        table.on_command(2, Command::Renew { name, boot, timeout: 10_000, number: 1 });
+        table.on_command(2, Command::Renew { name, boot, timeout: 10_001, number: 1 });
         let accepts = |boot| Judge::new(1, 0).request(0, "node2", boot, &table).is_ok();
         assert!(accepts("first") && !accepts("second"));
         plant(Some("AnyBootOfWatchdog"));
         assert!(accepts("second"));
         plant(None);
+    }
+
+    #[test]
+    fn an_unmarked_time_proves_nothing() {
+        let mut table = Table::default();
+        let (name, boot) = ("node2".to_owned(), "first".to_owned());
+        table.on_command(2, Command::Renew { name, boot, timeout: 10_000, number: 1 });
+        let refusal = Judge::new(1, 0).request(0, "node2", "first", &table);
+        assert_eq!(refusal, Err(NoProof::NoLimit("node2".to_owned())));
     }
 }

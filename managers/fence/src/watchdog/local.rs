@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tracing::{info, warn};
 
-use super::device::Device;
+use super::device::{Device, DeviceError};
 use super::feeder::Feeder;
 use super::table::{Command, Table};
 use super::{DeviceSettings, Settings, guest, unannounced};
@@ -72,8 +72,8 @@ impl Local {
         if let Some(wanted) = self.wanted.clone().filter(|_| is_due)
             && let Err(why) = self.start(wanted).await
         {
-            warn!(error = why, "the watchdog is not running: {why}");
-            self.feeder.set_watchdog(None, why);
+            warn!(error = %why, "the watchdog is not running: {why}");
+            self.feeder.set_watchdog(None, why.to_string());
             self.retry_at = now + RETRY_INTERVAL;
         }
     }
@@ -120,7 +120,7 @@ impl Local {
         }
     }
 
-    async fn start(&mut self, wanted: DeviceSettings) -> Result<(), String> {
+    async fn start(&mut self, wanted: DeviceSettings) -> Result<(), DeviceError> {
         let mut device = match self.unused.iter().position(|it| it.path() == wanted.path) {
             Some(index) => self.unused.swap_remove(index),
             None => Device::open(&wanted.path, &self.run_dir).await?,

@@ -257,7 +257,7 @@ impl Service {
             commands.into_iter().chain(renewal).for_each(|command| replica.send(command));
         }
         for (id, result) in replies {
-            let answer = result.map_or_else(Answer::Refused, Answer::Done);
+            let answer = result.map_or_else(|why| Answer::Refused(why.to_string()), Answer::Done);
             // The client may have closed the connection.
             self.clients
                 .remove(&id)
@@ -321,8 +321,9 @@ impl Service {
                 let timeout = timers.device_timeout(node.timeout).as_millis();
                 format!("resets {} after {timeout} ms", node.name)
             };
+            let found = found.map(text).map_err(|why| why.to_string());
             // The client may have closed the connection.
-            let _ = answer.send(found.map_or_else(Answer::Refused, |it| Answer::Done(text(it))));
+            let _ = answer.send(found.map_or_else(Answer::Refused, Answer::Done));
         }
     }
 
@@ -353,7 +354,7 @@ impl Service {
                         self.clients.insert(self.requests, answer);
                         return;
                     }
-                    Err(why) => Err(why),
+                    Err(why) => Err(why.to_string()),
                 }
             }
         };

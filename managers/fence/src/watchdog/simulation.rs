@@ -208,7 +208,7 @@ impl World {
                 let requested = self.judge.request(0, "node3", "boot", &seen);
                 // A `fenced` that starts again reports that its watchdog is not running.
                 if let Err(why) = requested {
-                    return self.plan.restarted.is_none().then_some(why);
+                    return self.plan.restarted.is_none().then(|| why.to_string());
                 }
             }
             let (commands, replies) = self.judge.step(now, true, &seen);

@@ -4,7 +4,7 @@ use tokio::net::TcpListener;
 use super::*;
 use crate::{Plan, Types};
 
-fn parse(element: &str) -> Result<Check, String> {
+fn parse(element: &str) -> Result<Check, InvalidCheck> {
     let element = element.replacen(' ', " name=\"c\" ", 1);
     let text = format!("<cluster><rm><service name=\"s\"><{element}/></service></rm></cluster>");
     let tree = confdb::load::xml::load("cluster.conf", text.as_bytes()).tree;
@@ -55,7 +55,7 @@ fn invalid_checks_name_the_attribute() {
         ("check_command command=\"true\" timeout=\"2d\"", "timeout \"2d\" is not a time"),
         ("check_command command=\"true\" failures=\"0\"", "failures \"0\" is not a number"),
     ] {
-        let found = parse(element).expect_err(element);
+        let found = parse(element).expect_err(element).to_string();
         assert!(found.starts_with(error), "{element}: {found}");
     }
 }

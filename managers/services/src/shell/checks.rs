@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use resources::{Check, CheckResult, Service, checks_of};
+use resources::{Check, CheckResult, InvalidCheck, Service, checks_of};
 use runtime::now::Now;
 use runtime::outbox::Outbox;
 use tokio::sync::{Notify, watch};
@@ -42,7 +42,7 @@ struct Checked {
 #[derive(Clone, PartialEq, Eq)]
 struct Definition {
     id: String,
-    check: Result<Check, String>,
+    check: Result<Check, InvalidCheck>,
     /// Generation of the running service to which this check was added. A typing error must not
     /// interrupt that service, so the check has to pass once before it can fail.
     added_in: Option<u64>,
@@ -108,7 +108,7 @@ async fn run(it: Definition, generation: u64, to: watch::Sender<Finding>, change
     };
     match &it.check {
         Ok(check) => check.watch(report).await,
-        Err(why) => report(Some(CheckResult::Unknown(why.clone()))),
+        Err(why) => report(Some(CheckResult::Unknown(why.to_string()))),
     }
 }
 

@@ -26,16 +26,10 @@ impl Ipmi {
         ["Y", "1"].contains(&self.parameter("nowayout").as_str())
     }
 
-    /// Fails unless the BMC stops the host at the timeout.
-    pub(super) fn check(&self) -> Result<(), String> {
+    /// The action of the BMC at the timeout, unless it stops the host.
+    pub(super) fn harmless_action(&self) -> Option<String> {
         let action = self.parameter("action");
-        if ["reset", "power_cycle", "power_off"].contains(&action.as_str()) {
-            return Ok(());
-        }
-        Err(format!(
-            "would not reset this host, because the action of ipmi_watchdog is \"{action}\"; load \
-             the driver with action=reset"
-        ))
+        (!["reset", "power_cycle", "power_off"].contains(&action.as_str())).then_some(action)
     }
 
     fn parameter(&self, name: &str) -> String {
@@ -60,7 +54,7 @@ mod tests {
             let ipmi = Ipmi::of(identity.as_bytes(), dir.path());
             let mut device = Device { file, path, has_magic_close: false, ipmi, holder: None };
             let why = device.arm(Duration::from_secs(5), dir.path()).unwrap_err();
-            assert!(why.contains(reason), "{identity}: {why}");
+            assert!(why.to_string().contains(reason), "{identity}: {why}");
         }
     }
 
@@ -69,7 +63,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         assert!(Ipmi::of(b"iTCO_wdt", dir.path()).is_none());
         let ipmi = Ipmi::of(b"IPMI", dir.path()).unwrap();
-        assert!(ipmi.check().is_err(), "the action is unknown");
+        assert!(ipmi.harmless_action().is_some(), "the action is unknown");
         for (action, nowayout, expected) in [
             ("reset", "N", (true, false)),
             ("power_cycle", "Y", (true, true)),
@@ -77,7 +71,11 @@ mod tests {
         ] {
             fs::write(dir.path().join("action"), format!("{action}\n")).unwrap();
             fs::write(dir.path().join("nowayout"), format!("{nowayout}\n")).unwrap();
-            assert_eq!((ipmi.check().is_ok(), ipmi.is_nowayout()), expected, "{action}");
+            assert_eq!(
+                (ipmi.harmless_action().is_none(), ipmi.is_nowayout()),
+                expected,
+                "{action}"
+            );
         }
     }
 }
