@@ -86,7 +86,7 @@ impl Lost {
             values.filter(|(key, _)| key.trim() == name).map(|(_, value)| value.trim()).next_back()
         };
         if let Some(action) = value("action").filter(|it| !["off", "reboot"].contains(it)) {
-return Err(InputError::Action(action.to_owned()));
+            return Err(InputError::Action(action.to_owned()));
         }
         let node = value("node").ok_or(InputError::Missing("node=ID"))?;
         let node = node.parse().map_err(|_| InputError::Node(node.to_owned()))?;

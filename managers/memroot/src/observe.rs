@@ -21,11 +21,11 @@ use rustix::process::{Pid, PidfdFlags, pidfd_open};
 use crate::OWN_PROGRAM;
 
 /// Subcommand under which this program observes another one.
-pub const SUBCOMMAND: &str = "observe";
+pub(crate) const SUBCOMMAND: &str = "observe";
 
 /// Directories whose files are never copied. The first ones are mounted inside of the root, and the
 /// others have temporary data.
-pub const VOLATILE: [&str; 9] = [
+pub(crate) const VOLATILE: [&str; 9] = [
     "/proc",
     "/sys",
     "/dev",
@@ -41,7 +41,10 @@ pub const VOLATILE: [&str; 9] = [
 ///
 /// # Errors
 /// The kernel does not report them.
-pub async fn observed(call: &Call, list: &Path) -> (Outcome, Result<BTreeSet<PathBuf>, String>) {
+pub(crate) async fn observed(
+    call: &Call,
+    list: &Path,
+) -> (Outcome, Result<BTreeSet<PathBuf>, String>) {
     let mut arguments = vec![SUBCOMMAND.into(), list.into(), call.program.clone().into_os_string()];
     arguments.extend(call.arguments.iter().cloned());
     let outcome = run(&Call { program: OWN_PROGRAM.into(), arguments, ..call.clone() }).await;
@@ -60,7 +63,7 @@ pub async fn observed(call: &Call, list: &Path) -> (Outcome, Result<BTreeSet<Pat
 ///
 /// # Errors
 /// The kernel does not report opened files here, or the program cannot be started.
-pub fn observe(list: &Path, program: &OsStr, arguments: &[OsString]) -> io::Result<u8> {
+pub(crate) fn observe(list: &Path, program: &OsStr, arguments: &[OsString]) -> io::Result<u8> {
     unshare(CloneFlags::CLONE_NEWNS)?;
     let flags = InitFlags::FAN_CLASS_NOTIF | InitFlags::FAN_CLOEXEC | InitFlags::FAN_NONBLOCK;
     let group = Fanotify::init(flags, EventFFlags::O_RDONLY | EventFFlags::O_CLOEXEC)
@@ -126,9 +129,8 @@ fn fd_path(file: &std::os::fd::BorrowedFd<'_>) -> String {
     format!("/proc/self/fd/{}", file.as_raw_fd())
 }
 
-
 /// Whether a file belongs to a directory that is not copied.
 #[must_use]
-pub fn is_volatile(path: &Path) -> bool {
+pub(crate) fn is_volatile(path: &Path) -> bool {
     VOLATILE.iter().any(|directory| path.starts_with(directory))
 }

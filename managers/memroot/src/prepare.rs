@@ -8,12 +8,12 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use agents::{Call, Metadata, run};
-use procfs::{Current, Meminfo};
 use client::Connection;
 use confdb::tree::{Handle, Tree};
 use fence::plan::{Agents, Device, Plan};
 use fence::shell::agent_metadata;
 use fence::shell::control::{Answer, Asker, ControlRequest};
+use procfs_core::{FromRead, Meminfo};
 use runtime::now::unix_time;
 use rustix::fs::{FlockOperation, flock};
 
@@ -42,7 +42,7 @@ const LOCK: &str = "memory-root.lock";
 
 /// How thoroughly the agents are tested.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Depth {
+pub(crate) enum Depth {
     /// Agents run without their devices, so that a device that is off delays nothing.
     Agents,
     /// Agents query the state of a device.
@@ -63,7 +63,7 @@ struct Agent {
 ///
 /// # Errors
 /// The tmpfs cannot be mounted, or the memory is too small.
-pub async fn prepare(setup: &Setup, depth: Depth) -> Result<Report, Problem> {
+pub(crate) async fn prepare(setup: &Setup, depth: Depth) -> Result<Report, Problem> {
     let text = configuration(setup);
     let tree = confdb::load::xml::load("cluster.conf", &text).tree;
     let mut report = Report { enabled: true, limit: setup.limit, ..Report::default() };
@@ -103,7 +103,7 @@ pub async fn prepare(setup: &Setup, depth: Depth) -> Result<Report, Problem> {
 ///
 /// # Errors
 /// The memory is too small. The root has the old programs then.
-pub fn update(setup: &Setup) -> Result<(), Problem> {
+pub(crate) fn update(setup: &Setup) -> Result<(), Problem> {
     let _lock = lock(setup)?;
     if !install::is_mounted(&setup.root) || install::is_current(&setup.root) {
         return Ok(());
@@ -272,7 +272,8 @@ fn fits(setup: &Setup, size: u64) -> Result<(), Problem> {
             ),
         ));
     }
-    let available = Meminfo::current().ok().and_then(|it| it.mem_available).unwrap_or(u64::MAX);
+    let memory = Meminfo::from_file("/proc/meminfo");
+    let available = memory.ok().and_then(|it| it.mem_available).unwrap_or(u64::MAX);
     let new = if install::is_mounted(&setup.root) { 0 } else { size };
     if available < new.saturating_add(RESERVE) {
         return Err(Problem::new(

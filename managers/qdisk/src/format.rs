@@ -296,11 +296,12 @@ fn unseal(sector: &[u8]) -> Option<(u64, &[u8])> {
     let mut next = || Some(u32::from_le_bytes(take(&mut rest)?));
     let (magic, crc, data_crc, length) = (next()?, next()?, next()?, next()?);
     let data = data.get(..usize::try_from(length).ok()?)?;
-    let is_valid = magic == CHECKSUM_MAGIC && crc == crc32fast::hash(&zeroed) && data_crc == crc32fast::hash(data);
+    let is_valid = magic == CHECKSUM_MAGIC
+        && crc == crc32fast::hash(&zeroed)
+        && data_crc == crc32fast::hash(data);
     is_valid.then_some(())?;
     Some((u64::from_le_bytes(take(&mut rest)?), data))
 }
-
 
 /// Takes the first bytes of `from`.
 fn take<const N: usize>(from: &mut &[u8]) -> Option<[u8; N]> {

@@ -162,9 +162,7 @@ impl Counter {
 
 impl Target {
     fn parse(kind: &str, given: &Attributes) -> Result<Self, InvalidCheck> {
-        let required = |name: &'static str| {
-            given.get(name).ok_or(InvalidCheck::Missing(name))
-        };
+        let required = |name: &'static str| given.get(name).ok_or(InvalidCheck::Missing(name));
         let text = given.get("text").unwrap_or_default().to_owned();
         match kind {
             "check_http" => {
@@ -176,8 +174,7 @@ impl Target {
                     return Err(InvalidCheck::Url);
                 }
                 let statuses = list.split(',').map(status_range).collect::<Option<_>>();
-                let statuses =
-                    statuses.ok_or_else(|| InvalidCheck::Status(list.to_owned()))?;
+                let statuses = statuses.ok_or_else(|| InvalidCheck::Status(list.to_owned()))?;
                 Ok(Self::Http { url: url.to_owned(), statuses, text })
             }
             "check_tcp" => {

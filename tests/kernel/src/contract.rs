@@ -96,7 +96,10 @@ impl<'a> Contract<'a> {
 
     fn armed(&self) -> Device {
         let mut device = self.open();
-        assert_eq!(device.arm(self.timeout, self.run_dir.path()).expect("the driver is suitable"), self.timeout);
+        assert_eq!(
+            device.arm(self.timeout, self.run_dir.path()).expect("the driver is suitable"),
+            self.timeout
+        );
         device
     }
 

@@ -93,7 +93,7 @@ impl World {
         let Some(watchdogs) = &mut self.watchdogs else { return };
         watchdogs.end(id, now);
         watchdogs.services.insert(id, Service::new(id, boot, now));
-        watchdogs.table.join(now, id, false);
+        watchdogs.table.join(now, id);
     }
 
     /// Ends the watchdog service of a `fenced`. If `fenced` was killed, the watchdog itself
@@ -124,7 +124,10 @@ impl World {
         let service = watchdogs.services.get_mut(&by).ok_or("fenced does not run")?;
         watchdogs.requests += 1;
         let table = &watchdogs.table.managers[&by].copy;
-        service.judge.request(watchdogs.requests, &format!("node{victim}"), &boot, table).map_err(|why| why.to_string())?;
+        service
+            .judge
+            .request(watchdogs.requests, &format!("node{victim}"), &boot, table)
+            .map_err(|why| why.to_string())?;
         Ok(watchdogs.requests)
     }
 

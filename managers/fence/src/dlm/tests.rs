@@ -124,5 +124,10 @@ fn incomplete_or_other_requests_are_refused() {
     for input in ["", "node=2", "fail_time=5", "node=x\nfail_time=5"] {
         assert!(Lost::parse(input).is_err(), "{input}");
     }
-    assert!(Lost::parse("action=on\nnode=1\nfail_time=5").unwrap_err().to_string().contains("unfence_all"));
+    assert!(
+        Lost::parse("action=on\nnode=1\nfail_time=5")
+            .unwrap_err()
+            .to_string()
+            .contains("unfence_all")
+    );
 }

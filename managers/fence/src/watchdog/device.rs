@@ -90,7 +90,7 @@ impl Device {
                 Err(Errno::BUSY) if began.elapsed() < BUSY_TIMEOUT => {
                     tokio::time::sleep(BUSY_INTERVAL).await;
                 }
-Err(Errno::BUSY) => return Err(DeviceError::Busy(path.to_owned())),
+                Err(Errno::BUSY) => return Err(DeviceError::Busy(path.to_owned())),
                 Err(why) => return Err(DeviceError::Io(path.to_owned(), why.into())),
             }
         };
@@ -107,23 +107,28 @@ Err(Errno::BUSY) => return Err(DeviceError::Busy(path.to_owned())),
     /// The driver is unsuitable, or refuses the timeout. The watchdog is still running.
     pub fn arm(&mut self, timeout: Duration, run_dir: &Path) -> Result<Duration, DeviceError> {
         if !self.has_magic_close && self.ipmi.is_none() && !self.is_nowayout() {
-return Err(DeviceError::NoMagicClose(self.path.clone()));
+            return Err(DeviceError::NoMagicClose(self.path.clone()));
         }
         let mut wanted = u32::try_from(timeout.as_secs()).unwrap_or(u32::MAX);
         if let Some(ipmi) = &self.ipmi {
             if let Some(action) = ipmi.harmless_action() {
-return Err(DeviceError::HarmlessAction { path: self.path.clone(), action });
-}
+                return Err(DeviceError::HarmlessAction { path: self.path.clone(), action });
+            }
             wanted = wanted.min(ipmi::MAX_TIMEOUT);
         }
         let seconds = ioctl::set_timeout(&self.file, wanted)
             .and_then(|seconds| if seconds == 0 { Err(Errno::RANGE) } else { Ok(seconds) })
-            .map_err(|why| DeviceError::Timeout { path: self.path.clone(), seconds: wanted, why })?;
+            .map_err(|why| DeviceError::Timeout {
+                path: self.path.clone(),
+                seconds: wanted,
+                why,
+            })?;
         // The kernel may still remember the letter `V` of the previous user.
         self.feed().map_err(|why| DeviceError::Io(self.path.clone(), why))?;
         if self.holder.is_none() {
             let started = Holder::start(&self.file, run_dir);
-            self.holder = Some(started.map_err(|why| DeviceError::NoHolder(self.path.clone(), why))?);
+            self.holder =
+                Some(started.map_err(|why| DeviceError::NoHolder(self.path.clone(), why))?);
         }
         Ok(Duration::from_secs(seconds.into()))
     }

@@ -79,7 +79,10 @@ mod tests {
     fn a_mount_below_a_path_with_a_blank_is_found() {
         if let Some(mount) = std::env::var_os(MOUNT).map(PathBuf::from) {
             let users = describe(mount.parent().unwrap()).unwrap_or_default();
-            return assert!(users.ends_with(&format!("by the mount {}", mount.display())), "{users}");
+            return assert!(
+                users.ends_with(&format!("by the mount {}", mount.display())),
+                "{users}"
+            );
         }
         let dir = tempfile::tempdir().unwrap();
         let mount = dir.path().join("my data/below");
@@ -87,7 +90,8 @@ mod tests {
         let script = format!("mount -t tmpfs none \"${MOUNT}\" && exec \"$@\"");
         let mut again = Command::new("unshare");
         again.args(["--mount", "sh", "-c", &script, "sh"]).arg(std::env::current_exe().unwrap());
-        let ran = again.args(["--ignored", "path_with_a_blank"]).env(MOUNT, mount).output().unwrap();
+        let ran =
+            again.args(["--ignored", "path_with_a_blank"]).env(MOUNT, mount).output().unwrap();
         assert!(String::from_utf8_lossy(&ran.stdout).contains("ok. 1 passed"), "{ran:?}");
     }
 }

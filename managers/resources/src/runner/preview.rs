@@ -49,7 +49,10 @@ impl Runner {
                 Answer::Absent(reason) | Answer::Failed(reason) => Some(reason),
                 Answer::Done | Answer::Stopped | Answer::Unknown(_) => None,
             };
-            let unusable = || Check::of(resource)?.map_or_else(|why| Some(why.to_string()), |it| it.obstacle(thorough));
+            let unusable = || {
+                Check::of(resource)?
+                    .map_or_else(|why| Some(why.to_string()), |it| it.obstacle(thorough))
+            };
             let reason = reason.or_else(unusable);
             let Some(reason) = reason.or_else(|| lost(resource).filter(|_| thorough)) else {
                 continue;

@@ -16,6 +16,21 @@ use crate::promotion::{Evidence, Obstacle, Presence, Report};
 /// Its operation is [`Operation::Enable`]. Without a target, the request announces a new clone.
 pub const CONSENT: &str = "promotion of ";
 
+/// An operator's decision about the promotion of a primary. It travels as a [`Request`], see
+/// [`CONSENT`].
+pub(crate) struct Consent<'r> {
+    primary: &'r str,
+    /// The node that may be promoted. `None` announces a new clone, which has no data to lose.
+    node: Option<u32>,
+}
+
+impl<'r> Consent<'r> {
+    pub(crate) fn decode(service: &'r str, operation: Operation) -> Option<Self> {
+        let Operation::Enable { target, .. } = operation else { return None };
+        Some(Self { primary: service.strip_prefix(CONSENT)?, node: target })
+    }
+}
+
 /// A message among the managers.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "snake_case")]
@@ -80,8 +95,8 @@ impl Services {
     /// Records the consent in a request, if it is one. The reply says that there is no such
     /// service.
     pub(super) fn consent(&mut self, request: &Request) {
-        let Some(name) = request.service.strip_prefix(CONSENT) else { return };
-        let Operation::Enable { target, .. } = request.wish else { return };
+        let Some(consent) = Consent::decode(&request.service, request.wish) else { return };
+        let Consent { primary: name, node: target } = consent;
         let evidence = self.evidence.entry(name.to_owned()).or_default();
         (evidence.consent, evidence.is_new) = (target, target.is_none());
         if let Some(service) = self.services.get_mut(name).filter(|it| it.owner.is_none()) {

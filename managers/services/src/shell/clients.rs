@@ -42,8 +42,9 @@ impl Manager {
     fn request(&mut self, service: String, wish: Operation, answer: oneshot::Sender<Answer>) {
         self.tickets += 1;
         let ticket = Ticket { node: self.me, number: self.tickets };
-        self.requests.add(ticket, service.clone(), answer);
-        self.step(Input::Request(Request { ticket, service, wish, at: 0 }));
+        let request = Request { ticket, service, wish, at: 0 };
+        self.requests.add(&request, answer);
+        self.step(Input::Request(request));
     }
 
     /// Replies to clients whose requests are complete.

@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 use tokio::sync::oneshot;
 
 use super::control::Answer;
-use crate::machine::promotion::CONSENT;
-use crate::machine::{Code, Phase, Services, Ticket};
+use crate::machine::promotion::Consent;
+use crate::machine::{Code, Phase, Request, Services, Ticket};
 
 /// Time for everything that is no agent's work: messages, checks, and proofs that a node has
 /// stopped.
@@ -24,6 +24,8 @@ pub(super) struct Requests {
 struct Waiting {
     tool: oneshot::Sender<Answer>,
     service: String,
+    /// The state machine accepts a consent, but replies that there is no such service.
+    is_consent: bool,
     /// Generation of the service, and start of the wait for it.
     generation: u64,
     since: Instant,
@@ -32,10 +34,12 @@ struct Waiting {
 }
 
 impl Requests {
-    pub(super) fn add(&mut self, ticket: Ticket, service: String, tool: oneshot::Sender<Answer>) {
-        let now = Instant::now();
-        let waiting = Waiting { tool, service, generation: 0, since: now, until: now + MARGIN };
-        self.waiting.insert(ticket, waiting);
+    pub(super) fn add(&mut self, request: &Request, tool: oneshot::Sender<Answer>) {
+        let (now, service) = (Instant::now(), request.service.clone());
+        let is_consent = Consent::decode(&service, request.wish).is_some();
+        let waiting =
+            Waiting { tool, service, is_consent, generation: 0, since: now, until: now + MARGIN };
+        self.waiting.insert(request.ticket, waiting);
     }
 
     /// When to look again although nothing has changed.
@@ -65,8 +69,8 @@ impl Requests {
                 continue;
             }
             let without = if lost { Code::Quorum } else { Code::Again };
-            let is_consent = waiting.service.starts_with(CONSENT);
-            let code = reply.map_or(without, |it| if is_consent { Code::Success } else { it.code });
+            let code = reply
+                .map_or(without, |it| if waiting.is_consent { Code::Success } else { it.code });
             let node = reply.and_then(|reply| reply.node);
             let node = node.map_or_else(String::new, |node| services.policies().name(node));
             // The tool may have closed the connection.
@@ -78,12 +82,14 @@ impl Requests {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::machine::Operation;
 
     #[test]
     fn a_request_without_progress_is_answered() {
         let (tool, mut answer) = oneshot::channel();
         let mut requests = Requests::default();
-        requests.add(Ticket { node: 1, number: 1 }, "service:www".to_owned(), tool);
+        let (ticket, service) = (Ticket { node: 1, number: 1 }, "service:www".to_owned());
+        requests.add(&Request { ticket, service, wish: Operation::Disable, at: 0 }, tool);
         let (began, services) = (Instant::now(), Services::default());
         let limit = |_: &str, _| Duration::ZERO;
         requests.answer(&services, began, false, limit);
