@@ -23,10 +23,12 @@ use serde::{Deserialize, Serialize};
 use health::FencedNode;
 use runtime::planted;
 
-pub use self::command::{Call, Command, FenceAttempt, Host, Report, RoundResult, Seen};
+pub use self::command::{Call, Command, Host, Report, RoundResult, Seen};
 pub use self::evidence::{Ended, Evidence};
 pub use self::guard::STILL_MEMBER;
-pub use self::table::{FENCE_NODE, FenceReason, FenceRecord, How, Node, Proof, Safe, Victim, Work};
+pub use self::table::{
+    FENCE_NODE, FenceAttempt, FenceReason, FenceRecord, How, Node, Proof, Safe, Victim, Work,
+};
 pub use self::tasks::{Duty, Order, Wait};
 
 /// Maximum number of fencing records in the history.

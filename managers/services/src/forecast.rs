@@ -11,6 +11,7 @@ use std::fmt;
 use confdb::load::Configuration;
 use resources::{Plan, Types};
 
+pub use crate::machine::jobs;
 use crate::machine::{
     Code, Command, Done, Goal, Job, LocalState, Operation, Outcome, Phase, Request, Services,
     Ticket,
@@ -189,16 +190,6 @@ fn apply(services: &mut Services, me: u32, change: &Change, ticket: Ticket) {
             services.on_command(me, Command::Ask(request));
         }
     }
-}
-
-/// The probes, starts and stops that are due: node, service, job and generation.
-#[must_use]
-pub fn jobs(services: &Services) -> Vec<(u32, String, Job, u64)> {
-    let of_node = |node: u32| {
-        let tasks = services.duty(node).into_iter().filter(|(_, task)| task.job != Job::Watch);
-        tasks.map(move |(name, task)| (node, name.to_owned(), task.job, task.generation))
-    };
-    services.present().flat_map(of_node).collect()
 }
 
 /// Whether the manager of a node still probes services. Until then, it cannot start them.

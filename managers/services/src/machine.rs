@@ -42,7 +42,7 @@ pub use self::command::{
 };
 pub use self::explain::{Condition, Explanation};
 pub use self::record::{Event, Goal, LocalState, Node, Phase, Service, Waiter};
-pub use self::tasks::{Job, Task};
+pub use self::tasks::{Job, Task, jobs};
 
 /// Maximum number of stored events, and of stored replies.
 pub const REMEMBERED: usize = 200;

@@ -3,7 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::table::{FenceRecord, Proof};
+use super::table::{FenceAttempt, FenceRecord, Proof};
 
 /// A command that all replicas apply at the same position of the total order.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -138,17 +138,6 @@ pub struct Seen {
     pub silent: bool,
     /// The node left the cluster cleanly.
     pub left: bool,
-}
-
-/// A fencing attempt: one round through the fence methods of a node.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
-pub struct FenceAttempt {
-    /// The node to fence.
-    pub victim: u32,
-    /// The lost incarnation of the node.
-    pub incarnation: u64,
-    /// Number of failed rounds before this one.
-    pub attempt: u32,
 }
 
 /// One call of a fence agent.

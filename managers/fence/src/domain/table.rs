@@ -6,8 +6,18 @@ use runtime::planted;
 use serde::{Deserialize, Serialize};
 
 use super::CRASH_GRACE;
-use super::command::FenceAttempt;
 use super::evidence::Ended;
+
+/// A fencing attempt: one round through the fence methods of a node.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+pub struct FenceAttempt {
+    /// The node to fence.
+    pub victim: u32,
+    /// The lost incarnation of the node.
+    pub incarnation: u64,
+    /// Number of failed rounds before this one.
+    pub attempt: u32,
+}
 
 /// Method name of `fence_node` in the history.
 pub const FENCE_NODE: &str = "fence_node";

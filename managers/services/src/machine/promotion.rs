@@ -278,7 +278,7 @@ impl Services {
     pub fn unsettled(&self) -> Vec<String> {
         let primaries = || self.primaries().map(|(_, it)| it).filter(|it| !self.is_held(it));
         // A probe may never end.
-        let jobs = crate::forecast::jobs(self).into_iter().filter(|it| it.2 != Job::Look);
+        let jobs = super::jobs(self).into_iter().filter(|it| it.2 != Job::Look);
         let matters =
             |name: &String| primaries().any(|it| it == name || self.policies.needs(it, name));
         let mut unsettled: BTreeSet<String> =

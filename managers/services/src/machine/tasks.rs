@@ -248,3 +248,13 @@ impl Services {
         able.get(index.checked_rem(able.len())?).copied()
     }
 }
+
+/// The probes, starts and stops that are due: node, service, job and generation.
+#[must_use]
+pub fn jobs(services: &Services) -> Vec<(u32, String, Job, u64)> {
+    let of_node = |node: u32| {
+        let tasks = services.duty(node).into_iter().filter(|(_, task)| task.job != Job::Watch);
+        tasks.map(move |(name, task)| (node, name.to_owned(), task.job, task.generation))
+    };
+    services.present().flat_map(of_node).collect()
+}

@@ -7,14 +7,15 @@ use std::ffi::OsString;
 use std::io::{self, IsTerminal, Write};
 use std::time::Duration;
 
-use client::{Connection, Status};
+use client::Connection;
 use fence::tools::HostPaths;
 use lexopt::prelude::*;
 use runtime::terminal::Printable;
 
 use super::clones::selects;
+use super::show::{ClusterView, Options};
 use super::{full_name, problems, show, xml};
-use crate::shell::control::{Answer, Asker, ControlRequest, ServiceView};
+use crate::shell::control::{Answer, Asker, ControlRequest};
 
 const USAGE: &str = "\
 usage: clustat <options>
@@ -37,31 +38,6 @@ const NEW_OPTIONS: &str = "\
     --events           Print what happens to services, one JSON value a line
 
 ";
-
-/// Content and format of the output.
-#[derive(Debug, Default)]
-pub(super) struct Options {
-    pub(super) long: bool,
-    pub(super) member: Option<String>,
-    pub(super) service: Option<String>,
-    xml: bool,
-    json: bool,
-    events: bool,
-    interval: Option<Duration>,
-    word: Option<char>,
-}
-
-/// State of the cluster as this node sees it.
-pub(super) struct ClusterView {
-    pub(super) status: Status,
-    pub(super) nodes: Vec<client::Node>,
-    /// Name of the quorum device, and whether its votes count.
-    pub(super) device: Option<(String, bool)>,
-    /// `None` if `rgmanager` is not running on this node.
-    pub(super) view: Option<ServiceView>,
-    /// Those of `cluster status --json`. `None` if they are unknown.
-    pub(super) problems: Option<Vec<serde_json::Value>>,
-}
 
 /// Runs the program and returns its exit status.
 pub fn run(

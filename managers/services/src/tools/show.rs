@@ -1,15 +1,40 @@
 //! Text and JSON output of `clustat`.
 
 use std::fmt::Write;
+use std::time::Duration;
 
-use client::{Node, NodeState};
+use client::{Node, NodeState, Status};
 use jiff::Zoned;
 use serde_json::{Value, json};
 
 use super::clones::selects;
-use super::clustat::{ClusterView, Options};
 use super::{date, node, owner};
 use crate::shell::control::ServiceView;
+
+/// Content and format of the output.
+#[derive(Debug, Default)]
+pub(super) struct Options {
+    pub(super) long: bool,
+    pub(super) member: Option<String>,
+    pub(super) service: Option<String>,
+    pub(super) xml: bool,
+    pub(super) json: bool,
+    pub(super) events: bool,
+    pub(super) interval: Option<Duration>,
+    pub(super) word: Option<char>,
+}
+
+/// State of the cluster as this node sees it.
+pub(super) struct ClusterView {
+    pub(super) status: Status,
+    pub(super) nodes: Vec<Node>,
+    /// Name of the quorum device, and whether its votes count.
+    pub(super) device: Option<(String, bool)>,
+    /// `None` if `rgmanager` is not running on this node.
+    pub(super) view: Option<ServiceView>,
+    /// Those of `cluster status --json`. `None` if they are unknown.
+    pub(super) problems: Option<Vec<Value>>,
+}
 
 /// Default width without a terminal.
 const COLUMNS: usize = 80;

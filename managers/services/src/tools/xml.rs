@@ -3,8 +3,7 @@
 use std::fmt::Write;
 
 use super::clones::selects;
-use super::clustat::{ClusterView, Options};
-use super::show::{is_online, is_standby, manages};
+use super::show::{ClusterView, Options, is_online, is_standby, manages};
 use super::{date, node};
 
 pub(super) fn write(options: &Options, sight: &ClusterView) -> String {
