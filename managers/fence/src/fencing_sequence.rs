@@ -12,7 +12,7 @@ use runtime::planted;
 use crate::plan::Device;
 
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct DeviceCall {
+pub(crate) struct DeviceCall {
     /// Index of the method.
     pub method: usize,
     /// Index of the device in its method.
@@ -25,7 +25,7 @@ pub struct DeviceCall {
 
 /// Next step of the fencing.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Next {
+pub(crate) enum Next {
     Ask(DeviceCall),
     /// The node is fenced by the method with this index.
     Done(usize),
@@ -35,7 +35,7 @@ pub enum Next {
 
 /// State machine that steps through the methods of one node.
 #[derive(Clone, Debug)]
-pub struct FencingSequence {
+pub(crate) struct FencingSequence {
     /// Agent calls of each method, in order.
     methods: Vec<Vec<DeviceCall>>,
     method: usize,
@@ -61,7 +61,7 @@ impl FencingSequence {
     /// Starts with the first method that is not in `failed`. `reboots` returns whether the agent of
     /// a device can reboot.
     #[must_use]
-    pub fn new<'a>(
+    pub(crate) fn new<'a>(
         methods: impl IntoIterator<Item = &'a [Device]>,
         failed: &[usize],
         reboots: impl Fn(&Device) -> bool,
@@ -76,7 +76,7 @@ impl FencingSequence {
 
     /// Returns the current step.
     #[must_use]
-    pub fn next(&self) -> Next {
+    pub(crate) fn next(&self) -> Next {
         if let Some(back) = &self.back {
             let end = back.done.map_or(Next::Failed, Next::Done);
             return back.steps.front().cloned().map_or(end, Next::Ask);
@@ -95,7 +95,7 @@ impl FencingSequence {
     /// The node has rejoined during the fencing: stop fencing it, and switch on again what was
     /// switched off. `busy` is whether the current call is still running. Repeated calls have no
     /// effect.
-    pub fn spare(&mut self, busy: bool) {
+    pub(crate) fn spare(&mut self, busy: bool) {
         if self.back.is_some() {
             return;
         }
@@ -120,12 +120,12 @@ impl FencingSequence {
 
     /// Whether [`FencingSequence::spare`] was called.
     #[must_use]
-    pub const fn is_spared(&self) -> bool {
+    pub(crate) const fn is_spared(&self) -> bool {
         self.back.is_some()
     }
 
     /// Records the result of the current call.
-    pub fn answered(&mut self, worked: bool) {
+    pub(crate) fn answered(&mut self, worked: bool) {
         if let Some(back) = &mut self.back {
             if !std::mem::take(&mut back.busy) {
                 back.steps.pop_front();

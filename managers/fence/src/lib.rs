@@ -14,13 +14,13 @@
 //! | [`power`] | faster failover: requests the power state of silent nodes |
 //! | [`shell`] | `fenced`: sockets, processes, files and clocks |
 //! | [`tools`] | `fence_tool`, `fence_node`, `dlm_fenced`, `cluster-lock` and `fenced_watchdog` |
-//! | [`fencing_sequence`] | selection of the next device while a node is being fenced |
+//! | `fencing_sequence` | selection of the next device while a node is being fenced |
 //! | [`watchdog`] | fencing by the watchdog of the lost node |
 
 pub mod dlm;
 pub mod domain;
 mod event_log;
-pub mod fencing_sequence;
+mod fencing_sequence;
 #[doc(hidden)]
 pub mod fuzz;
 pub mod locks;

@@ -7,7 +7,7 @@
 
 pub mod agent_metadata;
 mod background_tasks;
-pub mod call;
+pub(crate) mod call;
 pub(crate) mod checks;
 pub mod control;
 mod journal;

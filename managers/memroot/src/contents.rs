@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 
 use nix::unistd::{SysconfVar, sysconf};
 
-pub use self::programs::find;
+pub(crate) use self::programs::find;
 use crate::observe::is_volatile;
 
 /// Largest page size of the supported processors (arm64 and ppc64), in bytes.
@@ -93,7 +93,7 @@ const MAX_DEPTH: usize = 8;
 
 /// Files and links of the root. All paths are absolute, and no directory in them is a link.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Contents {
+pub(crate) struct Contents {
     pub files: BTreeSet<PathBuf>,
     /// Target of each symbolic link, as it is written in the link.
     pub links: BTreeMap<PathBuf, PathBuf>,
@@ -101,7 +101,7 @@ pub struct Contents {
 
 /// Files that the configured fence agents need.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Needs {
+pub(crate) struct Needs {
     /// Files that were opened in a run on this host.
     pub opened: BTreeSet<PathBuf>,
     /// Programs and other files named by the configuration, or by the defaults of an agent.
@@ -112,7 +112,7 @@ impl Contents {
     /// Selects the files of this host. `more` are files and directories that the administrator has
     /// added.
     #[must_use]
-    pub fn select(needs: &Needs, more: &[PathBuf]) -> Self {
+    pub(crate) fn select(needs: &Needs, more: &[PathBuf]) -> Self {
         let mut files = BTreeSet::new();
         let directories =
             CONFIGURATION.iter().map(Path::new).chain(more.iter().map(PathBuf::as_path));
@@ -131,7 +131,7 @@ impl Contents {
 
     /// Total size of the files in bytes, in whole pages as they are stored.
     #[must_use]
-    pub fn size(&self) -> u64 {
+    pub(crate) fn size(&self) -> u64 {
         let page = sysconf(SysconfVar::PAGE_SIZE).ok().flatten();
         self.size_in_pages_of(page.and_then(|size| u64::try_from(size).ok()).unwrap_or(MAX_PAGE))
     }

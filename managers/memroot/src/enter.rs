@@ -16,10 +16,10 @@ use nix::unistd::{chdir, chroot};
 use crate::Setup;
 
 /// Subcommand that runs a program in the root.
-pub const SUBCOMMAND: &str = "enter";
+pub(crate) const SUBCOMMAND: &str = "enter";
 
 /// Replaces this process with a program in the root. Returns only on failure.
-pub fn exec(setup: &Setup, program: &OsStr, arguments: &[OsString]) -> io::Error {
+pub(crate) fn exec(setup: &Setup, program: &OsStr, arguments: &[OsString]) -> io::Error {
     match enter(setup) {
         Ok(()) => Command::new(program).args(arguments).exec(),
         Err(why) => why,

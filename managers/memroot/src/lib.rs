@@ -2,31 +2,31 @@
 //! keep running and fence lost nodes while the disk or the shared storage of `/` hangs.
 //!
 //! No list says what a fence agent needs. The agent runs once on the host, while the kernel reports
-//! every file that it opens ([`mod@observe`]). The libraries of programs and the other modules of
-//! used Python and Perl packages are added, because another action may load them ([`contents`]).
-//! Then the agent is tested inside ([`prepare`]).
+//! every file that it opens (`observe`). The libraries of programs and the other modules of
+//! used Python and Perl packages are added, because another action may load them (`contents`).
+//! Then the agent is tested inside (`prepare`).
 //!
 //! | module | contents |
 //! |---|---|
 //! | [`commands`] | command line |
-//! | [`contents`] | selection of the files |
-//! | [`enter`] | mounts inside of the root, for tests and operators |
-//! | [`install`] | the tmpfs, and the copies in it |
-//! | [`mod@observe`] | files that a program opens |
-//! | [`pending`] | a refresh that has not ended yet |
-//! | [`prepare`] | one complete preparation, with the tests of the agents |
+//! | `contents` | selection of the files |
+//! | `enter` | mounts inside of the root, for tests and operators |
+//! | `install` | the tmpfs, and the copies in it |
+//! | `observe` | files that a program opens |
+//! | `pending` | a refresh that has not ended yet |
+//! | `prepare` | one complete preparation, with the tests of the agents |
 //! | [`report`] | state and problems for `cluster check` |
-//! | [`service`] | the unit: prepares again after each change of the configuration |
+//! | `service` | the unit: prepares again after each change of the configuration |
 
 pub mod commands;
-pub mod contents;
-pub mod enter;
-pub mod install;
-pub mod observe;
-pub mod pending;
-pub mod prepare;
+mod contents;
+mod enter;
+mod install;
+mod observe;
+mod pending;
+mod prepare;
 pub mod report;
-pub mod service;
+mod service;
 
 use std::path::PathBuf;
 

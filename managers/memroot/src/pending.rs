@@ -17,16 +17,16 @@ const FILE: &str = "memory-root.refresh";
 const LIMIT: Duration = Duration::from_secs(300);
 
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct PendingRefresh(PathBuf);
+pub(crate) struct PendingRefresh(PathBuf);
 
 impl PendingRefresh {
     #[must_use]
-    pub fn new(run_dir: &Path) -> Self {
+    pub(crate) fn new(run_dir: &Path) -> Self {
         Self(run_dir.join(FILE))
     }
 
     /// Records the time of a change, unless a refresh is pending already.
-    pub fn begin(&self) {
+    pub(crate) fn begin(&self) {
         self.begin_at(now());
     }
 
@@ -38,13 +38,13 @@ impl PendingRefresh {
     }
 
     /// Records that the refresh has ended, or has failed.
-    pub fn end(&self) {
+    pub(crate) fn end(&self) {
         let _ = fs::remove_file(&self.0);
     }
 
     /// Whether a refresh is pending, and not late.
     #[must_use]
-    pub fn is_in_time(&self) -> bool {
+    pub(crate) fn is_in_time(&self) -> bool {
         let since = fs::read_to_string(&self.0).ok().and_then(|text| text.parse().ok());
         since.is_some_and(|since| now().saturating_sub(Duration::from_secs(since)) < LIMIT)
     }

@@ -25,7 +25,7 @@ const ALIGNMENT: usize = 4096;
 
 /// An open quorum disk.
 #[derive(Debug)]
-pub struct Disk {
+pub(crate) struct Disk {
     file: File,
     pub path: PathBuf,
     /// Sector size in bytes.
@@ -34,7 +34,7 @@ pub struct Disk {
 
 /// A quorum disk of this host.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Found {
+pub(crate) struct Found {
     pub path: PathBuf,
     pub header: Header,
     /// Sector size that the kernel reports.
@@ -65,7 +65,7 @@ impl Disk {
     ///
     /// # Errors
     /// The device cannot be opened.
-    pub fn open(path: &Path, write: bool) -> io::Result<Self> {
+    pub(crate) fn open(path: &Path, write: bool) -> io::Result<Self> {
         let access = if write { OFlags::RDWR | OFlags::DSYNC } else { OFlags::RDONLY };
         let access = access | OFlags::CLOEXEC;
         let direct = open(path, access | OFlags::DIRECT, Mode::empty());
@@ -91,7 +91,7 @@ impl Disk {
     ///
     /// # Errors
     /// The device cannot be read, or is no quorum disk ([`io::ErrorKind::InvalidData`]).
-    pub fn header(&self) -> io::Result<Header> {
+    pub(crate) fn header(&self) -> io::Result<Header> {
         Header::decode(&self.read(0, self.sector)?).ok_or_else(|| {
             let what = format!("{} is no quorum disk (see mkqdisk)", self.path.display());
             io::Error::new(io::ErrorKind::InvalidData, what)
@@ -102,7 +102,7 @@ impl Disk {
     ///
     /// # Errors
     /// The device cannot be written. The content of the sector is undefined then.
-    pub fn write_block(&self, node: usize, sector: &[u8]) -> io::Result<()> {
+    pub(crate) fn write_block(&self, node: usize, sector: &[u8]) -> io::Result<()> {
         let mut buffer = Buffer::new(sector.len());
         buffer.get().copy_from_slice(sector);
         let written = self.file.write_at(buffer.get(), self.offset(node))?;
@@ -113,7 +113,7 @@ impl Disk {
     ///
     /// # Errors
     /// The device cannot be read.
-    pub fn read_blocks(&self) -> io::Result<Vec<Vec<u8>>> {
+    pub(crate) fn read_blocks(&self) -> io::Result<Vec<Vec<u8>>> {
         let block = block_size(self.sector);
         let bytes = self.read(self.offset(1), MAX_NODES * block)?;
         Ok(bytes.chunks(block).map(|block| block[..self.sector].to_vec()).collect())
@@ -137,31 +137,22 @@ impl Disk {
 /// All quorum disks among the block devices of this host. Devices that cannot be read, or do not
 /// respond within seconds, are omitted.
 #[must_use]
-pub fn list() -> Vec<Found> {
+pub(crate) fn list() -> Vec<Found> {
     search::examine_all(&search::devices())
 }
 
 /// Reads the header of a device; `None` if it is no quorum disk.
 #[must_use]
-pub fn examine(path: &Path) -> Option<Found> {
+pub(crate) fn examine(path: &Path) -> Option<Found> {
     let disk = Disk::open(path, false).ok()?;
     Some(Found { header: disk.header().ok()?, sector: disk.sector, path: disk.path })
-}
-
-/// Finds the disk with this label. Several paths to one disk are no problem; different disks and
-/// copies are.
-///
-/// # Errors
-/// There is none, or there are several different ones.
-pub fn find(label: &str) -> io::Result<PathBuf> {
-    search::find(label, &search::devices())
 }
 
 /// Whether the kernel uses a block device, for example because it is mounted.
 ///
 /// # Errors
 /// The device does not exist, or cannot be opened.
-pub fn is_in_use(path: &Path) -> io::Result<bool> {
+pub(crate) fn is_in_use(path: &Path) -> io::Result<bool> {
     if !fs::metadata(path)?.file_type().is_block_device() {
         return Ok(false);
     }

@@ -43,7 +43,7 @@ use crate::format::{MAX_NODES, NodeMask, State, Status};
 
 /// Settings of the election. Numbers without a unit are intervals.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Settings {
+pub(crate) struct Settings {
     /// Id of this node, from 1 to 16.
     pub me: u32,
     /// Ids of all configured nodes.
@@ -61,7 +61,7 @@ pub struct Settings {
 
 /// A ring of the cluster.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Ring {
+pub(crate) struct Ring {
     pub generation: u64,
     /// Member with the lowest id.
     pub representative: u32,
@@ -70,7 +70,7 @@ pub struct Ring {
 
 /// Result of writing a sector and reading all blocks afterwards.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Access {
+pub(crate) struct Access {
     pub write_started: Duration,
     pub read_started: Duration,
     pub read_finished: Duration,
@@ -80,7 +80,7 @@ pub struct Access {
 
 /// Actions for the caller, in this order.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub enum Action {
+pub(crate) enum Action {
     /// Write this sector to the block of this node, then read all blocks, and call
     /// [`Election::on_access`].
     Access(Vec<u8>),
@@ -98,7 +98,7 @@ pub enum Action {
 
 /// Role of this node.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub enum Role {
+pub(crate) enum Role {
     /// The score is too low, or the daemon is stopping.
     Idle,
     /// Takes part after this number of intervals.
@@ -119,7 +119,7 @@ struct Lease {
 
 /// State of the election on this node.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Election {
+pub(crate) struct Election {
     settings: Settings,
     incarnation: u64,
     counter: u64,
@@ -167,7 +167,7 @@ pub struct Election {
 impl Election {
     /// `incarnation` is a random number other than 0.
     #[must_use]
-    pub fn new(settings: Settings, incarnation: u64) -> Self {
+    pub(crate) fn new(settings: Settings, incarnation: u64) -> Self {
         Self {
             role: Role::Starting(settings.tko_up),
             settings,
@@ -209,24 +209,24 @@ impl Election {
     }
 
     /// The next action.
-    pub fn poll(&mut self) -> Option<Action> {
+    pub(crate) fn poll(&mut self) -> Option<Action> {
         self.actions.pop_front()
     }
 
     #[must_use]
-    pub const fn role(&self) -> Role {
+    pub(crate) const fn role(&self) -> Role {
         self.role
     }
 
     /// The node that is the master, as of the last access.
     #[must_use]
-    pub const fn master(&self) -> Option<u32> {
+    pub(crate) const fn master(&self) -> Option<u32> {
         self.master
     }
 
     /// Nodes that write heartbeats, including this one.
     #[must_use]
-    pub fn visible(&self, now: Duration) -> NodeMask {
+    pub(crate) fn visible(&self, now: Duration) -> NodeMask {
         let time = self.access_time(now);
         let alive = |node: &u32| {
             *node == self.settings.me || self.peer(*node).runs() && self.peer(*node).is_alive(time)
@@ -236,7 +236,7 @@ impl Election {
 
     /// Members of the partition that the master votes for.
     #[must_use]
-    pub fn members(&self) -> NodeMask {
+    pub(crate) fn members(&self) -> NodeMask {
         match self.master {
             Some(node) if node == self.settings.me => self.mask(),
             Some(node) => self.peer(node).status.map_or(NodeMask::default(), |it| it.members),
@@ -246,26 +246,26 @@ impl Election {
 
     /// Time of the next call of [`Self::on_time`].
     #[must_use]
-    pub fn deadline(&self) -> Duration {
+    pub(crate) fn deadline(&self) -> Duration {
         let access = if self.writing.is_none() { self.next_access } else { Duration::MAX };
         if self.has_voted { access.min(self.last_access + self.timeout()) } else { access }
     }
 
     /// Whether the votes are withdrawn and the other nodes can see it, after [`Self::stop`].
     #[must_use]
-    pub const fn is_stopped(&self) -> bool {
+    pub(crate) const fn is_stopped(&self) -> bool {
         self.stopping && self.next_access.as_nanos() == Duration::MAX.as_nanos()
     }
 
     /// Withdraws the votes and leaves the disk.
-    pub fn stop(&mut self, now: Duration) {
+    pub(crate) fn stop(&mut self, now: Duration) {
         self.stopping = true;
         self.change_role(now, Role::Idle);
         self.next_access = now;
     }
 
     /// Starts the next access, and ends an expired vote. `unix` is the wall-clock time to display.
-    pub fn on_time(&mut self, now: Duration, unix: u64) {
+    pub(crate) fn on_time(&mut self, now: Duration, unix: u64) {
         if self.has_voted && now >= self.last_access + self.timeout() {
             self.log("the quorum disk did not answer in time: its votes do not count here");
             self.withdraw();
@@ -286,7 +286,7 @@ impl Election {
     }
 
     /// Handles a new ring of the cluster. The master must vote for it.
-    pub fn on_ring(&mut self, now: Duration, ring: Ring) {
+    pub(crate) fn on_ring(&mut self, now: Duration, ring: Ring) {
         self.lost.retain(|node| ring.members.contains(node));
         self.ring = Some(ring);
         if !self.followed.has_more_than(self.mask(), self.settings.me) {
@@ -299,7 +299,7 @@ impl Election {
     }
 
     /// Handles a new score of the heuristics.
-    pub fn on_score(&mut self, now: Duration, score: u16, is_enough: bool) {
+    pub(crate) fn on_score(&mut self, now: Duration, score: u16, is_enough: bool) {
         self.score = score;
         match self.role {
             Role::Idle if is_enough && !self.stopping => self.role = Role::Running(0),
@@ -313,12 +313,12 @@ impl Election {
     }
 
     /// Handles the answer of the cluster daemon to a vote, also a refusal.
-    pub const fn on_answer(&mut self) {
+    pub(crate) const fn on_answer(&mut self) {
         self.unanswered = None;
     }
 
     /// The cluster daemon no longer counts the vote of this node.
-    pub fn on_withdrawn(&mut self, now: Duration) {
+    pub(crate) fn on_withdrawn(&mut self, now: Duration) {
         if self.withdrawing {
             self.withdrawing = false;
             let was_written = !self.voted_until.max(self.followed_until).is_zero();
@@ -330,7 +330,7 @@ impl Election {
     }
 
     /// Handles the end of an access.
-    pub fn on_access(&mut self, now: Duration, access: &Access) {
+    pub(crate) fn on_access(&mut self, now: Duration, access: &Access) {
         let Some((sector, status)) = self.writing.take() else { return };
         self.last_duration = access.read_finished.saturating_sub(access.write_started);
         let Ok(sectors) = &access.sectors else { return };

@@ -8,13 +8,13 @@
 //! | module | contents |
 //! |---|---|
 //! | [`format`] | on-disk format, compatible with the one of CMAN |
-//! | [`election`] | state machine of one node: heartbeats, master election, votes |
-//! | [`disk`] | access to the device, and search by label |
+//! | `election` | state machine of one node: heartbeats, master election, votes |
+//! | `disk` | access to the device, and search by label |
 //! | [`shell`] | `qdiskd`: disk thread, heuristics, connection to the cluster daemon |
 //! | [`mkqdisk`] | the command that creates and lists quorum disks |
 
-pub mod disk;
-pub mod election;
+mod disk;
+mod election;
 pub mod format;
 pub mod mkqdisk;
 pub mod shell;

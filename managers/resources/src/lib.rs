@@ -12,7 +12,7 @@
 //! | [`backend`] | maps resources to agents, and attributes to their parameters |
 //! | [`order`] | start order, stop order and recovery |
 //! | [`delta`] | changes by a configuration reload |
-//! | [`schedule`] | times of the health checks |
+//! | `schedule` | times of the health checks |
 //! | [`runner`] | runs the agents |
 //! | [`rg_test`] | the command `rg_test` |
 //!
@@ -26,7 +26,7 @@ pub mod order;
 pub mod plan;
 pub mod rg_test;
 pub mod runner;
-pub mod schedule;
+mod schedule;
 pub mod types;
 
 pub use self::check::{Check, CheckResult, InvalidCheck, checks_of};

@@ -14,7 +14,7 @@ const IDLE_INTERVAL: Duration = Duration::from_secs(3600);
 
 /// State of the health checks of one service.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Watch {
+pub(crate) struct Watch {
     /// Time of the last check, by resource and check depth.
     last: BTreeMap<(String, u32), Duration>,
     /// Whether the checks were interrupted. The least thorough one of each resource is due then.
@@ -36,14 +36,14 @@ pub struct Watch {
 impl Watch {
     /// Starts the schedule of a service that has just started.
     #[must_use]
-    pub fn new(layout: &Layout<'_>, now: Duration) -> Self {
+    pub(crate) fn new(layout: &Layout<'_>, now: Duration) -> Self {
         let mut watch = Self::default();
         watch.renew(layout, now);
         watch
     }
 
     /// Adds resources that have just been started.
-    pub fn renew(&mut self, layout: &Layout<'_>, now: Duration) {
+    pub(crate) fn renew(&mut self, layout: &Layout<'_>, now: Duration) {
         for (id, depth, _) in (0..layout.count()).flat_map(|place| checks(layout, place)) {
             self.last.entry((id, depth)).or_insert(now);
         }
@@ -55,7 +55,7 @@ impl Watch {
     }
 
     /// Returns the resources to check now, with the deepest check that is due for each.
-    pub fn due(&mut self, layout: &Layout<'_>, now: Duration) -> Vec<(usize, u32)> {
+    pub(crate) fn due(&mut self, layout: &Layout<'_>, now: Duration) -> Vec<(usize, u32)> {
         let mut due = Vec::new();
         let is_stale = std::mem::take(&mut self.is_stale);
         for place in 0..layout.count() {
@@ -84,7 +84,7 @@ impl Watch {
 
     /// Time until the next check.
     #[must_use]
-    pub fn next(&self, layout: &Layout<'_>, now: Duration) -> Duration {
+    pub(crate) fn next(&self, layout: &Layout<'_>, now: Duration) -> Duration {
         let active = (0..layout.count()).filter(|place| !self.rests(layout, *place));
         let left = active.flat_map(|place| checks(layout, place)).map(|(id, depth, interval)| {
             let last = self.last.get(&(id, depth)).copied().unwrap_or(now);
@@ -95,19 +95,19 @@ impl Watch {
 
     /// Whether the resource or one of its ancestors was given up.
     #[must_use]
-    pub fn rests(&self, layout: &Layout<'_>, place: usize) -> bool {
+    pub(crate) fn rests(&self, layout: &Layout<'_>, place: usize) -> bool {
         let mut lineage = layout.lineage(place);
         lineage.any(|place| self.without.contains_key(&layout.resource(place).id()))
     }
 
     /// Whether the failed check of a resource is tolerated. Each call counts as a failure.
-    pub fn ignores(&mut self, id: &str, bound: RateLimit, now: Duration) -> bool {
+    pub(crate) fn ignores(&mut self, id: &str, bound: RateLimit, now: Duration) -> bool {
         bound.most > 0 && count(self.ignored.entry(id.to_owned()).or_default(), bound, now)
     }
 
     /// Whether the resource may restart without a recovery of the whole service. Each call counts
     /// as a restart.
-    pub fn restarts(&mut self, id: &str, bound: RateLimit, now: Duration) -> bool {
+    pub(crate) fn restarts(&mut self, id: &str, bound: RateLimit, now: Duration) -> bool {
         bound.most == 0 || count(self.restarted.entry(id.to_owned()).or_default(), bound, now)
     }
 }

@@ -9,7 +9,7 @@
 //! | [`policy`] | cluster policy from the configuration, equal on all nodes |
 //! | [`clones`] | clones: one instance on each node, and the primary of a promotable clone |
 //! | `promotion` | which instance may be promoted: no standby with old data |
-//! | [`colocation`] | colocation: services that share a node, and services that never do |
+//! | `colocation` | colocation: services that share a node, and services that never do |
 //! | [`placement`] | placement: where a service may run, and why not elsewhere |
 //! | [`machine`] | replicated state machine: state and owner of each service |
 //! | [`forecast`] | the effects of a change on each service, before it is made |
@@ -19,7 +19,7 @@
 //! | [`tools`] | `clusvcadm` and `clustat` |
 
 pub mod clones;
-pub mod colocation;
+mod colocation;
 pub mod forecast;
 pub mod machine;
 pub mod node_agent;

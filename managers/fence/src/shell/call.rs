@@ -14,18 +14,18 @@ const LOGOUT_TIME: Duration = Duration::from_secs(10);
 
 /// Result of a call.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Called(pub Outcome);
+pub(crate) struct Called(pub Outcome);
 
 impl Called {
     /// Whether the agent reported success.
     #[must_use]
-    pub fn worked(&self) -> bool {
+    pub(crate) fn worked(&self) -> bool {
         self.0.is_success()
     }
 
     /// Result in the wording of the `fenced` log of CMAN.
     #[must_use]
-    pub const fn result(&self) -> &'static str {
+    pub(crate) const fn result(&self) -> &'static str {
         match self.0.ended {
             Ended::Exited(0) => "success",
             Ended::Exited(_) | Ended::Killed(_) | Ended::Overdue => "error from agent",
@@ -35,19 +35,19 @@ impl Called {
 
     /// Cause of a failure in one line.
     #[must_use]
-    pub fn reason(&self) -> String {
+    pub(crate) fn reason(&self) -> String {
         self.0.reason()
     }
 
     /// Complete output of the agent, or the exit status if there is none.
     #[must_use]
-    pub fn full_output(&self) -> String {
+    pub(crate) fn full_output(&self) -> String {
         self.0.full_output()
     }
 }
 
 /// Runs the agent of `device`. Without an `action`, the agent uses its default.
-pub async fn call(device: &Device, action: Option<&str>, agents: &Agents) -> Called {
+pub(crate) async fn call(device: &Device, action: Option<&str>, agents: &Agents) -> Called {
     // Agents read one line for each value. A device may lock the account after a wrong password.
     let is_cut = |(name, value): &&(String, String)| {
         is_secret(name) && value.trim_end().contains(['\n', '\r'])

@@ -21,7 +21,7 @@ const BATCH: usize = 100;
 
 /// Path of a program that is given by its name or path.
 #[must_use]
-pub fn find(program: &str) -> Option<PathBuf> {
+pub(crate) fn find(program: &str) -> Option<PathBuf> {
     if program.contains('/') {
         return Some(PathBuf::from(program)).filter(|path| path.is_file());
     }

@@ -1,3 +1,5 @@
+use std::fs;
+
 use std::os::unix::fs::symlink;
 
 use rustix::fs::{CWD, Mode, mkfifoat};

@@ -68,9 +68,9 @@ esac
 #[ignore = "root"]
 async fn every_type_runs_the_server_of_debians_package() {
     if std::env::var_os(INSIDE).is_some() {
-        run_all_servers().await
+        run_all_servers().await;
     } else {
-        repeat_in_namespaces()
+        repeat_in_namespaces();
     }
 }
 
