@@ -224,7 +224,7 @@ impl Domain {
         let Host { name, boot, at } = host;
         // The node has rebooted: nothing of the previous boot runs any more, whatever the cause.
         let known = !node.boot.is_empty();
-        let another = node.boot != boot && known || planted!(SameBootProves);
+        let another = node.boot != boot && known;
         if node.incarnation > 0 && another && !node.is_safe() {
             let (proof, by, at) = node.confirmed_stop().unwrap_or((Proof::Rebooted, from, at));
             node.prove(proof, by, at);

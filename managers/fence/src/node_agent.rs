@@ -225,10 +225,6 @@ impl NodeAgent {
                 *until = begins.min(*until);
             }
         }
-        if planted!(OffIsProof) {
-            let claim = Claim { node, how: crate::domain::Proof::Acknowledged, incarnation: None };
-            self.claim(claim, Now { elapsed: now, unix: 0 });
-        }
     }
 
     /// Keeps the fencing records that are missing after this node's replica was replaced.

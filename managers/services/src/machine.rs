@@ -370,7 +370,6 @@ impl Services {
             service.looked.insert(from);
         }
         let state = match &result {
-            Outcome::Runs if planted!(AdoptionForgotten) => LocalState::Remains,
             Outcome::Runs | Outcome::Started => LocalState::Runs,
             Outcome::Absent | Outcome::Stopped => LocalState::Clean,
             Outcome::NotStopped(_) if service.sure || planted!(StopFailureProves) => {

@@ -65,7 +65,7 @@ impl LastPrimary {
             return false;
         }
         if self.promotions == other.promotions {
-            let is_older = self.tick < other.tick && !planted!(TickIgnored);
+            let is_older = self.tick < other.tick;
             return self.primary == other.primary && !is_older;
         }
         other.promotions.iter().all(|(node, count)| self.promotions.get(node) >= Some(count))
@@ -201,7 +201,7 @@ impl Evidence {
         if self.consent == Some(node) {
             return None;
         }
-        if let Some(reason) = veto.as_ref().filter(|_| !planted!(VetoIgnored)) {
+        if let Some(reason) = veto {
             return Some(Obstacle::Veto(reason.clone()));
         }
         if *is_current {
@@ -226,7 +226,7 @@ impl Evidence {
         let doubt = |&id: &u32| match (self.reports.get(&id), presence(id)) {
             (Some(other), _) => {
                 let is_lost = other.record.settled().is_blank() && record.nodes.contains(&id);
-                (is_lost && !planted!(BlankIsOlder)).then_some(Obstacle::Blank(id))
+                is_lost.then_some(Obstacle::Blank(id))
             }
             (None, Presence::Present) => Some(Obstacle::Pending),
             _ if self.is_new && record.is_blank() || planted!(AbsentIsOlder) => None,

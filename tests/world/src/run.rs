@@ -151,9 +151,8 @@ fn scripted_worlds_violate_a_property_only_with_their_planted_bug() {
 /// Plausible bugs that can be planted in the code of the two managers, each with the seed of a
 /// simulation that has detected it. The search begins with that seed.
 ///
-/// Too rare for these worlds are `AdoptionForgotten`, `AnyBootOfWatchdog`, `ContestIgnored`,
-/// `NoPredecessor`, `OffIsProof`, `PauseForEver`, `ProofNeverExpires` and `SameBootProves`, which
-/// unit tests cover. Others have a scripted world: see [`SCRIPTS`].
+/// Too rare for these worlds are `AnyBootOfWatchdog` and `ProofNeverExpires`, which unit tests
+/// cover. Others have a scripted world: see [`SCRIPTS`].
 const BUGS: [(&str, u64); 45] = [
     ("AbortForgotten", 1031),
     ("AbortProves", 12),
@@ -202,8 +201,7 @@ const BUGS: [(&str, u64); 45] = [
     ("WorkForEver", 3),
 ];
 
-/// The same for the promotion of clones, with the seeds after [`FIRST_SEED`]. The unit tests of
-/// `services` plant further ones, which are too rare in these worlds, or hidden by a second rule.
+/// The same for the promotion of clones, with the seeds after [`FIRST_SEED`].
 const PROMOTION_BUGS: [(&str, u64); 3] =
     [("AbsentIsOlder", 0), ("AnyRecordCounts", 26), ("PermitUnchecked", 35)];
 

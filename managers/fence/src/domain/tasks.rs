@@ -1,7 +1,5 @@
 //! Assigns fencing tasks to nodes, based on the domain state alone.
 
-use runtime::planted;
-
 use super::{Domain, FenceAttempt, FenceReason};
 
 /// Current tasks of a node.
@@ -83,7 +81,7 @@ impl Domain {
         let predecessor = node.work.map(|work| work.by).filter(|by| *by != me);
         // The loss of the predecessor may not have been reported yet.
         let unsafe_still = |id| self.nodes.get(&id).is_some_and(|node| !node.is_safe());
-        let wait = if predecessor.is_some_and(unsafe_still) && !planted!(NoPredecessor) {
+        let wait = if predecessor.is_some_and(unsafe_still) {
             Wait::Predecessor
         } else if lost.attempt > 0 {
             Wait::Retry

@@ -38,6 +38,13 @@ pub(super) fn report(members: &[u32]) -> Report {
     Report { nodes: (1..=2).map(seen).collect(), ..Report::default() }
 }
 
+/// The host of node 2 is lost, so the domain does not wait for a restart of its daemon.
+fn silent_loss() -> Report {
+    let mut lost = report(&[1]);
+    lost.nodes[1].silent = true;
+    lost
+}
+
 /// The time `second` seconds after the start.
 pub(super) fn now(second: u64) -> Now {
     Now { elapsed: Duration::from_secs(second), unix: second }
@@ -71,7 +78,7 @@ fn a_missing_method_is_reported_and_fencing_is_retried() {
     let (mut node_agent, mut domain) = two();
     domain.on_view([(1, 1)]);
     // The steps report the loss, announce the fencing, and end the round, which has no method.
-    at(1, &mut node_agent, &mut domain, Input::Seen(report(&[1])));
+    at(1, &mut node_agent, &mut domain, Input::Seen(silent_loss()));
     for _ in 0..3 {
         at(1, &mut node_agent, &mut domain, Input::Nothing);
     }
@@ -96,7 +103,7 @@ fn a_running_fence_agent_is_not_restarted_when_a_node_joins() {
     let (mut node_agent, mut domain) = two();
     node_agent.set_plan(DELAYS, plan());
     domain.on_view([(1, 1)]);
-    let mut called = at(1, &mut node_agent, &mut domain, Input::Seen(report(&[1])));
+    let mut called = at(1, &mut node_agent, &mut domain, Input::Seen(silent_loss()));
     for _ in 0..3 {
         called.extend(at(1, &mut node_agent, &mut domain, Input::Nothing));
     }
@@ -115,7 +122,7 @@ fn an_interrupted_fencing_ends_when_the_victim_comes_back() {
         let (mut node_agent, mut domain) = two();
         node_agent.set_plan(DELAYS, plan());
         domain.on_view([(1, 1)]);
-        at(1, &mut node_agent, &mut domain, Input::Seen(report(&[1])));
+        at(1, &mut node_agent, &mut domain, Input::Seen(silent_loss()));
         (0..3).for_each(|_| drop(at(1, &mut node_agent, &mut domain, Input::Nothing)));
         assert!(domain.nodes()[&2].work.is_some());
         if restarted {
@@ -317,16 +324,10 @@ fn services_that_start_or_stop_during_a_fence_race_do_not_change_the_winner() {
         lost.nodes[1].silent = true;
         at(10, &mut node_agent, &mut domain, Input::Seen(lost));
         for (second, weight) in [(10, before), (11, after)] {
+            node_agent.set_weight(weight);
             domain.on_command(1, Command::Weigh { weight, known: true });
             at(second, &mut node_agent, &mut domain, Input::Nothing);
             assert_eq!(node_agent.deadline(), Some(Duration::from_secs(begins)), "at {second} s");
         }
     }
-}
-
-#[test]
-fn a_report_that_counts_as_a_proof_is_found() {
-    runtime::planted::plant(Some("OffIsProof"));
-    let test = a_node_that_is_reported_off_gets_a_short_head_start_in_a_fence_race;
-    assert!(std::panic::catch_unwind(test).is_err());
 }

@@ -358,7 +358,7 @@ impl Services {
             let here = self.nodes.get(id).is_some_and(|node| node.here);
             let checked = here && service.looked.contains(id);
             let alone = self.policies.contest && !checked && !is_off;
-            let may = alone && service.holder != Some(node) && !planted!(ContestIgnored);
+            let may = alone && service.holder != Some(node);
             let clean = clean || planted!(StartUnproven) && *id != node;
             !clean || may
         };

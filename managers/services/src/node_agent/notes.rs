@@ -4,8 +4,6 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use runtime::planted;
-
 use super::{NodeAgent, START_BACKOFF, Work};
 use crate::machine::{CheckReport, Command, Job, Phase, Services, shorten};
 
@@ -53,9 +51,6 @@ impl NodeAgent {
 
     /// Ends the backoff of services that failed to start on every node.
     pub(super) fn rested(&mut self, now: Duration, services: &Services) -> Vec<Command> {
-        if planted!(PauseForEver) {
-            return Vec::new();
-        }
         let names = services.services().keys();
         let rests = |name: &String| Some((name.clone(), services.rests(name)?));
         let rests: BTreeMap<String, u64> = names.filter_map(rests).collect();

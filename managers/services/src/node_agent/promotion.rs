@@ -18,7 +18,7 @@ use runtime::witness::{Request, WitnessView};
 use super::NodeAgent;
 use crate::machine::promotion::Message;
 use crate::machine::{Job, Outcome, Phase, Service, Services, shorten};
-use crate::promotion::{LastPrimary, Obstacle, Presence, Report};
+use crate::promotion::{LastPrimary, Obstacle, Report};
 
 /// Interval at which the node of a primary advances its record.
 const TICK: Duration = Duration::from_secs(5);
@@ -143,9 +143,7 @@ impl Promotions {
 
     /// Discards the observations, because others may have acted without this node.
     pub(super) fn forget(&mut self) {
-        if !planted!(ObservationsOutlast) {
-            self.observed.clear();
-        }
+        self.observed.clear();
         self.outbox.clear();
     }
 
@@ -197,7 +195,7 @@ impl Promotions {
         let generation = instance.filter(is_checked).filter(|_| counts).map(|it| it.generation);
         if observed.run.map(|(it, _)| it) != generation {
             observed.run = generation.map(|it| (it, self.now));
-            observed.has_followed &= planted!(RestartStaysCurrent);
+            observed.has_followed = false;
         }
         if let Some(((_, since), owner)) = observed.run.zip(primary.owner) {
             let is_confirmed = owner == self.me
@@ -206,7 +204,7 @@ impl Promotions {
             observed.has_followed |= is_confirmed && all.follows(name, self.me);
         }
         let is_last = primary.owner.or(primary.last_owner) == Some(self.me);
-        observed.is_last &= is_last || planted!(LastForEver);
+        observed.is_last &= is_last;
         observed.has_run &= observed.is_last;
         observed.is_current(self.records.get(name))
     }
@@ -358,9 +356,7 @@ impl Promotions {
             let failure = || Err(why.to_owned());
             // A restart of the same primary risks no more than its continued run would.
             let is_covered = is_covered || observed.has_run;
-            return ((is_known || planted!(PromotedBeforeStored)) && is_covered)
-                .then_some(Ok(()))
-                .or(is_late.then(failure));
+            return (is_known && is_covered).then_some(Ok(())).or(is_late.then(failure));
         }
         let record = self.records.get(name).cloned().unwrap_or_default();
         let mut is_listed = false;

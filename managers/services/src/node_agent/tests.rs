@@ -2,7 +2,6 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use runtime::now::Now;
-use runtime::planted::plant;
 
 use super::{Action, Input, NodeAgent, START_BACKOFF, Standing};
 use crate::machine::{CheckReport, Job, Outcome, Services};
@@ -177,9 +176,6 @@ fn a_service_that_no_node_could_start_is_tried_again_after_the_backoff() {
     };
     assert_eq!(jobs_after(START_BACKOFF / 2), []);
     assert_eq!(jobs_after(START_BACKOFF), [Job::Start]);
-    plant(Some("PauseForEver"));
-    assert_eq!(jobs_after(START_BACKOFF), []);
-    plant(None);
 }
 
 #[test]

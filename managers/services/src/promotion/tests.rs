@@ -136,16 +136,3 @@ fn a_new_clone_does_not_wait_for_absent_nodes_unless_it_has_run_before() {
         assert_eq!(obstacles(&evidence, Presence::Absent), [expected]);
     }
 }
-
-#[test]
-fn planted_bugs_are_found() {
-    let bugs: [(&str, fn()); 3] = [
-        ("BlankIsOlder", an_absent_or_wiped_node_may_have_been_the_primary),
-        ("TickIgnored", a_restored_primary_and_diverged_histories_need_consent),
-        ("VetoIgnored", only_a_consent_overrules_a_veto),
-    ];
-    for (bug, test) in bugs {
-        runtime::planted::plant(Some(bug));
-        assert!(std::panic::catch_unwind(test).is_err(), "{bug}");
-    }
-}

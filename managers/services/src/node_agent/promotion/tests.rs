@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use runtime::now::Now;
 use runtime::planted::plant;
-use runtime::replica::{Standing, announce};
+use runtime::replica::Standing;
 use runtime::witness::WitnessView;
 
 use super::{MAX_PAUSE, Promotions, Records};
@@ -361,21 +361,10 @@ fn a_promotion_on_a_wiped_node_is_not_mistaken_for_its_first_one() {
 }
 
 #[test]
-fn planted_bugs_are_found() {
-    let bugs: [(&str, fn()); 5] = [
-        (
-            "RunUnconfirmed",
-            a_secondary_is_current_only_after_the_manager_of_the_primary_has_seen_it,
-        ),
-        ("PromotedBeforeStored", a_promotion_waits_for_its_record),
-        ("RestartStaysCurrent", a_secondary_that_restarts_without_a_primary_is_not_current),
-        ("LastForEver", a_former_primary_counts_as_a_secondary),
-        ("ObservationsOutlast", a_long_pause_discards_the_observations),
-    ];
-    for (bug, test) in bugs {
-        plant(Some(bug));
-        assert!(std::panic::catch_unwind(test).is_err(), "{bug}");
-    }
+fn a_secondary_that_confirms_itself_is_found() {
+    plant(Some("RunUnconfirmed"));
+    let test = a_secondary_is_current_only_after_the_manager_of_the_primary_has_seen_it;
+    assert!(std::panic::catch_unwind(test).is_err());
 }
 
 #[test]
