@@ -21,8 +21,8 @@ pub(super) async fn of(resource: &Resource) -> Option<String> {
 }
 
 fn describe(directory: &Path) -> Option<String> {
-    let mounts = fs::read_to_string("/proc/self/mountinfo").unwrap_or_default();
-    let below = mounts.lines().filter_map(|line| line.split(' ').nth(4)).map(Path::new);
+    let mounts = runtime::mounts::mounts().unwrap_or_default();
+    let below = mounts.iter().map(|mount| mount.mount_point.as_path());
     let below = below.filter(|mount| *mount != directory && mount.starts_with(directory));
     let mounts = below.map(|mount| format!("the mount {}", mount.display()));
     let processes = fs::read_dir("/proc").into_iter().flatten().flatten();
