@@ -232,7 +232,7 @@ impl Domain {
         node.arrives(&boot, from);
         // A restart of the daemon alone does not start a new incarnation.
         let anew = !node.joined || node.victim.is_some() || node.is_safe();
-        if anew && !planted!(IncarnationKept) {
+        if anew {
             node.incarnation += 1;
         }
         (node.name, node.boot, node.joined, node.member) = (name, boot, true, true);
@@ -339,7 +339,7 @@ impl Domain {
             at,
             millis,
         };
-        if stopped && !foreign || planted!(SafeOnFailure) {
+        if stopped && !foreign {
             node.prove_until(incarnation, Proof::Fenced, from, at);
             if node.member {
                 // The cluster saw the node again before this result arrived: the node has rebooted

@@ -7,7 +7,6 @@
 use std::collections::VecDeque;
 
 use confdb::cluster::fencing::power_off;
-use runtime::planted;
 
 use crate::plan::Device;
 
@@ -176,11 +175,8 @@ fn plan(method: usize, devices: &[Device], reboots: &impl Fn(&Device) -> bool) -
         let action = if free(device) { Some("off") } else { device.action.as_deref() };
         // The node is stopped when all power is off. A failure to switch it on again does not
         // matter.
-        let decides = action != Some("on") && !(planted!(OneSupplyIsEnough) && number > 0);
+        let decides = action != Some("on");
         steps.push(step(number, action, decides));
-        if planted!(OnBetweenOffs) {
-            steps.push(step(number, Some("on"), false));
-        }
     }
     let back = devices.iter().enumerate().filter(|(_, device)| free(device) && reboots(device));
     steps.extend(back.map(|(number, _)| step(number, Some("on"), false)));

@@ -354,7 +354,7 @@ impl NodeAgent {
             // The other nodes must be informed that no agent is running any more.
             Task::Over(..) => domain.work(self.me, *shooting).is_some(),
             Task::Calling(round) => {
-                if ordered(shooting) || planted!(ReturnedIsNotSpared) {
+                if ordered(shooting) {
                     return true;
                 }
                 // A running agent is not interrupted, but the rest of the round is skipped.
@@ -448,7 +448,6 @@ impl NodeAgent {
         match wait {
             Wait::Failure | Wait::Contest => post_fail.saturating_add(head_start),
             Wait::Startup => post_join,
-            Wait::Restart(_) if planted!(RestartForEver) => Duration::MAX / 2,
             Wait::Restart(grace) => {
                 post_fail.max(Duration::from_secs(grace.into())).saturating_add(head_start)
             }
@@ -465,8 +464,7 @@ impl NodeAgent {
 
     fn abort(&mut self, actions: &mut Vec<Action>) {
         self.tasks.retain(|shooting, task| {
-            if matches!(task, Task::Calling(round) if round.is_busy()) && !planted!(AbortForgotten)
-            {
+            if matches!(task, Task::Calling(round) if round.is_busy()) {
                 actions.push(Action::Abort(*shooting));
             }
             // A success is kept and reported when the cluster is quorate again. Otherwise the node

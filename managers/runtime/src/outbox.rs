@@ -6,8 +6,6 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::planted;
-
 /// Resend interval for commands that have had no effect yet.
 const RESEND_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -69,7 +67,7 @@ impl<C: Clone> Outbox<C> {
                 similar.push((command.clone(), now, true));
                 return true;
             };
-            let is_due = now >= *at + RESEND_INTERVAL && !planted!(SaidOnce);
+            let is_due = now >= *at + RESEND_INTERVAL;
             (*at, *is_needed) = (if is_due { now } else { *at }, true);
             is_due
         };

@@ -9,7 +9,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use health::services::split_instance;
-use runtime::planted;
 
 use crate::placement::Refusal;
 use crate::policy::{ClusterPolicy, Policy};
@@ -89,7 +88,7 @@ impl Constraints {
         let is_apart = self.apart.get(own).is_some_and(|apart| apart.contains(leader));
         if leader == own || is_instance(other) || is_instance(own) {
             None
-        } else if is_apart && !planted!(ApartIgnored) {
+        } else if is_apart {
             Some(Refusal::Apart(other.to_owned()))
         } else {
             let alone = self.exclusive.contains(own) || self.exclusive.contains(leader);

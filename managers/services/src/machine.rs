@@ -273,7 +273,7 @@ impl Services {
         let node = self.nodes.entry(from).or_default();
         let another = node.boot != boot;
         // After a reboot, no earlier service is still running, whatever caused the reboot.
-        let rebooted = another && !node.boot.is_empty() || planted!(ArrivalProves);
+        let rebooted = another && !node.boot.is_empty();
         // The node was considered stopped but did not reboot, so services may have kept running.
         let survived = node.off.take().is_some() && !rebooted;
         let fresh = first || survived;
@@ -329,7 +329,7 @@ impl Services {
 
     fn off(&mut self, id: u32, boot: &str, how: String) {
         let node = self.nodes.entry(id).or_default();
-        let same = node.boot == boot || planted!(OffOfAnyBoot);
+        let same = node.boot == boot;
         if !same || self.present.contains_key(&id) {
             return;
         }
@@ -372,9 +372,7 @@ impl Services {
         let state = match &result {
             Outcome::Runs | Outcome::Started => LocalState::Runs,
             Outcome::Absent | Outcome::Stopped => LocalState::Clean,
-            Outcome::NotStopped(_) if service.sure || planted!(StopFailureProves) => {
-                LocalState::Clean
-            }
+            Outcome::NotStopped(_) if service.sure => LocalState::Clean,
             Outcome::NotStopped(words) => LocalState::Stuck(shorten(words.clone())),
             Outcome::Partly(_) | Outcome::NotStarted(_) | Outcome::Broken(_) => LocalState::Remains,
         };
@@ -446,9 +444,7 @@ impl Services {
             service.goal = Goal::Off;
         }
         let why = format!("it did not start on {}: {words}", self.policies.name(from));
-        if !planted!(TriedForgotten) {
-            service.tried.insert(from, words);
-        }
+        service.tried.insert(from, words);
         self.enter(name, Phase::Stopping, &why);
     }
 

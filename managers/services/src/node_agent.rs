@@ -392,9 +392,6 @@ impl NodeAgent {
                 Job::Stop => false,
             };
             if ends {
-                if planted!(AbortProves) {
-                    self.local.remove(&service);
-                }
                 actions.push(Action::Abort(service));
             } else {
                 kept.insert(service, work);

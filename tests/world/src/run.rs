@@ -153,57 +153,40 @@ fn scripted_worlds_violate_a_property_only_with_their_planted_bug() {
 ///
 /// Too rare for these worlds are `AnyBootOfWatchdog` and `ProofNeverExpires`, which unit tests
 /// cover. Others have a scripted world: see [`SCRIPTS`].
-const BUGS: [(&str, u64); 45] = [
-    ("AbortForgotten", 1031),
-    ("AbortProves", 12),
+const BUGS: [(&str, u64); 29] = [
     ("AbsentIsIdle", 10),
     ("ActWithoutQuorum", 311),
     ("AnyIncarnation", 159),
-    ("ApartIgnored", 85),
-    ("ArrivalProves", 5),
     ("CrashIsLoss", 23),
     ("DependIgnored", 4),
     ("EveryOffIsTrusted", 231),
     ("ExclusiveIgnored", 6),
-    ("FailureIsSuccess", 5),
     ("FalseSuccessCounts", 111),
     ("FencedForEver", 48),
-    ("ForbiddenStays", 113),
+    ("ForbiddenStays", 413),
     ("FrozenMoves", 13),
-    ("IncarnationKept", 1),
     ("LeavesEarly", 4),
     ("LimitIsTimeout", 1791),
     ("LockIgnored", 18),
     ("LookSkipped", 0),
     ("LossIgnored", 3),
-    ("OffOfAnyBoot", 95),
-    ("OnBetweenOffs", 243),
     ("OneRestartMore", 33),
-    ("OneSupplyIsEnough", 183),
     ("OutsideIgnored", 120),
     ("RelocatesInPlace", 25),
     ("RemovedStays", 49),
-    ("RestartForEver", 71),
     ("RestartsNeverExpire", 373),
-    ("RestrictedIgnored", 3),
-    ("ReturnedIsNotSpared", 3),
+    ("RestrictedIgnored", 24),
     ("ReturnedIsShot", 2),
-    ("SafeOnFailure", 5),
-    ("SaidOnce", 932),
     ("StaleReport", 215),
-    ("StartUnproven", 16),
-    ("StopFailureProves", 16),
     ("StrayStays", 10),
     ("StuckIsSpared", 37),
-    ("TriedForgotten", 0),
     ("UnknownIsIdle", 316),
     ("WithIgnored", 41),
-    ("WorkForEver", 3),
+    ("WorkForEver", 27),
 ];
 
 /// The same for the promotion of clones, with the seeds after [`FIRST_SEED`].
-const PROMOTION_BUGS: [(&str, u64); 3] =
-    [("AbsentIsOlder", 0), ("AnyRecordCounts", 26), ("PermitUnchecked", 35)];
+const PROMOTION_BUGS: [(&str, u64); 2] = [("AbsentIsOlder", 0), ("AnyRecordCounts", 26)];
 
 /// The same with a witness, with the seeds after [`witness::FIRST_SEED`].
 const WITNESS_BUGS: [(&str, u64); 1] = [("PromotedBeforeGrant", 2)];
@@ -223,7 +206,7 @@ fn every_planted_bug_is_found() {
         let others = (from..).filter(is_similar).zip(seeds).map(|(seed, _)| seed);
         kit::find_bug(bug, std::iter::once(first).chain(others), violation)
     };
-    // `PLANTED=OffOfAnyBoot` plants a single one.
+    // `PLANTED=WorkForEver` plants a single one.
     let only = std::env::var("PLANTED").ok();
     let wanted = |(bug, _): &(&str, u64)| only.as_deref().is_none_or(|only| only == *bug);
     let promotion_bugs = PROMOTION_BUGS.map(|(bug, seed)| (bug, FIRST_SEED + seed));

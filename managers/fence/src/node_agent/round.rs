@@ -85,7 +85,7 @@ impl Round {
         {
             self.words.push(format!("{}: {words}", device.name));
         }
-        self.sequence.answered(worked || planted!(FailureIsSuccess));
+        self.sequence.answered(worked);
         (self.busy, self.call) = (false, self.call + 1);
     }
 

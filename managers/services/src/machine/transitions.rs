@@ -359,7 +359,6 @@ impl Services {
             let checked = here && service.looked.contains(id);
             let alone = self.policies.contest && !checked && !is_off;
             let may = alone && service.holder != Some(node);
-            let clean = clean || planted!(StartUnproven) && *id != node;
             !clean || may
         };
         all.into_iter().filter(doubt).collect()

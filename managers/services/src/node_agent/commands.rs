@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use runtime::now::Now;
-use runtime::planted;
 
 use super::{Action, NodeAgent, Proof};
 use crate::machine::{Command, Done, Services};
@@ -56,7 +55,7 @@ impl NodeAgent {
         }
         for Proof { node, boot, how } in &self.proofs {
             let known = services.nodes().get(node);
-            let of_it = known.map_or("", |it| it.boot.as_str()) == boot || planted!(OffOfAnyBoot);
+            let of_it = known.map_or("", |it| it.boot.as_str()) == boot;
             let off = known.is_some_and(|it| it.off.is_some());
             let present = services.present().any(|id| id == *node);
             if of_it && !off && !present {

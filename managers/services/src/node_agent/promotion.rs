@@ -371,10 +371,8 @@ impl Promotions {
         match evidence.obstacle(self.me, &nodes, |id| services.presence(id)) {
             Some(Obstacle::Pending) if !is_late => None,
             Some(_) if is_listed && !is_granted => is_late.then(|| Err(NO_GRANT.to_owned())),
-            Some(obstacle) if !planted!(PermitUnchecked) => {
-                Some(Err(obstacle.text(|id| services.policies().name(id))))
-            }
-            Some(_) | None => {
+            Some(obstacle) => Some(Err(obstacle.text(|id| services.policies().name(id)))),
+            None => {
                 observed.attempt = Some((generation, since, true));
                 // Only the last primary keeps its right if the start fails.
                 evidence.consent = None;
