@@ -186,6 +186,6 @@ fn the_stand_in_keeps_the_contract_of_linux() {
 fn a_watchdog_that_stops_at_every_close_is_refused() {
     with_stand_in(Driver::WithoutMagicClose, |contract, dir| {
         let refused = contract.open().arm(Duration::from_secs(10), dir);
-        assert!(refused.is_err_and(|why| why.contains("no magic close")));
+        assert!(refused.is_err_and(|why| why.to_string().contains("no magic close")));
     });
 }
