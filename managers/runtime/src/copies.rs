@@ -89,11 +89,8 @@ impl Side<'_> {
 }
 
 impl Ballot {
-    /// Updates the ballot of this node, which the caller then publishes. Returns the request for
-    /// `cluster-witness vote`, again and again until `view` shows its effect.
-    pub fn step(&mut self, topic: &str, view: &WitnessView, side: &Side<'_>) -> Option<Request> {
-        let held = view.claims.get(topic);
-        if let Some(held) = held.filter(|it| it.claim.term > self.term) {
+    fn follow_newer_terms(&mut self, topic: &str, view: &WitnessView, side: &Side<'_>) {
+        if let Some(held) = view.claims.get(topic).filter(|it| it.claim.term > self.term) {
             // An earlier manager has left this claim. Its grant may be out of date.
             (self.term, self.copies) = (held.claim.term, Vec::new());
         }
@@ -103,6 +100,12 @@ impl Ballot {
             // A grant of an earlier term is void, also after that node has left.
             (self.term, self.copies) = (newest.term, newest.copies.clone());
         }
+    }
+
+    /// Updates the ballot of this node, which the caller then publishes. Returns the request for
+    /// `cluster-witness vote`, again and again until `view` shows its effect.
+    pub fn step(&mut self, topic: &str, view: &WitnessView, side: &Side<'_>) -> Option<Request> {
+        self.follow_newer_terms(topic, view, side);
         let copies = side.copies();
         let is_own = |(id, copy): &(u32, u64)| *id == side.me && Some(*copy) == self.copy;
         let is_writer = side.writers.contains(&side.me) && copies.iter().any(is_own);
@@ -122,7 +125,7 @@ impl Ballot {
             (self.term, self.copies) = (term, copies.clone());
         }
         let claim = Claim { term: self.term, copies: self.copies.iter().copied().collect() };
-        let held = held.filter(|it| it.claim == claim);
+        let held = view.claims.get(topic).filter(|it| it.claim == claim);
         let standing = held.map(|it| &it.standing);
         self.is_missing = held.is_some_and(|it| it.is_missing);
         self.result = match standing {

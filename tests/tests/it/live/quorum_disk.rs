@@ -47,7 +47,7 @@ impl Pair {
 
     /// The same with more attributes of `quorumd`.
     fn with(timing: &str) -> Self {
-        programs();
+        let _ = programs();
         let scratch = Scratch::new("quorum-disk").expect("the temporary directory is writable");
         let disk = scratch.path().join("disk");
         File::create(&disk).and_then(|file| file.set_len(1 << 20)).expect("it is writable");
