@@ -16,9 +16,6 @@ pub const FIRST: &str = "0.1.0";
 /// has the first version of the rules.
 pub const SECOND: &str = "0.2.0";
 
-/// The first release that reads a `corosync.conf`. It reads some settings unlike Corosync.
-pub const THIRD: &str = "0.3.0";
-
 /// The newest release that the ring refuses.
 pub const UNSUPPORTED: &str = "0.4.0";
 
