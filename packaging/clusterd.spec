@@ -125,6 +125,43 @@ for root in %{stage}/*/; do
     cp -a "$root." %{buildroot}
 done
 
+# Each package guards its upgrade, because RPM continues with the other packages after a refusal.
+%pre
+[ "$1" != 1 ] || exit 0
+%include %{guard}
+
+%pre -n fenced
+[ "$1" != 1 ] || exit 0
+%include %{guard}
+
+%pre -n qdiskd
+[ "$1" != 1 ] || exit 0
+%include %{guard}
+
+%pre -n cluster-witness
+[ "$1" != 1 ] || exit 0
+%include %{guard}
+
+%pre -n cluster-files
+[ "$1" != 1 ] || exit 0
+%include %{guard}
+
+%pre -n cluster-monitor
+[ "$1" != 1 ] || exit 0
+%include %{guard}
+
+%pre -n rgmanager
+[ "$1" != 1 ] || exit 0
+%include %{guard}
+
+%pre -n libcluster1
+[ "$1" != 1 ] || exit 0
+%include %{guard}
+
+%pre -n libcluster-devel
+[ "$1" != 1 ] || exit 0
+%include %{guard}
+
 %post
 if selinuxenabled 2>/dev/null; then
     semodule --priority 200 --install /usr/share/selinux/packages/clusterd.cil &&

@@ -9,13 +9,15 @@ use std::path::{Path, PathBuf};
 use client::NodeState;
 
 use self::packages::{Manager, QUERY_FORMAT};
-use super::command::{Status, Step};
+use super::backend::Inspect;
+use super::command::{Checked, Status, Step};
 use super::condition::Condition;
 use super::drain::{await_return, vacate};
 use super::execute::FailedStep;
 use super::finding::{Finding, list};
 use super::flags::AbsenceOptions;
 use super::plan::HostTask;
+use super::remote::RemoteError;
 use super::steps::{StepResult, Steps};
 use super::{NAME, Session, live};
 
@@ -34,6 +36,10 @@ pub(super) const FOLDER: &str = "/var/cache/cluster-upgrade";
 /// Removes that directory.
 pub(super) const CLEAN: &str = "rm -rf /var/cache/cluster-upgrade";
 
+/// The script that refuses an upgrade, and its exit status for that. The packages run it, too.
+const GUARD: &str = include_str!("upgrade/guard.sh");
+const REFUSED: i32 = 3;
+
 impl Session<'_, '_, '_> {
     pub(super) fn upgrade(&mut self, files: &[PathBuf], options: &AbsenceOptions) -> Status {
         let remedy = "on one node after the other: apt install --only-upgrade clusterd; then, when \
@@ -41,6 +47,7 @@ impl Session<'_, '_, '_> {
         live::require_own_units(remedy)?;
         let ((cluster, facts), packages) = (self.connect()?, read(files)?);
         let mut members = live::members(&facts);
+        require_upgradable(&cluster, &members)?;
         // This host is the last one: by then the others have shown that the upgrade works.
         members.sort_by_key(|name| name == facts.here());
         let absent = facts.picture.nodes.iter().filter(|node| node.state != NodeState::Member);
@@ -61,6 +68,26 @@ impl Session<'_, '_, '_> {
             Ok(format!("the packages of {} are the newest ones{limit}", list(&members)))
         })?)
     }
+}
+
+/// Fails unless all members have found that the running cluster would survive the upgrade.
+fn require_upgradable(cluster: &dyn Inspect, members: &[String]) -> Checked<()> {
+    let mut obstacles: Vec<Finding> = Vec::new();
+    for (name, reply) in members.iter().zip(cluster.query(members, GUARD)) {
+        let Err(why) = reply else { continue };
+        let mut lines = why.output().lines().rev();
+        let found = match (&why, lines.next(), lines.next()) {
+            (RemoteError::Failed(REFUSED, _), Some(remedy), Some(what)) => {
+                Finding::problem([name], what, remedy)
+            }
+            _ => why.finding(name, "its release and its links were not checked"),
+        };
+        match obstacles.iter_mut().find(|it| (&it.what, &it.remedy) == (&found.what, &found.remedy)) {
+            Some(same) => same.nodes.push(name.clone()),
+            None => obstacles.push(found),
+        }
+    }
+    if obstacles.is_empty() { Ok(()) } else { Err(obstacles) }
 }
 
 /// Names and contents of package files.
@@ -98,7 +125,7 @@ pub(super) fn one(name: &str, files: &[String], force: bool, steps: &mut Steps<'
         new.lines().for_each(|line| steps.print(format_args!("{name}: {line}")));
     }
     let refused = |why: &[Finding]| FailedStep::refused(name, "taking it out of service", why);
-    // The gate does not know which instance may be promoted while an older manager is a member.
+    // An instance on the node that was upgraded last may not be ready for a promotion yet.
     if !force && live::has_primary(&steps.facts()?) {
         steps.step(Step::Wait(Condition::SecondariesReady))?;
     }

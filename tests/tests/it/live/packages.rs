@@ -2,14 +2,13 @@
 //! this machine.
 
 pub(super) mod corosync;
+mod guard;
 mod rolling;
 mod rpm;
 
-use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::io;
-use std::os::unix::fs::symlink;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Command, Stdio};
 
 use lab::old_release::{OldRelease, former};
@@ -21,7 +20,7 @@ use testbed::scratch::Scratch;
 /// Root of the source tree.
 pub(in crate::live) const SOURCE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 
-/// Tested packages of older releases. Release 0.1.0 had the programs of the first two.
+/// Tested packages of older releases.
 const FORMER: [&str; 4] = ["clusterd", "libcluster1", "cluster-monitor", "fenced"];
 
 /// All tested packages.
@@ -33,26 +32,6 @@ const ALL: [&str; 7] = [
     "qdiskd",
     "cluster-files",
     "cluster-witness",
-];
-
-/// Programs that release 0.1.0 did not have. The packages cannot be built without them.
-const MANAGERS: [&str; 16] = [
-    "cluster-files",
-    "cluster-lock",
-    "cluster-memory-root",
-    "cluster-monitor",
-    "cluster-witness",
-    "clustat",
-    "clusvcadm",
-    "dlm_fenced",
-    "fence_node",
-    "fence_tool",
-    "fenced",
-    "fenced_watchdog",
-    "mkqdisk",
-    "qdiskd",
-    "rg_test",
-    "rgmanager",
 ];
 
 /// Queries the monitor for the quorum state.
@@ -83,10 +62,7 @@ pub(super) fn packages(source: &Path, programs: &Path, version: &str, out: &Path
         fs::create_dir_all(out)?;
         for file in fs::read_dir(files)? {
             let file = file?;
-            // Release 0.2.0 also leaves a directory there.
-            if file.file_type()?.is_file() {
-                fs::copy(file.path(), out.join(file.file_name()))?;
-            }
+            fs::copy(file.path(), out.join(file.file_name()))?;
         }
         Ok(())
     };
@@ -147,41 +123,10 @@ fn file_name(name: &str, version: &str) -> String {
     format!("{name}_{version}_{architecture}.deb")
 }
 
-/// The programs of the first release, which had no managers and no packages, completed with the
-/// current managers, so that packages can be built from them.
-fn completed(former: &OldRelease, programs: &Path, scratch: &Path) -> PathBuf {
-    let dir = scratch.join("first");
-    let put = |from: &Path, name: &OsStr| symlink(from.join(name), dir.join(name));
-    let all = || -> io::Result<()> {
-        fs::create_dir(&dir)?;
-        for entry in fs::read_dir(&former.programs)? {
-            put(&former.programs, &entry?.file_name())?;
-        }
-        MANAGERS.iter().try_for_each(|name| put(programs, OsStr::new(name)))
-    };
-    all().expect("the directory is writable");
-    dir
-}
-
-/// Adds the packages of the older release to each host.
-fn with_former(image: Image, former: &OldRelease, programs: &Path, scratch: &Path) -> Image {
-    let version = former.release.as_str();
-    if former.is_first() {
-        let dir = completed(former, programs, scratch);
-        with_built(
-            image,
-            scratch,
-            &Build { source: Path::new(SOURCE), programs: &dir, version },
-            &FORMER[..2],
-        )
-    } else {
-        with_built(
-            image,
-            scratch,
-            &Build { source: &former.source, programs: &former.programs, version },
-            &FORMER,
-        )
-    }
+/// Adds these packages of an older release to each host, in a directory with its number.
+fn with_former(image: Image, former: &OldRelease, scratch: &Path, names: &[&str]) -> Image {
+    let OldRelease { release, programs, source } = former;
+    with_built(image, scratch, &Build { source, programs, version: release }, names)
 }
 
 /// Gives both hosts a configuration and the same key, as described in the documentation.
@@ -285,7 +230,7 @@ fn packages_are_installed_upgraded_and_removed() {
     image = image.copy(&place.join("2").join(&rgmanager), &format!("/root/all/{rgmanager}"));
     let former = former();
     let first = former.release.as_str();
-    image = with_former(image, &former, &programs, place);
+    image = with_former(image, &former, place, &FORMER);
     let mut hosts = Machines::new(&image, 2);
     for (host, version) in [(0, first), (1, "1")] {
         hosts.boot(host, &[]);

@@ -3,12 +3,13 @@
 
 use std::path::Path;
 
-use lab::old_release::{SECOND, built};
+use lab::old_release::{LAST, built, former};
 use lab::programs;
 use lab::systemd::{Image, Machines};
 use testbed::scratch::Scratch;
 
-use super::{Build, SOURCE, with_built, with_current, with_former};
+use super::guard::TOO_OLD;
+use super::{Build, SOURCE, install, with_built, with_current, with_former};
 use crate::live::LISTING1;
 
 /// The packages that a Pacemaker node needs.
@@ -117,34 +118,37 @@ fn packages_never_stop_corosync_or_pacemaker() {
 
 #[test]
 #[ignore = "root"]
-fn a_pacemaker_node_of_an_earlier_release_is_migrated_without_a_stop() {
-    let programs = programs();
-    let former = built(SECOND);
-    let scratch = Scratch::new("cluster-migrated").expect("the temporary directory is writable");
-    let image = with_former(Image::default(), &former, &programs, scratch.path());
-    let image = image.with("/etc/cluster/cluster.conf", LISTING1, 0o644);
+fn a_pacemaker_node_is_upgraded_only_when_its_daemon_has_the_last_release() {
+    let scratch = Scratch::new("cluster-upgraded").expect("the temporary directory is writable");
+    let mut image = Image::default().with("/etc/corosync/corosync.conf", COROSYNC_CONF, 0o644);
+    for release in [built(TOO_OLD), former()] {
+        image = with_former(image, &release, scratch.path(), &NEEDED);
+    }
     let mut hosts = host(image, scratch.path());
-    let old = &former.release;
-    // The earlier packages replace those of Corosync.
-    let _ = hosts.run_ok(
-        0,
-        &format!(
-            "cd /root/{old} && apt-get install -qy --no-install-recommends ./clusterd_*.deb \
-             ./libcluster1_*.deb"
-        ),
-    );
-    let _ = hosts.run_ok(0, "! dpkg-query -Wf '${db:Status-Status}' libcpg4 | grep '^installed'");
-    let _ = hosts.run_ok(0, "systemctl start pacemaker");
-    hosts.until(0, "test \"$(crm_node -q)\" = 1");
-    let running = hosts.run_ok(0, PROCESSES);
-    let _ = hosts.run_ok(
-        0,
-        "apt-get install -qy --no-install-recommends /root/1/*.deb /root/corosync/*.deb",
-    );
-    assert_eq!(hosts.run_ok(0, PROCESSES), running, "nothing was restarted");
+    install(&hosts, 0, TOO_OLD);
+    let _ = hosts.run_ok(0, "systemctl enable --now corosync pacemaker");
     hosts.until(0, WORKS);
-    let state = hosts.run_ok(0, "cluster engine");
-    assert_eq!(state, "clusterd: running (clusterd.service), 1 members, quorate\n");
+    let _ = hosts.run_ok(0, "cluster engine clusterd");
+    hosts.until(0, WORKS);
+    let running = hosts.run_ok(0, PROCESSES);
+    let assert_refused = |installed: &str| {
+        let output = hosts.run_ok(0, &format!("! {INSTALL} 2>&1"));
+        assert!(output.contains("iscsi1 (0.4.0)\nupgrade it to 0.5 first"), "{output}");
+        let states = "dpkg-query -Wf '${Version} ${db:Status-Status},' clusterd libcluster1";
+        assert_eq!(hosts.run_ok(0, states), format!("{installed} installed,").repeat(2));
+        assert_eq!(hosts.run_ok(0, PROCESSES), running, "nothing was restarted");
+        hosts.until(0, WORKS);
+    };
+    assert_refused(TOO_OLD);
+    // The daemon outlives its package.
+    install(&hosts, 0, LAST);
+    assert_refused(LAST);
+    let _ = hosts.run_ok(0, "systemctl restart corosync");
+    hosts.until(0, WORKS);
+
+    let running = hosts.run_ok(0, PROCESSES);
+    install(&hosts, 0, "1");
+    assert_eq!(hosts.run_ok(0, PROCESSES), running, "nothing was restarted");
     // The command that the upgrade recommends.
     let _ = hosts.run_ok(0, "systemctl restart corosync");
     hosts.until(0, WORKS);

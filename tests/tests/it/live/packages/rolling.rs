@@ -3,7 +3,6 @@
 use std::path::Path;
 use std::time::Duration;
 
-use lab::old_release::{SECOND, built};
 use lab::programs;
 use lab::systemd::{Image, Machines};
 use testbed::scratch::Scratch;
@@ -60,38 +59,13 @@ fn upgrade(hosts: &Machines, line: &str, version: &str) {
     let _ = hosts.run_ok(0, "clustat | grep 'service:www .*started'");
 }
 
-/// Commands that need the current `rgmanager` on all nodes.
-const NEW_COMMANDS: [&str; 2] =
-    ["cluster maintenance on", "cluster service add web --systemd other --clone"];
-
-/// Lets the second host run the `rgmanager` of release 0.2. Returns the command that the refusals
-/// of newer features recommend.
-fn remedy_for_an_old_manager(hosts: &Machines) -> String {
-    let downgrade = "systemctl stop rgmanager && ln -f /usr/sbin/rgmanager.old /usr/sbin/rgmanager \
-                     && systemctl start rgmanager";
-    let _ = run(hosts, 1, downgrade);
-    hosts.until(0, "test $(clustat | grep -c rgmanager) = 2");
-    let [first, second] = NEW_COMMANDS.map(|line| {
-        let refusal = hosts.run_ok(0, &format!("! {line} 2>&1"));
-        let remedy = refusal.split_once("upgrade it").and_then(|(_, rest)| rest.split_once(": "));
-        let (_, remedy) = remedy.unwrap_or_else(|| panic!("{line}: {refusal}"));
-        remedy.split([';', '\n']).next().unwrap_or_default().to_owned()
-    });
-    assert_eq!(first, second);
-    first
-}
-
 #[test]
 #[ignore = "root"]
 fn cluster_upgrade_installs_packages_on_one_node_after_the_other() {
     let programs = programs();
     let scratch = Scratch::new("cluster-rolling").expect("the temporary directory is writable");
     let place = scratch.path();
-    let unit = |name| format!("/etc/systemd/system/{name}.service");
-    let mut image =
-        Image::default().with(&unit("page"), PAGE, 0o644).with(&unit("other"), PAGE, 0o644);
-    let former = built(SECOND);
-    image = image.copy(&former.programs.join("rgmanager"), "/usr/sbin/rgmanager.old");
+    let mut image = Image::default().with("/etc/systemd/system/page.service", PAGE, 0o644);
     for version in ["1", "2", "3"] {
         image = with_built(
             image,
@@ -114,11 +88,7 @@ fn cluster_upgrade_installs_packages_on_one_node_after_the_other() {
     let _ = hosts.run_ok(1, "rm -r /root/2");
     upgrade(&hosts, "cluster upgrade /root/2/*.deb", "2");
     (0..2).for_each(|host| drop(hosts.run_ok(host, REPOSITORY)));
-    let line = remedy_for_an_old_manager(&hosts);
-    upgrade(&hosts, &line, "3");
-    for line in NEW_COMMANDS {
-        let _ = run(&hosts, 0, &format!("{line} && cluster maintenance off"));
-    }
+    upgrade(&hosts, "cluster upgrade", "3");
     for host in 0..2 {
         let _ = hosts.run_ok(host, "! journalctl -t clusterd -o cat | grep 'quorum lost'");
     }

@@ -3,12 +3,14 @@
 use std::path::Path;
 use std::process::Command;
 
+use lab::old_release::built;
 use lab::programs;
 use lab::systemd::{Image, Machines};
 use testbed::scratch::Scratch;
 
 use super::SOURCE;
 use super::corosync::{COROSYNC_CONF, PROCESSES, WORKS};
+use super::guard::TOO_OLD;
 
 /// Installs a package that provides everything that ours require from the system: the database of
 /// RPM does not know the packages of Debian.
@@ -55,7 +57,8 @@ fn host(scratch: &Path) -> Machines {
     let programs = programs();
     let mut image = Image::default()
         .with("/etc/corosync/corosync.conf", COROSYNC_CONF, 0o644)
-        .with("/root/policy.cil", POLICY, 0o644);
+        .with("/root/policy.cil", POLICY, 0o644)
+        .copy(&built(TOO_OLD).programs.join("clusterd"), "/root/old-clusterd");
     for version in ["1", "2"] {
         build(&programs, version, &scratch.join(version));
         image = image.copy(&scratch.join(version), &format!("/root/{version}"));
@@ -67,6 +70,19 @@ fn host(scratch: &Path) -> Machines {
     // As on RHEL, no file names the directory of the system, so the linker searches it last.
     let _ = hosts.run_ok(0, "rm /etc/ld.so.conf.d/*.conf && ldconfig");
     hosts
+}
+
+/// All packages refuse while an old daemon runs, and accept after it has stopped.
+fn old_daemon_prevents_the_upgrade(hosts: &Machines) {
+    let start = "cp --remove-destination /root/old-clusterd /usr/sbin/clusterd && \
+                 systemctl restart clusterd && cman_tool wait";
+    let _ = hosts.run_ok(0, start);
+    let state = "rpm -qa | sort && pidof clusterd";
+    let before = hosts.run_ok(0, state);
+    let output = hosts.run_ok(0, "! rpm -U /root/2/*.rpm 2>&1");
+    assert!(output.contains("iscsi1 (0.4.0)\nupgrade it to 0.5 first"), "{output}");
+    assert_eq!(hosts.run_ok(0, state), before);
+    let _ = hosts.run_ok(0, "systemctl stop clusterd && rpm --reinstall /root/1/*.rpm");
 }
 
 #[test]
@@ -110,7 +126,9 @@ fn rpm_packages_are_installed_upgraded_and_removed() {
     // With a `cluster.conf`, `cluster upgrade` uses dnf, and the daemon restarts.
     run("systemctl stop corosync");
     hosts.write(0, "/etc/cluster/cluster.conf", CLUSTER_CONF);
-    run("cluster engine clusterd && systemctl start cman.target");
+    run("cluster engine clusterd");
+    old_daemon_prevents_the_upgrade(&hosts);
+    run("systemctl start cman.target");
     assert!(run("cluster upgrade --force /root/1/*.rpm").contains("iscsi1: up to date"));
     run("cluster upgrade --force /root/2/*.rpm");
     assert_eq!(run("rpm -q --qf '%{VERSION}' clusterd fenced"), "22");

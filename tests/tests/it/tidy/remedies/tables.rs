@@ -239,13 +239,6 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
         &[("invite.rs", "To complete the join"), ("invite/join.rs", "nft insert rule")],
     ),
     (
-        "cluster_upgrade_installs_packages_on_one_node_after_the_other",
-        &[
-            ("cluster/modes.rs", "upgrade it first: cluster upgrade"),
-            ("gate/releases.rs", "upgrade it: cluster upgrade"),
-        ],
-    ),
-    (
         "one_command_turns_a_blank_machine_into_a_replacement",
         &[
             ("cluster/replace.rs", "cluster replace {} --adopt"),

@@ -1,0 +1,110 @@
+//! The guard of `cluster upgrade` and of the packages, beside the real daemons of older releases.
+
+use lab::old_release::{LAST, built};
+use lab::{Lab, Ran, Setup, programs};
+
+use super::SOURCE;
+
+/// The newest release that cannot be upgraded while it runs.
+pub(super) const TOO_OLD: &str = "0.4.0";
+
+const CLUSTER_CONF: &str = r#"<cluster name="demo" config_version="1"><clusternodes>
+    <clusternode name="iscsi1" nodeid="1"/><clusternode name="iscsi2" nodeid="2"/>
+    </clusternodes></cluster>"#;
+
+/// Two nodes with these lines, in which `@` stands for the number of the node.
+fn corosync_conf(lines: &str) -> String {
+    let node = format!("node {{\nname: iscsi@\nnodeid: @\n{lines}\n}}\n");
+    let nodes = node.replace('@', "1") + &node.replace('@', "2");
+    format!(
+        "totem {{\nversion: 2\ncluster_name: demo\n}}\n\
+         quorum {{\nprovider: corosync_votequorum\n}}\nnodelist {{\n{nodes}}}\n"
+    )
+}
+
+/// Two hosts with these releases. They are off.
+fn hosts(conf: &str, releases: [&str; 2]) -> Lab {
+    let setup = Setup::new(conf, 2).with(&[("CLUSTER_SSH", "false")]);
+    let mut lab = Lab::new(&Setup { networks: 2, ..setup });
+    for (host, release) in releases.into_iter().enumerate() {
+        lab.install(host, &built(release).programs);
+    }
+    lab
+}
+
+fn await_both(lab: &Lab) {
+    lab.shows(&[0, 1], "both nodes", |it| it.synchronized && it.members == 2);
+}
+
+fn start(lab: &mut Lab) {
+    (0..2).for_each(|host| lab.start(host, &[]));
+    await_both(lab);
+}
+
+/// Runs the guard as the packages do.
+fn guard(lab: &Lab, host: usize) -> Ran {
+    lab.run(host, &format!("sh -e '{SOURCE}/tools/src/cluster/upgrade/guard.sh'"))
+}
+
+fn assert_allowed(lab: &Lab, host: usize) {
+    let ran = guard(lab, host);
+    assert_eq!((ran.code, ran.stderr.as_str()), (Some(0), ""));
+}
+
+fn assert_refused(ran: &Ran, reason: &str) {
+    let output = format!("{}{}", ran.stdout, ran.stderr);
+    assert_eq!(ran.code, Some(3), "{output}");
+    let has_way = output.contains("or stop the cluster and upgrade all nodes (docs/upgrade.md)");
+    assert!(output.contains(reason) && has_way, "{output}");
+}
+
+fn stop(lab: &mut Lab, host: usize) {
+    lab.terminate(host);
+    assert!(lab.ended(host).success(), "{}", lab.log(host));
+}
+
+#[test]
+#[ignore = "root"]
+fn an_old_member_prevents_the_upgrade_until_it_is_upgraded_or_stopped() {
+    let mut lab = hosts(CLUSTER_CONF, [LAST, TOO_OLD]);
+    start(&mut lab);
+    let reason = "a running member is older than release 0.5: iscsi2 (0.4.0)";
+    (0..2).for_each(|host| assert_refused(&guard(&lab, host), reason));
+    let upgrade = format!("'{}/cluster' upgrade --force", programs().display());
+    assert_refused(&lab.run(0, &upgrade), reason);
+
+    stop(&mut lab, 1);
+    assert_allowed(&lab, 1);
+    lab.install(1, &built(LAST).programs);
+    lab.start(1, &[]);
+    await_both(&lab);
+    (0..2).for_each(|host| assert_allowed(&lab, host));
+}
+
+#[test]
+#[ignore = "root"]
+fn a_daemon_that_cannot_be_queried_prevents_the_upgrade() {
+    let mut lab = hosts(CLUSTER_CONF, [LAST; 2]);
+    start(&mut lab);
+    assert_eq!(lab.run(0, "rm \"$CLUSTER_RUN_DIR/clusterd.sock\"").code, Some(0));
+    assert_refused(&guard(&lab, 0), "the release of a running member cannot be read: this node");
+}
+
+#[test]
+#[ignore = "root"]
+fn a_link_on_the_old_ports_prevents_the_upgrade_until_the_configured_ones_are_open() {
+    // Without link 0, release 0.3 uses the ports 5404 and 5405 for the first link. The last link
+    // waits for its address, and has no ports.
+    let conf = corosync_conf(
+        "ring2_addr: 192.168.10.1@\nring3_addr: 192.168.11.1@\nring4_addr: 192.168.99.1@",
+    );
+    let mut lab = hosts(&conf, [LAST; 2]);
+    let firewall = "nft 'add table inet old; add chain inet old in { type filter hook input \
+                    priority 0; }; add rule inet old in iif eth0 udp dport 5406-5407 drop'";
+    assert_eq!(lab.run(0, firewall).code, Some(0));
+    start(&mut lab);
+    assert_refused(&guard(&lab, 0), "a link also uses the ports of release 0.3");
+
+    assert_eq!(lab.run(0, "nft delete table inet old").code, Some(0));
+    (0..2).for_each(|host| assert_allowed(&lab, host));
+}

@@ -1,0 +1,67 @@
+# Refuses an upgrade that the running cluster would not survive. "cluster upgrade" runs this on all members, and each
+# package before it is unpacked, so it has only the programs of the installed release.
+#
+# A refusal has the exit status 3, and two lines on stderr: the obstacle and the remedy.
+PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin
+lock=${CLUSTER_RUN_DIR:-/run/cluster}/clusterd.lock
+or_stop='or stop the cluster and upgrade all nodes (docs/upgrade.md)'
+
+# Prints the items of a flat list or object in the JSON on stdin, one in each line.
+items() {
+    sed -n "s/.*\"$1\":[[{]\([^]}]*\).*/\1/p" | tr -d '"' | tr , '\n'
+}
+
+# A link has two UDP ports at an address of this host. Further ones belong to a link of 0.3, which the daemon of 0.5
+# keeps open while a node does not answer on the configured one. Its replies show both as one link.
+check_links() {
+    # The id in the lock file may be that of another pid namespace.
+    pid=$(awk -v inode=":$(stat -c %i "$lock")\$" '$6 ~ inode { print "/proc/" $5 "/fd" }' /proc/locks |
+        xargs -I FD find FD -lname '*/clusterd.lock' 2>/dev/null | cut -d / -f 3 | head -n 1)
+    sockets=$(readlink "/proc/$pid/fd/"* 2>/dev/null | sed -n 's/^socket:\[\(.*\)\]$/\1/p' | tr '\n' ' ')
+    # A link that waits for its address has no ports.
+    present=$(printf '%s\n' "$report" | items addresses)
+    links=$(timeout 20 cman_tool status --json 2>/dev/null | items node_addresses | grep -cxF -e "$present" || true)
+    # State 07 is unconnected. The pattern matches multicast and broadcast addresses, in little-endian words.
+    ports=$(cat "/proc/$pid/net/udp" "/proc/$pid/net/udp6" 2>/dev/null | awk -v own=" $sockets" \
+        '$4 == "07" && $2 !~ /^......(E.|FF)/ && index(own, " " $10 " ") { print $2 }' | sort -u | wc -l)
+    if [ -z "$sockets" ] || { [ "$links" = 0 ] && [ "$ports" != 0 ]; }; then
+        echo 'the links of the running daemon cannot be read'
+        echo "find the cause with cluster check --here, $or_stop"
+    elif [ "$ports" -gt $((2 * links)) ]; then
+        echo 'a link also uses the ports of release 0.3, because a node does not answer on the configured ones'
+        echo "start all nodes and networks, and open the configured ports in the firewalls, $or_stop"
+    fi
+}
+
+# Prints the obstacle and its remedy, if there is one, and fails if waiting cannot remove it. The running daemons
+# count: with Pacemaker, they can be older than their packages.
+check() {
+    report=$(echo '{}' | timeout 20 cluster look 2>/dev/null || true)
+    daemon=$(printf '%s\n' "$report" | sed -n 's/.*"daemon":{"release":/"release":/p')
+    releases=$(printf '%s\n' "$daemon" | items releases)
+    old=$(printf '%s\n' "$releases" | sed -n 's/^\(.*\):\(0\.[0-4]\.[^:]*\)$/\1 (\2)/p' | paste -sd ' ')
+    known=$(printf '%s\n' "$releases" | sed -n 's/:[0-9][0-9]*\.[0-9][^:]*$//p')
+    unknown=$(printf '%s\n' "$daemon" | items members | grep -vxF -e "$known" | paste -sd ' ')
+    if [ -n "$old" ]; then
+        echo "a running member is older than release 0.5: $old"
+        echo "upgrade it to 0.5 first and restart its daemon, $or_stop"
+        return 1
+    elif [ -z "$known" ] || [ -n "$unknown" ]; then
+        echo "the release of a running member cannot be read: ${unknown:-this node}"
+        echo "if it is older than 0.5, upgrade it to 0.5 first; else try again, $or_stop"
+    else
+        case $daemon in '"release":"0.5.'*) check_links ;; esac
+    fi
+}
+
+# The daemon holds the lock while it runs. After a node has joined, its release and its links take a few seconds.
+deadline=$(($(date +%s) + 10))
+while [ -e "$lock" ] && ! flock --shared --nonblock "$lock" true; do
+    obstacle=$(check) || deadline=0
+    [ -n "$obstacle" ] || break
+    if [ "$(date +%s)" -ge "$deadline" ]; then
+        printf '%s\n' "$obstacle" >&2
+        exit 3
+    fi
+    sleep 1
+done
