@@ -10,8 +10,7 @@ const NO_KEY: &str = "the cluster has no key";
 const DANGER: &str = "any host on the network can become root on all nodes";
 const REMEDY: &str = "cluster key rotate";
 
-/// Whether the daemon accepts packets that any host can encrypt. Daemons up to release 0.3.0 do not
-/// report this.
+/// Whether the daemon accepts packets that any host can encrypt.
 #[must_use]
 pub fn has_no_key(status: &Status) -> bool {
     status.counters.iter().any(|(name, _)| name == "no_key")

@@ -86,8 +86,7 @@ pub struct Service {
     pub name: String,
     /// Name of the state in `clustat`.
     pub state: String,
-    /// The service should run. Older releases do not report this.
-    #[serde(default = "yes")]
+    /// The service should run.
     pub wanted: bool,
     /// Node where the service is starting, running or stopping.
     pub owner: Option<String>,
@@ -101,22 +100,17 @@ pub struct Service {
     pub waits_for: String,
     /// Command that an operator should run next; empty if none is needed.
     pub next: String,
-    /// State and reason in one line, with the command that resolves it. Older releases do not
-    /// report this.
+    /// State and reason in one line, with the command that resolves it.
     pub summary: String,
     /// An operator has frozen the service.
     pub frozen: bool,
     /// Why the last check gave no result, or which resources it found stopped; empty if the service
     /// works.
     pub unanswered: String,
-    /// Time of the first such check, Unix time. Older releases do not report this.
+    /// Time of the first such check, Unix time.
     pub unanswered_since: i64,
     /// That check found that the service has stopped. It is left alone during the maintenance.
     pub stopped: bool,
-}
-
-const fn yes() -> bool {
-    true
 }
 
 impl Service {

@@ -329,9 +329,8 @@ fn a_problem_of_a_service_says_what_is_known() {
 }
 
 #[test]
-fn services_of_older_releases_count_as_wanted() {
-    let json = r#"{"name":"service:www","state":"stopped"}"#;
-    let service: Service = serde_json::from_str(json).expect("it is valid");
+fn a_stopped_service_is_critical_only_if_it_should_run() {
+    let service = service("www", "stopped");
     assert_eq!(service.severity(), Severity::Critical);
     let stopped = Service { wanted: false, ..service };
     assert_eq!(stopped.severity(), Severity::Note);

@@ -27,7 +27,7 @@ const PACEMAKER_GROUP: &[u8] = b"crmd\0";
 #[non_exhaustive]
 pub struct Facts {
     pub picture: Picture,
-    /// Recent changes of membership and quorum. Empty with a daemon of release 0.1.0.
+    /// Recent changes of membership and quorum.
     pub history: Vec<HistoryEvent>,
     /// Managers that the configuration requires.
     pub required: Programs,
@@ -77,11 +77,7 @@ impl Facts {
         if let Ok(view) = &mut services {
             view.see(&picture.nodes);
         }
-        let history = match daemon.history() {
-            Ok(history) => history,
-            Err(why) if why.is_harmless() => Vec::new(),
-            Err(why) => return Err(why),
-        };
+        let history = daemon.history()?;
         let modes = match (daemon.running(), &services) {
             (Ok(running), _) => {
                 Modes::read(&confdb::load::xml::load("cluster.conf", &running.text).tree)

@@ -41,7 +41,6 @@ pub use self::resource_lists::{fence_device_lines, resource_lines, resource_list
 pub use self::witness::{Witness, ask_witness, witness};
 pub use fence::tools::HostPaths;
 pub use fence::{FENCING_LOG, LogEntry, SERVICE_LOG, read_events};
-pub use runtime::replica::common_rules;
 pub use runtime::witness as vote;
 pub use services::machine::{Job, LocalState};
 pub use services::{CONSENT, Caveat, CheckOutcome, log_entry};

@@ -90,7 +90,6 @@ async fn get(client: &HttpClient, address: &Uri) -> Result<Summary, String> {
     let answer = client.request(request).await.map_err(|why| webhook::reason(&why))?;
     match answer.status() {
         StatusCode::OK => {}
-        StatusCode::NOT_FOUND => return Err("its monitor is too old for this page".to_owned()),
         status => return Err(format!("status {status}")),
     }
     let body = Limited::new(answer.into_body(), MAX_REPLY).collect().await;

@@ -32,8 +32,8 @@ const fn counter(name: &'static str, labels: &'static str, help: &'static str) -
     Metric { name, kind: Kind::Counter, labels, help }
 }
 
-/// The metrics of release 0.4, except the counters of the ring.
-pub const METRICS: [Metric; 50] = [
+/// All metrics except the counters of the ring.
+pub const METRICS: &[Metric] = &[
     gauge("ha_cluster_corosync_quorate", "", "Whether the cluster is quorate on this node"),
     gauge(
         "ha_cluster_corosync_quorum_votes",
@@ -208,10 +208,6 @@ pub const METRICS: [Metric; 50] = [
         "Always 1; label version is the release of the \
                                                monitor",
     ),
-];
-
-/// Further metrics. The length of [`METRICS`] is part of its public type.
-const LATER_METRICS: &[Metric] = &[
     gauge(
         "clusterd_service_recent_restarts",
         "service",
@@ -242,11 +238,6 @@ const LATER_METRICS: &[Metric] = &[
     ),
 ];
 
-/// All metrics except the counters of the ring.
-pub(crate) fn all() -> impl Iterator<Item = Metric> {
-    METRICS.into_iter().chain(LATER_METRICS.iter().copied())
-}
-
 /// Name, type and divisor of the metric for a counter of the ring. Gauges end with their unit, such
 /// as seconds or bytes.
 #[must_use]
@@ -269,7 +260,7 @@ pub fn document() -> String {
         let labels = labels.join(" ");
         writeln!(text, "| `{name}` | {labels} | {help} |").expect("a string takes all");
     };
-    all().for_each(|metric| row(metric.name, metric.labels, metric.help));
+    METRICS.iter().for_each(|metric| row(metric.name, metric.labels, metric.help));
     text
 }
 

@@ -188,7 +188,7 @@ fn service_values(values: &mut Values, view: &ServiceView) {
 /// The metric families in the order of the metric table.
 fn families(mut values: Values) -> Vec<MetricFamily> {
     let mut families = Vec::new();
-    for metric in metric_table::all() {
+    for metric in metric_table::METRICS {
         let Some(found) = values.0.remove(metric.name) else { continue };
         let sample = |(labels, value): (Vec<String>, f64)| {
             let pairs = metric.labels.split_whitespace().zip(labels);

@@ -427,8 +427,8 @@ fn ask<T: serde::de::DeserializeOwned>(
     what: &str,
 ) -> Result<T, Finding> {
     let why = match question.send::<Option<T>>(remote, node) {
-        Ok(Some(Some(answer))) => return Ok(answer),
-        Ok(_) => "it has no configuration, or an older release".to_owned(),
+        Ok(Some(answer)) => return Ok(answer),
+        Ok(None) => "it has no configuration".to_owned(),
         Err(why) => why.cause().to_owned(),
     };
     Err(Finding::problem([node], format!("{what}: {why}"), "correct that first"))

@@ -163,13 +163,7 @@ fn inspect(remote: &Remote, conf: &Configuration, to: Engine) -> (Vec<Host>, Vec
 }
 
 fn reports(hosts: Vec<Host>) -> Reports {
-    let report = |Host { name, report, .. }| {
-        let mut engine = report.engine?;
-        // Earlier releases report no list.
-        engine.users.extend(engine.pacemaker.then(|| PACEMAKER.to_owned()));
-        Some((name, engine))
-    };
-    hosts.into_iter().filter_map(report).collect()
+    hosts.into_iter().filter_map(|host| Some((host.name, host.report.engine?))).collect()
 }
 
 /// Continues when the terminal is closed. At Ctrl-C, ends with the way to finish the switch. The

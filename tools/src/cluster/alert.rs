@@ -175,7 +175,7 @@ pub(super) fn missing_programs(
     conf: &Configuration,
 ) -> Vec<Finding> {
     // Without the package, only that is reported.
-    let new = new.iter().filter(|host| host.report.alerts_installed == Some(true));
+    let new = new.iter().filter(|host| host.report.alerts_installed);
     let new: Vec<String> = new.map(|host| host.name.clone()).collect();
     let programs = alerts::read(&conf.tree).into_iter();
     let programs = programs.filter(|it| matches!(it, Alert::Program { .. }));

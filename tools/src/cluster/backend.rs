@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use client::{Connection, Error, NodeState, Step};
 use confdb::load::configuration;
-use control::{Code, Facts, Managers, Operation, Unknown, common_rules};
+use control::{Code, Facts, Managers, Operation, Unknown};
 
 use super::edit::Editor;
 use super::execute::{FailedStep, run_tasks};
@@ -52,8 +52,8 @@ pub(super) trait Inspect {
         Ok(None)
     }
 
-    /// Names of the nodes that run `rgmanager`, each with the newest rules that it supports.
-    fn managers(&self) -> Result<Vec<(String, u32)>, Finding>;
+    /// Names of the nodes that run `rgmanager`.
+    fn managers(&self) -> Result<Vec<String>, Finding>;
 
     /// The output of a shell command on each of these hosts.
     fn query(&self, hosts: &[String], line: &str) -> Vec<Result<String, RemoteError>>;
@@ -169,13 +169,10 @@ impl Inspect for RealCluster {
         Ok(Voters { remote: self.remote.clone(), members, address }.refusal())
     }
 
-    fn managers(&self) -> Result<Vec<(String, u32)>, Finding> {
+    fn managers(&self) -> Result<Vec<String>, Finding> {
         let (group, nodes) = self.daemon(|it| Ok((it.group_members(GROUP)?, it.nodes()?)))?;
         let name = |id: u32| nodes.iter().find(|node| node.id == id).map(|node| node.name.clone());
-        Ok(group
-            .into_iter()
-            .filter_map(|it| Some((name(it.node)?, common_rules([it.pid]))))
-            .collect())
+        Ok(group.into_iter().filter_map(|it| name(it.node)).collect())
     }
 
     fn query(&self, hosts: &[String], line: &str) -> Vec<Result<String, RemoteError>> {

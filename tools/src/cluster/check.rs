@@ -167,8 +167,8 @@ fn hanging_managers(remote: &Remote, hosts: &[Host]) -> Vec<Finding> {
     let found = in_parallel(hosts, |Host { name, report, .. }| {
         let runs = report.daemon.is_some() && (report.fenced || report.rgmanager);
         let reply = runs.then(|| Question::HangingManagers.send::<Vec<String>>(remote, name));
-        let mut hanging = match reply.unwrap_or(Ok(None)) {
-            Ok(hanging) => hanging.unwrap_or_default(),
+        let mut hanging = match reply.unwrap_or(Ok(Vec::new())) {
+            Ok(hanging) => hanging,
             Err(why) => {
                 return vec![why.finding(name, "its managers were not checked").into_warning()];
             }

@@ -16,11 +16,6 @@ use super::probe::{ProbePlan, READY, Received};
 use super::remote::{Conversation, NOT_FOUND, Remote, RemoteError, in_parallel};
 use crate::loader::Environment;
 
-/// Prints the report of a host. Release 0.1.0 has no `cluster` command, so the release of
-/// `clusterd` is printed.
-const REPORT_COMMAND: &str =
-    "command -v cluster >/dev/null || { clusterd --version; exit 127; }; cluster look";
-
 /// Seconds.
 const REPORT_TIMEOUT: u32 = 30;
 
@@ -58,7 +53,7 @@ pub(super) fn replies(
         }
         let before = now();
         let output =
-            remote.run(name, REPORT_COMMAND, &input, REPORT_TIMEOUT).map_err(|why| Unreached {
+            remote.run(name, "cluster look", &input, REPORT_TIMEOUT).map_err(|why| Unreached {
                 is_denied: why.is_denied(),
                 finding: report_failed(name, remote.destination(name), why),
             })?;
@@ -101,20 +96,10 @@ fn report_failed(name: &String, destination: &str, why: RemoteError) -> Finding 
         RemoteError::Unreachable(_) => {
             Finding { nodes: vec![name.clone()], ..why.finding(destination, "ssh failed") }
         }
-        RemoteError::Failed(NOT_FOUND, output) => {
-            let release = output.lines().find_map(|line| line.strip_prefix("clusterd "));
-            let what = release.map_or_else(
-                || "clusterd is not installed".to_owned(),
-                |release| {
-                    format!(
-                        "release {release} is installed, which does not support this \
-                                   command"
-                    )
-                },
-            );
+        RemoteError::Failed(NOT_FOUND, _) => {
             let remedy =
                 format!("install release {own}: apt install ./clusterd_*.deb ./libcluster1_*.deb");
-            Finding::problem([name], what, remedy)
+            Finding::problem([name], "clusterd is not installed", remedy)
         }
         RemoteError::Failed(_, output) => {
             let what = format!("cannot read its state: {}", output.replace('\n', "; "));

@@ -143,7 +143,7 @@ fn offer_trust(mut plan: Plan, request: &Request<'_>) -> Plan {
 pub(super) fn ignored_trust(tree: &Tree) -> Vec<Finding> {
     let finding = |((device, why), nodes): ((String, String), Vec<String>)| {
         let what = format!("trust_status of {device} is ignored, because {why}");
-        Finding::warning(&nodes, what, "remove the attribute: release 0.4 may still follow it")
+        Finding::warning(&nodes, what, "remove the attribute")
     };
     // Without open files, the test of the devices reports the error.
     control::ignored_trust(tree).unwrap_or_default().into_iter().map(finding).collect()

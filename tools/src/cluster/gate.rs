@@ -6,7 +6,6 @@
 pub(super) mod approval;
 pub(crate) mod config;
 pub(super) mod handover;
-mod releases;
 
 use client::{Node, NodeState};
 use control::forecast::{Change, Effect, EffectKind, forecast};
@@ -84,7 +83,7 @@ pub(super) fn known_services<'f>(
         Ok(_) => "has not loaded the configuration yet".to_owned(),
         Err(why) => why.to_string(),
     };
-    let mut others: Vec<String> = cluster.managers()?.into_iter().map(|(name, _)| name).collect();
+    let mut others = cluster.managers()?;
     let is_managed = others.iter().any(|name| only.is_none_or(|node| node.name == *name));
     if !is_managed && facts.services == Err(Unknown::NotRunning) {
         return Ok(None);

@@ -50,13 +50,13 @@ pub(super) struct HostReport {
     pub(super) names: BTreeMap<String, Vec<IpAddr>>,
     /// Content of `cluster.conf`.
     pub(super) conf: Option<String>,
-    /// Path of `cluster.conf`. Older releases do not report it.
+    /// Path of `cluster.conf`.
     pub(super) conf_path: Option<String>,
-    /// Whether it is the copy of an LDAP directory. Older releases report no such copy.
+    /// Whether it is the copy of an LDAP directory.
     pub(super) in_directory: bool,
     /// Whether it has passwords, and every user may read it.
     pub(super) conf_exposed: bool,
-    /// Whether the daemon uses exactly this content. Older releases do not report it.
+    /// Whether the daemon uses exactly this content.
     pub(super) conf_in_use: bool,
     /// Differences between the files and the settings in use: see [`client::map::UNUSED`].
     pub(super) unused: String,
@@ -65,11 +65,10 @@ pub(super) struct HostReport {
     pub(super) key: Option<KeyFile>,
     /// Whether the key file was changed after the daemon had started.
     pub(super) key_changed: bool,
-    /// The requested next key, without a fingerprint if the file is missing. `None` in reports of
-    /// older releases.
+    /// The requested next key, without a fingerprint if the file is missing.
     pub(super) next_key: Option<KeyFile>,
     /// For key files with an added line end: the fingerprint of the key by that of the whole file.
-    /// Release 0.4 knows only the latter, so it stands in `key` and `next_key` between hosts.
+    /// The latter stands in `key` and `next_key` between hosts.
     pub(super) edited_keys: BTreeMap<String, String>,
     /// Fingerprints of the key files of all stored versions, if requested.
     pub(super) stored_keys: BTreeSet<String>,
@@ -83,20 +82,16 @@ pub(super) struct HostReport {
     pub(super) witness: Option<WitnessReport>,
     /// Whether `fenced` runs.
     pub(super) fenced: bool,
-    /// `None` in reports of older releases.
-    pub(super) fenced_installed: Option<bool>,
+    pub(super) fenced_installed: bool,
     /// Whether `rgmanager` runs or is about to start.
     pub(super) rgmanager: bool,
-    /// `None` in reports of older releases.
-    pub(super) rgmanager_installed: Option<bool>,
+    pub(super) rgmanager_installed: bool,
     /// Whether the service that sends alerts runs, or is about to start.
     pub(super) alerts: bool,
-    /// `None` in reports of older releases.
-    pub(super) alerts_installed: Option<bool>,
-    /// `None` in reports of older releases.
-    pub(super) qdiskd_installed: Option<bool>,
-    /// Whether `cluster-witness` is installed. `None` in reports of older releases.
-    pub(super) witness_installed: Option<bool>,
+    pub(super) alerts_installed: bool,
+    pub(super) qdiskd_installed: bool,
+    /// Whether `cluster-witness` is installed.
+    pub(super) witness_installed: bool,
     /// Whether `cluster-witness vote` runs.
     pub(super) witness_runs: bool,
     /// Whether the lock manager of the kernel uses TCP.
@@ -192,7 +187,7 @@ pub(super) struct Daemon {
     pub(super) has_old_key: bool,
     /// Conditions that the daemon waits for, as text.
     pub(super) waits: Vec<String>,
-    /// Paths to the other nodes; empty in reports of older releases.
+    /// Paths to the other nodes.
     #[serde(rename = "ways")]
     pub(super) paths: Vec<PeerPath>,
 }
@@ -304,7 +299,7 @@ impl Host {
 }
 
 impl HostReport {
-    /// The report for another host, which may run release 0.4.
+    /// The report for another host: it has the fingerprints of whole key files.
     pub(super) fn with_whole_key_files(mut self) -> Self {
         let whole = self.edited_keys.iter().map(|(file, key)| (key.clone(), file.clone()));
         let whole: BTreeMap<String, String> = whole.collect();
@@ -350,7 +345,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_key_with_a_line_end_has_one_fingerprint_in_a_mixed_cluster() {
+    fn a_key_with_a_line_end_has_one_fingerprint_on_all_hosts() {
         let plain = vec![7_u8; crate::keygen::KEY_LENGTH];
         let edited = [plain.as_slice(), b"\n".as_slice()].concat();
         let (key, whole) = (key_fingerprint(&edited), fingerprint(&edited));

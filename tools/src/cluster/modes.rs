@@ -39,14 +39,6 @@ impl ModeChange {
             }
         };
         let editor = editor.map_err(|why| why.at(here))?;
-        let old = managers_before(cluster, 1)?;
-        if self.on && !old.is_empty() && !matches!(self.mode, Mode::Disabled(_)) {
-            let what =
-                "rgmanager of release 0.2 or earlier runs there, and does not know this mode";
-            let remedy = "upgrade it first: cluster upgrade; until then, clusvcadm -l on a node \
-                          keeps services from starting there, and clusvcadm -r moves one";
-            return Err(Finding::problem(&old, what, remedy));
-        }
         Ok(editor.is_changed().then_some(Step::Set(self)))
     }
 
@@ -74,12 +66,6 @@ impl ModeChange {
              cman_tool version -r"
         )
     }
-}
-
-/// The nodes whose resource managers do not support this version of the rules.
-pub(super) fn managers_before(cluster: &dyn Inspect, rules: u32) -> Result<Vec<String>, Finding> {
-    let old = cluster.managers()?.into_iter().filter(|(_, supported)| *supported < rules);
-    Ok(old.map(|(name, _)| name).collect())
 }
 
 /// `cluster standby`, and `cluster unstandby` if not `on`.

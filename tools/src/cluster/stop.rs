@@ -113,7 +113,7 @@ pub(super) fn start(hosts: &[Host], all: bool) -> Plan {
 
 pub(super) fn start_managers(hosts: &[Host]) -> Step {
     let task = |Host { name, report, .. }: &Host| {
-        let is_stopped = report.rgmanager_installed == Some(true) && !report.rgmanager;
+        let is_stopped = report.rgmanager_installed && !report.rgmanager;
         let task = if is_stopped { HostTask::run } else { HostTask::ensure };
         task(name, START_MANAGERS)
     };

@@ -204,8 +204,8 @@ impl Inspect for Model {
         Ok((self.0.borrow().daemons.len() < 3).then_some((1, 2)))
     }
 
-    fn managers(&self) -> Result<Vec<(String, u32)>, Finding> {
-        Ok(self.0.borrow().managers.iter().map(|node| (name(*node), 2)).collect())
+    fn managers(&self) -> Result<Vec<String>, Finding> {
+        Ok(self.0.borrow().managers.iter().map(|node| name(*node)).collect())
     }
 
     fn query(&self, hosts: &[String], _: &str) -> Vec<Result<String, RemoteError>> {

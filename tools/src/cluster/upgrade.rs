@@ -82,7 +82,8 @@ fn require_upgradable(cluster: &dyn Inspect, members: &[String]) -> Checked<()> 
             }
             _ => why.finding(name, "its release and its links were not checked"),
         };
-        match obstacles.iter_mut().find(|it| (&it.what, &it.remedy) == (&found.what, &found.remedy)) {
+        match obstacles.iter_mut().find(|it| (&it.what, &it.remedy) == (&found.what, &found.remedy))
+        {
             Some(same) => same.nodes.push(name.clone()),
             None => obstacles.push(found),
         }

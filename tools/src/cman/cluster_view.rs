@@ -15,7 +15,7 @@ use super::managers::{self, Managers};
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ClusterView {
     pub picture: Picture,
-    /// Recent changes of membership and quorum. Empty with a daemon of release 0.1.0.
+    /// Recent changes of membership and quorum.
     pub history: Vec<HistoryEvent>,
     pub managers: Managers,
 }

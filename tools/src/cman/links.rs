@@ -10,7 +10,7 @@
 //! | `links` | a list of `link`, `nodes` (two names), `state`, `only_to` and `via` (a name or null), `carries`, `lost` (packets of 1000), `trip_ns` (round trip), `packet` (bytes), `outages`, `since` (Unix time), `addresses` |
 //! | `untold` | pairs of nodes without a report |
 //! | `absent` | nodes that no link reaches |
-//! | `too_old` | nodes whose release sends no reports: `node`, `release` |
+//! | `too_old` | always empty |
 //! | `warnings` | a list of texts |
 
 mod pairs;
@@ -20,7 +20,7 @@ use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
 use client::corosync::CorosyncState;
-use client::{Connection, Node, NodeLinks};
+use client::{Connection, Node};
 use jiff::tz::TimeZone;
 use serde_json::{Value, json};
 
@@ -88,7 +88,6 @@ impl Source {
 
 /// The reports of all nodes at one moment.
 struct Snapshot {
-    reports: Vec<NodeLinks>,
     links: Links,
     nodes: Vec<Node>,
     warnings: Vec<String>,
@@ -146,7 +145,7 @@ impl Snapshot {
                 (vec![state.links], state.picture.nodes, vec![OWN_LINKS_ONLY.to_owned()], false)
             }
         };
-        Ok(Self { links: Links::of(&reports), reports, nodes, warnings, has_history })
+        Ok(Self { links: Links::of(&reports), nodes, warnings, has_history })
     }
 
     /// A value that Corosync does not report.
@@ -168,12 +167,6 @@ impl Snapshot {
         ids.map(|id| self.name(id))
     }
 
-    /// Nodes whose release sends no reports. While one of them is a member, only this node's own
-    /// view is available.
-    fn too_old(&self) -> Vec<&NodeLinks> {
-        self.reports.iter().filter(|node| !node.able).collect()
-    }
-
     fn table(&self, zone: &TimeZone) -> String {
         let titles = COLUMNS.map(|(title, _)| title.to_owned());
         let rows = self.links.pairs.iter().map(|pair| self.row(pair, zone));
@@ -189,15 +182,8 @@ impl Snapshot {
         };
         let absent = self.links.absent.iter();
         let absent = absent.map(|&id| format!("{} is down: no link reaches it", self.name(id)));
-        let old = self.too_old().into_iter().map(|node| {
-            let (name, release) = (self.name(node.node), node.release.as_deref().unwrap_or("?"));
-            format!(
-                "{name} has release {release}, which does not report its links; while it is a \
-                 member, only the view of this node is shown"
-            )
-        });
         let warnings = self.warnings.iter().map(|text| format!("Warning: {text}"));
-        let lines = rows.iter().map(line).chain(absent).chain(old).chain(warnings);
+        let lines = rows.iter().map(line).chain(absent).chain(warnings);
         lines.map(|line| format!("{}\n", Line::new(&line, false).text)).collect()
     }
 
@@ -257,13 +243,12 @@ impl Snapshot {
                 "addresses": pair.addresses,
             })
         };
-        let old = |node: &NodeLinks| json!({"node": self.name(node.node), "release": node.release});
         let unreported = self.links.unreported.iter();
         json!({
             "links": self.links.pairs.iter().map(link).collect::<Vec<_>>(),
             "untold": unreported.map(|&pair| self.names(pair)).collect::<Vec<_>>(),
             "absent": self.links.absent.iter().map(|&id| self.name(id)).collect::<Vec<_>>(),
-            "too_old": self.too_old().into_iter().map(old).collect::<Vec<_>>(),
+            "too_old": [],
             "warnings": self.warnings,
         })
     }

@@ -261,20 +261,13 @@ fn links_combines_the_reports_of_all_nodes_and_lists_faults_first() {
 }
 
 #[test]
-fn links_names_nodes_with_an_old_release() {
+fn links_names_nodes_without_a_report() {
     let mut world = two_nodes();
-    let node = |node, release: &str, able| proto::NodeLinks {
-        node,
-        release: release.to_owned(),
-        able,
-        ..proto::NodeLinks::default()
-    };
-    world.links = vec![node(2, "0.1.0", false), node(3, "0.2.0", true)];
+    let node = |node| proto::NodeLinks { node, able: true, ..proto::NodeLinks::default() };
+    world.links = vec![node(2), node(3)];
     let table = "\
 Link  Nodes            State      Messages  Lost  Round trip  Packet  Outages  Since  Addresses
 ?     iscsi2 - node 3  no report
-iscsi2 has release 0.1.0, which does not report its links; while it is a member, only the view \
-                 of this node is shown
 ";
     assert_eq!(run_with(world, "links"), Output::ok(table));
 }

@@ -93,7 +93,7 @@ pub fn lines(
     let text = format!("{}: {}", picture.status.cluster, headline.text(now));
     let mut shown = vec![Line::new(&text, headline.severity != Severity::Good)];
     shown.extend(problems.iter().flat_map(|problem| problem_lines(problem, now)));
-    // An older fenced reports only its warnings.
+    // The warnings of a `fenced` that does not reply are still in the map of the daemon.
     let warnings = managers.warnings.iter().filter(|_| managers.fencing.is_none());
     shown.extend(warnings.map(|it| Line::new(&format!("Fencing: {it}"), true)));
     let votes = format!(

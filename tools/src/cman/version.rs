@@ -35,7 +35,7 @@ pub(super) fn run(
     let mut daemon = context.connect()?;
     // With `-f`, the cluster has lost its quorum, and a typo must not delay the repair.
     let is_strict = !options.skip_validation && !options.accept_quorum_loss;
-    // The reload itself reports other reasons for a refusal. Release 0.1.0 returns no text.
+    // The reload itself reports other reasons for a refusal.
     if let Some(least) = options.reload.filter(|_| is_strict)
         && let Ok((_, text)) = daemon.preview(least.into())
     {

@@ -45,7 +45,6 @@ async fn unreachable_and_invalid_monitors_are_reported() {
     let large = http("200 OK", &" ".repeat(MAX_REPLY + 1));
     for (reply, why) in [
         (None, "no answer in"),
-        (http("404 Not Found", ""), "too old"),
         (http("200 OK", "<html>"), "invalid answer"),
         (http("500 Oh", ""), "status 500"),
         (large, "limit"),

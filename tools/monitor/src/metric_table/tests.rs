@@ -13,9 +13,9 @@ const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/watching.md"
 
 #[test]
 fn metric_names_are_unique_and_valid() {
-    let names: BTreeSet<&str> = all().map(|metric| metric.name).collect();
-    assert_eq!(names.len(), all().count());
-    for Metric { name, kind, help, .. } in all() {
+    let names: BTreeSet<&str> = METRICS.iter().map(|metric| metric.name).collect();
+    assert_eq!(names.len(), METRICS.len());
+    for Metric { name, kind, help, .. } in METRICS.iter().copied() {
         assert_eq!(name.ends_with("_total"), kind == Kind::Counter, "{name}");
         assert!(name.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'_'), "{name}");
         assert!(!help.is_empty() && !help.contains(['\n', '|']), "{name}");
@@ -99,7 +99,7 @@ fn alerts_and_dashboard_use_existing_metrics_and_labels() {
         assert!(!metrics.is_empty(), "{expression}");
         let mut labels: BTreeSet<&str> = ["job", "instance"].into();
         for name in &metrics {
-            let known = all().find(|metric| metric.name == name);
+            let known = METRICS.iter().find(|metric| metric.name == name);
             labels.extend(known.iter().flat_map(|metric| metric.labels.split_whitespace()));
             // The daemon defines the counters of the ring, and the page lists them.
             let of_the_ring =

@@ -33,7 +33,6 @@ pub(super) fn corosync(values: &mut Values, picture: &Picture) {
         values.add("ha_cluster_corosync_member_votes", &labels, node.votes.into());
     }
     let is_member = |id: u32| picture.nodes.iter().filter(there).any(|node| node.id == id);
-    // Daemons of release 0.1.0 have one link and do not report links.
     let detour = |path: &PeerPath| is_member(path.node) && (path.copies || path.unheard);
     let is_well = |at: usize, number: u32| {
         let links = status.links.iter().filter(|link| link.number == number);

@@ -104,7 +104,7 @@ pub(in crate::cluster) fn warn_of_own_lines(remote: &Remote, here: &str) -> Step
     })
 }
 
-/// Members whose access is that of release 0.4, or suspended.
+/// Members whose access uses root's personal key, or is suspended.
 fn outdated(state: &State, found: &BTreeMap<String, Survey>) -> Vec<Finding> {
     let members = || state.list.nodes.iter().filter(|(node, _)| state.members.contains(*node));
     let has_line = |node: &String| found.values().any(|it| it.authorized.contains_key(node));

@@ -157,7 +157,7 @@ impl Exchange {
             Some(Finding::problem([to], what, remedy))
         });
         let mut findings: Vec<Finding> = failed.into_iter().flatten().collect();
-        // A node of release 0.4 keeps the line that it has.
+        // A node without an access list keeps the line that it has.
         let has_old_line = |node: &String| {
             access.nodes.get(node).is_some_and(|it| it.identity.is_empty() && !it.is_suspended)
                 && found.get(node).is_some_and(|it| it.is_used() && it.addresses().is_empty())
@@ -206,7 +206,7 @@ fn with_lost_keys(state: &State, found: &Surveys) -> AccessList {
 fn updated(state: &State, found: &Surveys, revokes: bool) -> AccessList {
     let (mut list, is_pending) = (state.list.clone(), revokes || !state.list.pending().is_empty());
     for (node, entry) in list.nodes.iter_mut().filter(|_| state.is_quorate) {
-        // The line of release 0.4 is all that is known of a node that is away.
+        // The personal line is all that is known of a node that is away.
         let lines = found.values().filter_map(|it| it.authorized.get(node));
         let is_dropped =
             |mark: &String| list.dropped.get(node).is_some_and(|it| it.marks.contains(mark));

@@ -33,7 +33,7 @@ pub(in crate::cluster) fn record(
     mut marks: BTreeSet<String>,
 ) -> Checked<()> {
     let (remote, own) = (Remote::local(&here.name), here.name.clone());
-    // A line of release 0.4 has the personal key of the host.
+    // A personal line has root's own key of the host.
     let line = Survey::of(&remote, &own, &[]).ok().and_then(|mut it| it.authorized.remove(node));
     let entry = here.conf().and_then(|conf| AccessList::of(&conf).nodes.remove(node));
     marks.extend(entry.unwrap_or_default().all_marks());
@@ -125,7 +125,7 @@ impl Identity {
         Self::by_keys(&AccessList::of(&conf), &own, &host.name, survey)
     }
 
-    /// Compares a host with the key in the list, or else with a line of release 0.4 on `own`.
+    /// Compares a host with the key in the list, or else with a personal line on `own`.
     pub(super) fn by_keys(
         list: &AccessList,
         own: &Survey,

@@ -54,7 +54,7 @@ pub(in crate::cluster) fn revoke(remote: &Remote, here: &str, hosts: Vec<String>
             list.revoked_keys.insert(IN_TEXT.to_owned());
             for Host { report, .. } in hosts {
                 list.revoked_keys.extend(report.stored_keys);
-                // Release 0.4 reports only this one.
+                // The key in use need not belong to a stored version.
                 list.revoked_keys.extend(report.key.map(|it| it.fingerprint));
             }
         })

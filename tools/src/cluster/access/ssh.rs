@@ -2,9 +2,9 @@
 //! `known_hosts`.
 //!
 //! They end with the comment `clusterd:NODE`, and are the same on all nodes. Other lines are never
-//! changed. Options that the administrator has put before a line stay. Release 0.4 wrote root's
-//! personal key without options: such a line stays until its node has a key of its own, or is
-//! dropped.
+//! changed. Options that the administrator has put before a line stay. A *personal line* has
+//! root's own key and no options. It is not written any more, and stays until its node has a key
+//! of the cluster, or is dropped.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;

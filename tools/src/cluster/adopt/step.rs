@@ -1,5 +1,4 @@
-//! The steps of `cluster adopt` on one node. Each can be repeated, and needs only commands that
-//! nodes with release 0.3 have, too.
+//! The steps of `cluster adopt` on one node. Each can be repeated.
 
 use text::quote_for_script as quote;
 

@@ -7,8 +7,6 @@ fn unreachable_host_is_reported_with_a_remedy() {
         let finding = report_failed(&"iscsi3".to_owned(), "iscsi3", why);
         format!("{}: {}", finding.what, finding.remedy)
     };
-    let old = told(RemoteError::Failed(127, "clusterd 0.1.0".to_owned()));
-    assert!(old.contains("release 0.1.0 is installed") && old.contains("apt install"), "{old}");
     let none = told(RemoteError::Failed(127, "sh: 1: clusterd: not found".to_owned()));
     assert!(none.starts_with("clusterd is not installed"), "{none}");
     for (errors, remedy) in [

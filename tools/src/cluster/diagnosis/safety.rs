@@ -78,7 +78,7 @@ pub(in crate::cluster) fn quorum_device(
             Some(daemon) if daemon.device_unregistered => Level::Warning,
             Some(_) | None => continue,
         };
-        let lacks_qdiskd = witness.is_none() && host.report.qdiskd_installed == Some(false);
+        let lacks_qdiskd = witness.is_none() && !host.report.qdiskd_installed;
         groups.entry((level, lacks_qdiskd)).or_default().push(&host.name);
     }
     let finding = |((level, lacks_qdiskd), nodes): ((Level, bool), Vec<&String>)| {
@@ -125,18 +125,12 @@ fn shared_device(tree: &Tree) -> Option<String> {
     Some(tree.key(device, "name")?.value.to_string())
 }
 
-/// Whether a program runs on a host and is installed there. Older releases do not report each.
-const fn state(program: Program, report: &HostReport) -> (bool, Option<bool>) {
+/// Whether a program runs on a host, and whether it is installed there.
+const fn state(program: Program, report: &HostReport) -> (bool, bool) {
     match program {
         Program::Fenced => (report.fenced, report.fenced_installed),
-        Program::Rgmanager => {
-            let installed = report.rgmanager_installed;
-            (report.rgmanager || installed.is_none(), installed)
-        }
-        Program::Alerts => {
-            let installed = report.alerts_installed;
-            (report.alerts || installed.is_none(), installed)
-        }
+        Program::Rgmanager => (report.rgmanager, report.rgmanager_installed),
+        Program::Alerts => (report.alerts, report.alerts_installed),
     }
 }
 
@@ -148,7 +142,7 @@ fn programs(hosts: &[Host], tree: &Tree) -> Vec<Finding> {
         // All start only after quorum.
         let stopped = names_of(hosts, |host| {
             let (runs, installed) = state(program, &host.report);
-            host.is_quorate() && !runs && installed != Some(false)
+            host.is_quorate() && !runs && installed
         });
         if !stopped.is_empty() {
             let name = program.name();
@@ -194,7 +188,7 @@ fn has_services(tree: &Tree) -> bool {
 /// Hosts on which a required program is not installed.
 pub(in crate::cluster) fn not_installed(hosts: &[Host], tree: &Tree) -> Vec<Finding> {
     let finding = |(program, level): (Program, Level)| {
-        let absent = names_of(hosts, |host| state(program, &host.report).1 == Some(false));
+        let absent = names_of(hosts, |host| !state(program, &host.report).1);
         let what =
             format!("{} is not installed, so the node {}", program.name(), program.consequence());
         let found = Finding::problem(&absent, what, program.installation());

@@ -41,6 +41,10 @@ fn hosts() -> Vec<Host> {
         clock_offset: 3,
         report: HostReport {
             release: "0.2.0".to_owned(),
+            fenced_installed: true,
+            rgmanager_installed: true,
+            alerts_installed: true,
+            qdiskd_installed: true,
             root: true,
             addresses: vec![[127, 0, 0, 1].into(), address(index)],
             names: names.clone(),
@@ -393,7 +397,7 @@ fn missing_fencing_is_reported() {
     third.quorate = false;
     hosts[..2].iter_mut().for_each(|host| host.report.fenced = true);
     assert_eq!(texts(&hosts), []);
-    hosts[2].report.fenced_installed = Some(false);
+    hosts[2].report.fenced_installed = false;
     let found = texts(&hosts);
     assert!(found.len() == 1 && found[0].remedy.starts_with("apt install"), "{found:?}");
 }
@@ -402,7 +406,7 @@ fn missing_fencing_is_reported() {
 fn a_node_without_rgmanager_is_reported_if_there_are_services() {
     let mut hosts = hosts();
     for host in &mut hosts {
-        (host.report.rgmanager, host.report.rgmanager_installed) = (true, Some(true));
+        (host.report.rgmanager, host.report.rgmanager_installed) = (true, true);
     }
     let found = |hosts: &[Host], rm: &str| {
         let text = conf(1).replace("</cluster>", &format!("{rm}</cluster>"));
@@ -418,12 +422,10 @@ fn a_node_without_rgmanager_is_reported_if_there_are_services() {
         (&stopped.nodes[..], &*stopped.remedy),
         (&["iscsi2".to_owned()][..], "systemctl start rgmanager")
     );
-    hosts[1].report.rgmanager_installed = Some(false);
+    hosts[1].report.rgmanager_installed = false;
     let [absent] = &found(&hosts, services)[..] else { panic!("it is reported once") };
     assert!(absent.remedy.contains("./rgmanager_*.deb"), "{absent:?}");
     assert_eq!(found(&hosts, ""), [], "it has nothing to do");
-    hosts[1].report.rgmanager_installed = None;
-    assert_eq!(found(&hosts, services), [], "an older release does not report it");
 }
 
 #[test]

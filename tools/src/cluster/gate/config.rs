@@ -19,7 +19,7 @@ use control::{Facts, Goal, Operation};
 use health::Remedy;
 
 use super::approval::Approval;
-use super::{handover, releases};
+use super::handover;
 use crate::cluster::access::{AccessList, ring};
 use crate::cluster::backend::{Inspect, RealCluster};
 use crate::cluster::command::{Checked, Plan, Status, Step};
@@ -145,7 +145,6 @@ pub(in crate::cluster) fn check(draft: &Draft, words: Words) -> Checked<Plan> {
     let testers = Testers { remote: &cluster.remote, here: &here.name, members: &members };
     let (tested, starts) = test(testers, &old.tree, &new.tree, editor.is_replaced());
     plan.findings.extend(accept(tested, is_lenient));
-    plan.findings.extend(releases::unsupported(cluster, &old.tree, &new.tree));
     if any_problem(&plan.findings) {
         return Err(plan.findings);
     }
@@ -240,7 +239,6 @@ pub(crate) fn objections(socket: &Path, daemon: &mut Connection, text: &[u8]) ->
     lost_fencing(&old.tree, &new.tree, &mut findings);
     let proposal = Proposal::new(&old, &new, String::from_utf8_lossy(&normalize(text)).into());
     let mut cluster = RealCluster::at(socket);
-    findings.extend(releases::unsupported(&cluster, &old.tree, &new.tree));
     // Without a daemon, the activation fails, too.
     if let Some(Ok(facts)) = proposal.affects_services.then(|| cluster.facts()) {
         cluster.remote = cluster.remote.with_own(facts.here());

@@ -64,7 +64,7 @@ fn invitation_address(
     findings.retain(|finding| any_problem(std::slice::from_ref(finding)));
     // The votes can be checked without the new host, because its state does not matter.
     let name = node.map_or(change::NEW_NODE, String::as_str).to_owned();
-    let (device, witness_installed) = (QdeviceState::NoCa, Some(true));
+    let (device, witness_installed) = (QdeviceState::NoCa, true);
     let report = HostReport { device, witness_installed, ..HostReport::default() };
     let new = Host { name, report, ..Host::default() };
     findings.extend(change::add(here, &[new], true).err().into_iter().flatten());

@@ -67,7 +67,7 @@ fn missing(inventory: &str, machine: &Machine) -> BTreeSet<&'static str> {
     let entries = inventory.lines().filter_map(|line| line.split_once(' '));
     let packages = entries.filter(|(kind, _)| ["package", "automatic"].contains(kind));
     let mut had: BTreeSet<&str> = packages.map(|(_, name)| name).chain(REQUIRED).collect();
-    // Inventories of older releases do not list dependencies.
+    // A stored inventory need not list dependencies.
     if had.contains("rgmanager") {
         had.insert("fenced");
     }

@@ -126,8 +126,7 @@ pub(in crate::cluster) fn unable(
     let all = definitions(&confdb::load::parse("", text.as_bytes()).tree);
     let found = in_parallel(hosts, |Host { name, report, .. }| {
         // A missing package is reported elsewhere.
-        let is_checked =
-            |it: &&Definition| report.rgmanager_installed == Some(true) && it.allows(name);
+        let is_checked = |it: &&Definition| report.rgmanager_installed && it.allows(name);
         start_obstacles(remote, name, &all.values().filter(is_checked).collect::<Vec<_>>(), text)
     });
     found.concat().into_iter().map(Finding::into_warning).collect()

@@ -78,7 +78,7 @@ impl Model {
                 systemd: true,
                 daemon,
                 rgmanager,
-                rgmanager_installed: Some(true),
+                rgmanager_installed: true,
                 ..HostReport::default()
             };
             Host { name: name.to_owned(), clock_offset: 0, report }

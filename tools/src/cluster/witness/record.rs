@@ -80,8 +80,7 @@ pub(in crate::cluster) fn probe() -> Result<WitnessView, String> {
 /// The view of a node that reaches the witness with this address.
 fn view_of(remote: &Remote, node: &str, address: &Address) -> Result<WitnessView, Lack> {
     let reply = match Question::Witness.send::<Result<WitnessView, String>>(remote, node) {
-        Ok(Some(reply)) => reply,
-        Ok(None) => Err("it has an older release".to_owned()),
+        Ok(reply) => reply,
         Err(why) => Err(format!("its view of the witness is unknown: {}", why.cause())),
     };
     let view = reply.map_err(Lack::NoReply)?;

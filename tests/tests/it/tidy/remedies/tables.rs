@@ -306,7 +306,6 @@ pub(super) const NO_REMEDIES: &[Row] = &[
     ("adopt/step.rs", "cluster engine {}"),
     ("adopt/step.rs", "systemctl "),
     ("alert.rs", "[ ! -d /run/systemd/system ]"),
-    ("question.rs", "fence_tool check --json"),
     ("drain.rs", "systemctl stop"),
     ("drain.rs", "systemctl is-active"),
     ("engine/host.rs", "systemctl stop {}"),
