@@ -59,11 +59,11 @@ pub struct Status {
     pub origins: Vec<Origin>,
     /// Conditions that this node is waiting for, besides other nodes, as text for people.
     pub waits: Vec<String>,
-    /// Paths to the other nodes, by ascending id. Empty from daemons before 0.2.0.
+    /// Paths to the other nodes, by ascending id.
     pub ways: Vec<PeerPath>,
     /// Paths to the other nodes on each network, by ascending link and node id.
     pub links: Vec<Link>,
-    /// Description of each counter. Empty from daemons before 0.2.0.
+    /// Description of each counter.
     pub meanings: BTreeMap<String, String>,
     /// Daemon release of each member that has announced it, by node id.
     pub releases: BTreeMap<u32, String>,

@@ -73,8 +73,7 @@ impl Connection {
     }
 
     /// Like [`Connection::reload`], even if the nodes have no quorum or lose it by the change. Only
-    /// for operators who have checked that no other node of the cluster is running. Daemons before
-    /// 0.2.0 treat it like [`Connection::reload`].
+    /// for operators who have checked that no other node of the cluster is running.
     ///
     /// # Errors
     /// As [`Connection::reload`].
@@ -83,7 +82,6 @@ impl Connection {
     }
 
     /// Like [`Connection::reload`] with `dry_run`, but also returns the text that would be in use.
-    /// A daemon of release 0.1.0 returns an empty text.
     ///
     /// # Errors
     /// As [`Connection::reload`].

@@ -38,9 +38,6 @@ pub const VERSION: u32 = 1;
 /// Default reply timeout.
 pub const REPLY_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Older name of [`REPLY_TIMEOUT`].
-pub const PATIENCE: Duration = REPLY_TIMEOUT;
-
 /// Number of queued notices above which a client is asked to read before it multicasts more, since
 /// every multicast comes back as a notice.
 const NOTICE_BACKLOG: usize = 8 << 10;

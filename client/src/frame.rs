@@ -179,11 +179,6 @@ impl Decoder {
         self.limit = limit;
     }
 
-    /// Older name of [`Decoder::set_limit`].
-    pub fn set_most(&mut self, limit: usize) {
-        self.set_limit(limit);
-    }
-
     /// Adds received bytes.
     pub fn push(&mut self, bytes: &[u8]) {
         let front = if self.buffer.is_empty() { bytes } else { &self.buffer };

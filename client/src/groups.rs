@@ -35,7 +35,7 @@ use std::time::Instant;
 
 use bytes::{Bytes, BytesMut};
 
-pub use self::message::{MAX_MESSAGE_SIZE, MAX_PART_SIZE, MOST, Outgoing, PART};
+pub use self::message::{MAX_MESSAGE_SIZE, MAX_PART_SIZE, Outgoing};
 use crate::connection::{Connection, wrong_reply};
 use crate::error::Error;
 use crate::evs::Guarantee;

@@ -40,8 +40,7 @@ impl Connection {
     /// Returns recent changes of membership and quorum, oldest first. Needs no permission.
     ///
     /// # Errors
-    /// As [`Connection::request`]; refused with
-    /// [`Reason::UnknownRequest`](proto::Reason::UnknownRequest) by a daemon of release 0.1.0.
+    /// As [`Connection::request`].
     pub fn history(&mut self) -> Result<Vec<HistoryEvent>, Error> {
         Ok(self.recent()?.events.into_iter().map(HistoryEvent::from).collect())
     }

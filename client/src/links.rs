@@ -12,7 +12,7 @@ use crate::proto::{self, reply, request};
 pub struct NodeLinks {
     /// Node id.
     pub node: u32,
-    /// Release of the node's daemon, such as `0.2.0`; `None` until the node has reported it.
+    /// Release of the node's daemon, such as `1.2.3`; `None` until the node has reported it.
     pub release: Option<String>,
     /// Whether this release can report its links. While any node cannot, only the links of the
     /// answering node are available.
@@ -25,8 +25,7 @@ impl Connection {
     /// Returns the links of every node of the ring, by ascending id. Needs no permission.
     ///
     /// # Errors
-    /// As [`Connection::request`]; refused with
-    /// [`Reason::UnknownRequest`](proto::Reason::UnknownRequest) by a daemon of release 0.1.0.
+    /// As [`Connection::request`].
     pub fn links(&mut self) -> Result<Vec<NodeLinks>, Error> {
         Ok(self.links_and_warnings()?.0)
     }

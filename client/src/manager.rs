@@ -122,8 +122,8 @@ impl Connection {
     /// Like [`Connection::poll_device_on`] with a vote that ends at `expires`, a time of
     /// `CLOCK_BOOTTIME`, or after `quorum_dev_poll` if that is earlier. A device that may lose its
     /// right to vote at a known time uses this: a heartbeat that arrives late does not extend the
-    /// vote. Daemons before 0.3.0 ignore `expires`. Since 0.4.0 the vote outlives the connection
-    /// until it expires, so that a restarted program can continue it.
+    /// vote. The vote outlives the connection until it expires, so that a restarted program can
+    /// continue it.
     ///
     /// # Errors
     /// As [`Connection::poll_device_on`].

@@ -14,8 +14,7 @@ use crate::error::Error;
 use crate::proto::Reason;
 use crate::proto::{self, map_request, map_value, notice, reply, request};
 
-/// Key with the number of fence devices in the configuration. Absent with a `corosync.conf`, and
-/// with a daemon of release 0.2.0 or older.
+/// Key with the number of fence devices in the configuration. Absent with a `corosync.conf`.
 pub const FENCE_DEVICES: &str = "runtime.config.fence_devices";
 
 /// Key with the number of services and virtual machines in the configuration. Absent like
@@ -28,7 +27,7 @@ pub const SERVICES: &str = "runtime.config.services";
 /// only line reports that.
 ///
 /// The daemon reads the files for each request. The key is not listed, and absent with a
-/// `cluster.conf` or before release 0.5.0.
+/// `cluster.conf`.
 pub const UNUSED: &str = "runtime.config.unused";
 
 /// A map of the daemon.

@@ -162,11 +162,11 @@ impl Connection {
     }
 
     /// As [`Connection::set_expected`], even if the members lose their quorum or two sides can have
-    /// one. Daemons of earlier releases treat it as [`Connection::set_expected`].
+    /// one.
     ///
     /// # Errors
-    /// As [`Connection::request`]. Refused with [`Reason::Invalid`] for 0 and while a member runs
-    /// an earlier release, with [`Reason::NotMember`] while this node is no member.
+    /// As [`Connection::request`]. Refused with [`Reason::Invalid`] for 0, and with
+    /// [`Reason::NotMember`] while this node is no member.
     pub fn force_expected(&mut self, votes: u32) -> Result<(), Error> {
         self.ask_expected(proto::SetExpected { votes, force: true })
     }

@@ -23,9 +23,9 @@
 //!
 //! The wait does not end in three cases, because the replicas could diverge or lose their state:
 //!
-//! - A member is older than release 0.4.0. It would ignore the timeout, and install another view.
+//! - A member has not announced that it supports the timeout. It could install another view.
 //! - The hanging member was in no view with the others since it joined, or since its node returned.
-//!   Its release is unknown, and its state may be the newest.
+//!   Its state may be the newest.
 //! - No other member has a state.
 //!
 //! # Histories
@@ -52,10 +52,6 @@
 //!
 //! In two-node mode, both partitions are quorate. Each delivers its own last messages directly
 //! before the view that separates them, so a delivery does not prove that the peer has the message.
-//!
-//! While a member is older than release 0.5.0, replicas can keep different states if partitions
-//! merge, and lose a node before they have installed a view. The same holds if quorum ends and
-//! returns while that member waits for a snapshot.
 
 #[doc(hidden)]
 pub mod core;

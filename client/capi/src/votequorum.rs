@@ -425,12 +425,7 @@ pub unsafe extern "C-unwind" fn votequorum_qdevice_master_wins(
             1 => Value::U8(1),
             _ => return Err(Cs::InvalidParam),
         };
-        match instance.base.session.ask(|daemon| daemon.map_set(Map::Keys, info::DEVICE_WINS, wins))
-        {
-            // A daemon of release 0.1.0 does not support this key.
-            Err(Cs::Access) => Ok(()),
-            done => done,
-        }
+        instance.base.session.ask(|daemon| daemon.map_set(Map::Keys, info::DEVICE_WINS, wins))
     })
 }
 

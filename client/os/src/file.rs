@@ -19,7 +19,7 @@ pub const DEFAULT: u32 = 0o666;
 /// Opens or creates a file for `flock(2)`, and keeps its content. The file is private, because
 /// every user who can open it can also lock it.
 ///
-/// An unlocked public file of an older release is replaced: another user may have it open.
+/// An unlocked file that others may read is replaced: another user may have it open.
 ///
 /// # Errors
 /// The file cannot be created, or belongs to another user.

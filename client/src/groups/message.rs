@@ -20,12 +20,6 @@ pub const MAX_PART_SIZE: usize = (1 << 20) - 1024;
 /// Largest message in bytes, reassembled from its parts.
 pub const MAX_MESSAGE_SIZE: usize = 256 << 20;
 
-/// Older name of [`MAX_PART_SIZE`].
-pub const PART: usize = MAX_PART_SIZE;
-
-/// Older name of [`MAX_MESSAGE_SIZE`].
-pub const MOST: usize = MAX_MESSAGE_SIZE;
-
 /// Field numbers of `GroupMulticast` in `Request` and of its content.
 const MULTICAST: (u32, u32) = (82, 2);
 

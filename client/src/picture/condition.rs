@@ -2,7 +2,7 @@
 //! is waiting for.
 //!
 //! A healthy cluster has no [`Condition`], so the output of status commands stays as short as that
-//! of CMAN. All information is available from daemons of every release.
+//! of CMAN.
 
 use crate::cman::{Node, NodeState, Status};
 use crate::corosync::RELEASE;

@@ -107,7 +107,7 @@ fn network_degradation_is_reported_when_it_begins_and_ends() {
     );
     let ends = changes(&detour, &well);
     assert!(ends.len() == 3 && ends.iter().all(|(kind, _)| *kind == Kind::NetworkRestored));
-    // Missing information from an older daemon is not a change.
+    // Missing information is not a change.
     let silent = picture(|status, _| status.ways.clear());
     assert_eq!(changes(&silent, &well), []);
     assert_eq!(changes(&well, &silent), []);

@@ -218,8 +218,8 @@ impl Core {
         members.filter(|it| !flushed.contains_key(it) && !excluded.contains(it)).copied().collect()
     }
 
-    /// Announces that the flush timeout has expired, if the view can safely continue: a member of
-    /// an older release would ignore the announcement, and an unknown one may have a newer state.
+    /// Announces that the flush timeout has expired, if the view can safely continue: a member that
+    /// has not greeted may ignore the announcement, and an unknown one may have a newer state.
     fn on_timeout(&self) -> Vec<Action> {
         let Some((view, members)) = &self.view else { return Vec::new() };
         let unflushed = self.unflushed();

@@ -2,7 +2,7 @@
 //!
 //! Each loss replaces the partition in the id of a state. If partitions merge and lose a node
 //! before they install a view, different states thus get equal ids. The replaced values distinguish
-//! them. They are not part of the id, which older releases must compute in the same way.
+//! them. They are not part of the id, which has a fixed size.
 
 use std::collections::VecDeque;
 

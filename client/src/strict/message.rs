@@ -10,9 +10,8 @@
 //! | 1 + 36 | only flush: 1 if the sender has state, and the id of that state: see [`StateId`] |
 //! | … | otherwise the content |
 //!
-//! Releases before 0.4.0 reject other types, but ignore a snapshot of another view. An
-//! [`Extension`] is therefore encoded as a snapshot of a view that cannot exist, with the number of
-//! the extension in place of the hash. Its content begins with the real view.
+//! An [`Extension`] is encoded as a snapshot of a view that cannot exist, with the number of the
+//! extension in place of the hash. Its content begins with the real view.
 
 use bytes::{Buf, Bytes};
 
@@ -37,8 +36,7 @@ pub(super) struct StateId {
     /// Number of installed views. The upper half is [`StateId::history`].
     pub(super) views: u64,
     /// Members that have the state together: the id of their ring and, if they have lost others
-    /// since that view, the first of them. Release 0.2.0 has zeros while nobody was lost. In a view
-    /// with such members, they get the same state again.
+    /// since that view, the first of them.
     pub(super) partition: Partition,
 }
 
@@ -50,7 +48,7 @@ pub(super) enum Message {
     Extension { view: ViewId, extension: Extension },
 }
 
-/// Messages since release 0.4.0. It ignores those that were added later.
+/// Further messages. A member ignores those with an unknown number.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum Extension {
     /// The sender supports extensions and history ids. Precedes its first flush in each view.
@@ -59,13 +57,13 @@ pub(super) enum Extension {
     Timeout,
     /// There will be no snapshot, because it has this many bytes and exceeds the limit.
     TooLarge(u64),
-    /// Completes the id of the state in the next flush. Precedes every flush since release 0.5.0.
+    /// Completes the id of the state in the next flush. Precedes every flush.
     Losses(Losses),
 }
 
 impl StateId {
     /// Identifies the initial state that this one descends from. It is 0 if a member of the first
-    /// view did not support history ids. Older releases keep it, because they only add to `views`.
+    /// view has sent no [`Extension::Hello`].
     pub(super) const fn history(self) -> u64 {
         self.views >> 32
     }

@@ -12,14 +12,14 @@ use crate::strict::{Event, StrictView};
 pub(super) struct Flush {
     pub(super) quorate: bool,
     pub(super) state: Option<StateId>,
-    /// `None` from a release before 0.5.0.
+    /// `None` if no [`Extension::Losses`] has preceded the flush.
     pub(super) losses: Option<Losses>,
 }
 
 impl Round {
     /// The members with the state that continues, ascending. If none has a state, the first member.
     fn holders(&self) -> Vec<Member> {
-        // An older member would choose another provider, or send no snapshot.
+        // Losses can be compared only if all members have announced theirs.
         let has_losses = self.flushed.values().all(|it| it.losses.is_some());
         let ids = self.flushed.iter().filter_map(|(member, it)| {
             Some((*member, (it.state?, it.losses.as_ref().filter(|_| has_losses))))
@@ -118,7 +118,7 @@ impl Core {
 
     /// The [`StateId::generation`] for a view that continues the state `highest`. Quorum can return
     /// on a later ring than that of the view, and can be lost again before the flush arrives. A
-    /// member with a lower result, as before release 0.5, gets a snapshot in the next view.
+    /// member with a lower result gets a snapshot in the next view.
     fn rank(&self, view_id: ViewId, highest: Option<StateId>) -> u64 {
         let ring = if self.quorate { self.ring } else { 0 };
         view_id.generation.max(ring).max(highest.map_or(0, |state| state.generation))

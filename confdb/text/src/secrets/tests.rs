@@ -75,7 +75,7 @@ fn a_value_keeps_everything_except_its_secrets() {
     }
 }
 
-/// Release 0.4 removed these from the output of agents.
+/// These must not appear in the output of agents.
 #[test]
 fn an_option_is_secret_as_a_whole_whatever_its_value_is() {
     for (value, secret) in [

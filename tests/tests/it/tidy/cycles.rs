@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{Source, nothing, sources};
 
 /// The first name of each path in this file that starts at the root of the crate. Unit tests do not
-/// count, and neither does `pub use`, which keeps the released path of an item that has moved.
+/// count, and neither does `pub use`.
 fn used_modules(source: &Source, depth: usize) -> BTreeSet<String> {
     let is_in_name = |letter: char| letter.is_alphanumeric() || letter == '_';
     let mut used = BTreeSet::new();
@@ -32,8 +32,7 @@ fn the_modules_of_confdb_form_no_cycle() {
     let mut uses: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     for source in sources().iter().filter(|source| !source.is_test()) {
         let Some(path) = source.path.strip_prefix("confdb/src/") else { continue };
-        // `renamed` has only the names of old releases.
-        if path == "lib.rs" || path == "renamed.rs" {
+        if path == "lib.rs" {
             continue;
         }
         let module = path.split(['/', '.']).next().unwrap_or(path);

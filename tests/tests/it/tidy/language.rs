@@ -20,7 +20,7 @@ const PHRASES: [(&str, &str); 8] = [
 const PREFIXES: [(&str, &str); 4] =
     [("MOST_", "MAX_"), ("LONGEST_", "MAX_"), ("LEAST_", "MIN_"), ("SHORTEST_", "MIN_")];
 
-/// Public functions of earlier releases, which must stay as they are.
+/// Functions of the promised modules of `client`, which must stay as they are.
 const RELEASED: [&str; 1] = ["client/src/connection.rs: post"];
 
 #[test]
@@ -41,8 +41,7 @@ fn comments_use_the_terms_of_the_field() {
 #[test]
 fn limits_begin_with_max_or_min() {
     let mut found = Vec::new();
-    // The names of release 0.2.0 remain as aliases.
-    for source in sources().iter().filter(|source| !source.path.ends_with("/renamed.rs")) {
+    for source in sources() {
         for (number, line) in source.code() {
             let old = PREFIXES.iter().filter(|(old, _)| line.contains(&format!("const {old}")));
             found.extend(old.map(|(old, new)| format!("{}:{number}: {old} -> {new}", source.path)));

@@ -27,8 +27,8 @@ fn settled_logs(mut cluster: Cluster) -> [String; 2] {
     [1, 2].map(|node| String::from_utf8(cluster.logs[&node].clone()).unwrap())
 }
 
-/// Drops the messages of a node that a release before 0.5 does not send.
-fn make_old(cluster: &mut Cluster, node: u32) {
+/// Drops the announcements of the losses of a node.
+fn drop_losses(cluster: &mut Cluster, node: u32) {
     cluster.in_flight.retain(|(from, bytes)| {
         let message = Message::decode(bytes.clone().into()).unwrap();
         *from != node
@@ -70,16 +70,16 @@ fn quorate_partitions_with_equal_ring_numbers_agree_after_a_loss() {
 }
 
 #[test]
-fn replicas_that_stay_together_need_no_snapshot_also_beside_an_old_one() {
-    for old in [None, Some(1), Some(2)] {
+fn replicas_that_stay_together_need_no_snapshot_also_without_announced_losses() {
+    for silent in [None, Some(1), Some(2)] {
         let mut cluster = three();
         lose_third(&mut cluster, 2);
-        old.into_iter().for_each(|node| make_old(&mut cluster, node));
-        // The id that release 0.4 computes.
+        silent.into_iter().for_each(|node| drop_losses(&mut cluster, node));
+        // The losses are not part of the id.
         assert_eq!(cluster.cores[&2].state.unwrap().partition, (cluster.generation, 1, 1, 1));
         // A snapshot would make the logs equal.
         cluster.log(2).push(b'!');
-        assert_eq!(settled_logs(cluster), ["1", "1!"], "old: {old:?}");
+        assert_eq!(settled_logs(cluster), ["1", "1!"], "silent: {silent:?}");
     }
 }
 

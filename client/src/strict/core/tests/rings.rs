@@ -66,7 +66,7 @@ fn a_late_flush_does_not_rank_a_state_by_a_ring_without_quorum() {
     assert_merged(cluster, b"1ab");
 }
 
-/// Like a release before 0.5, replica 2 ignores the number of the ring.
+/// Replica 2 becomes quorate without the number of the new ring.
 #[test]
 fn a_replica_that_ignores_the_ring_gets_the_state_again() {
     let mut cluster = two();
