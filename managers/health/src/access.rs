@@ -4,7 +4,8 @@
 use client::picture::Picture;
 use client::{NodeState, Status};
 
-use crate::{Code, CodedProblem, Found, List, Problem};
+use crate::code::Code;
+use crate::problem::{Found, List, Problem};
 
 const NO_KEY: &str = "the cluster has no key";
 const DANGER: &str = "any host on the network can become root on all nodes";
@@ -24,13 +25,13 @@ pub fn no_key_warning() -> String {
 
 /// The problem of a cluster without a key. It is a note, so that it neither hides the state of the
 /// services in the headline nor changes the exit status that monitoring scripts check.
-pub(crate) fn no_key(picture: &Picture) -> Option<CodedProblem> {
+pub(crate) fn no_key(picture: &Picture) -> Option<Problem> {
     has_no_key(&picture.status).then(missing_key)
 }
 
-fn missing_key() -> CodedProblem {
+fn missing_key() -> Problem {
     let texts = [format!("{NO_KEY}: {DANGER}"), String::new(), REMEDY.to_owned()];
-    CodedProblem::new(Code::NoKey, Vec::new(), texts)
+    Problem::new(Code::NoKey, Vec::new(), texts)
 }
 
 /// Whether this is the problem of a cluster without a key.

@@ -2,15 +2,41 @@
 //! all releases, while texts may change.
 
 use std::fmt;
-use std::ops::Deref;
 
 use serde::{Serialize, Serializer};
 
-use crate::{Kind, Problem, Severity, visible};
+use crate::severity::Severity;
+
+/// A group of codes: the field `kind` in JSON. Problems are sorted in this order.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Kind {
+    DaemonDown,
+    NotQuorate,
+    ServiceFailed,
+    ServiceDown,
+    FencingFailed,
+    NodeSilent,
+    FencingPending,
+    NodeMissing,
+    ServiceUnchecked,
+    ServiceMisplaced,
+    ServiceChanging,
+    LinkDown,
+    FencingWouldFail,
+    ProgramMissing,
+    OldConfiguration,
+    Waiting,
+    Maintenance,
+    NodeStandby,
+    NoMulticast,
+    DaemonRestarting,
+    ServiceFrozen,
+}
 
 macro_rules! codes {
     ($($variant:ident, $name:literal, $kind:ident, $severity:ident, $meaning:literal;)*) => {
-        /// Identifies a problem. Several codes share a [`Kind`], which cannot grow.
+        /// Identifies a problem.
         #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
         pub enum Code { $(#[doc = $meaning] $variant,)* }
 
@@ -173,36 +199,4 @@ impl Serialize for Code {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
         to.serialize_str(self.name())
     }
-}
-
-/// The successor of [`Problem`]. Programs decide by the code, and only print the texts.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
-pub struct CodedProblem {
-    pub code: Code,
-    #[serde(flatten)]
-    pub problem: Problem,
-}
-
-impl CodedProblem {
-    /// A problem of these services or nodes, whose start is unknown.
-    #[must_use]
-    pub fn new(code: Code, names: Vec<String>, texts: [String; 3]) -> Self {
-        let [what, why, remedy] = texts.map(|text| visible(&text));
-        let (kind, severity) = (code.kind(), code.severity());
-        Self { code, problem: Problem { kind, severity, names, what, why, remedy, since: None } }
-    }
-}
-
-impl Deref for CodedProblem {
-    type Target = Problem;
-
-    fn deref(&self) -> &Problem {
-        &self.problem
-    }
-}
-
-/// The problems in their released form.
-#[must_use]
-pub fn without_codes(problems: &[CodedProblem]) -> Vec<Problem> {
-    problems.iter().map(|it| it.problem.clone()).collect()
 }

@@ -3,7 +3,9 @@
 use serde::{Deserialize, Serialize};
 use text::quote;
 
-use crate::{Code, Found, List, Remedy};
+use crate::code::Code;
+use crate::problem::{Found, List};
+use crate::remedy::Remedy;
 
 /// Condition for the command that confirms that a node is off. Only an operator can verify that.
 pub const MADE_SURE: &str = "once you have made sure that it is off";

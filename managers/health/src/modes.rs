@@ -2,7 +2,8 @@
 
 use text::quote;
 
-use crate::{Code, Found, List};
+use crate::code::Code;
+use crate::problem::{Found, List};
 
 /// The modes that are on, each with the command that ends it. `standby` contains node names.
 pub(crate) fn problems(maintenance: bool, standby: &[String]) -> List {

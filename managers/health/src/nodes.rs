@@ -5,7 +5,11 @@ use client::proto::Departure;
 use client::{Link, Node, NodeState};
 use text::quote;
 
-use crate::{Code, Found, List, MoreFacts, Severity, Times};
+use crate::code::Code;
+use crate::facts::Facts;
+use crate::problem::{Found, List};
+use crate::severity::Severity;
+use crate::times::Times;
 
 /// Remedy for everything that has several possible causes.
 const CHECK: &str = "find the cause with: cluster check";
@@ -51,13 +55,13 @@ fn state_and_cause(node: &Node) -> (&'static str, &'static str) {
     }
 }
 
-pub(crate) fn problems(picture: &Picture, times: &Times, more: &MoreFacts) -> List {
+pub(crate) fn problems(picture: &Picture, times: &Times, facts: &Facts<'_>) -> List {
     let mut list = List::new();
     // Nobody has to find out why such a node has not joined since the start of this one.
-    let is_explained = |node: &Node| node.incarnation == 0 && more.fenced.contains(&node.name);
+    let is_explained = |node: &Node| node.incarnation == 0 && facts.fenced.contains(&node.name);
     let others: Vec<Node> = picture.nodes.iter().filter(|it| !is_explained(it)).cloned().collect();
     if let Some(condition) = Condition::of(&picture.status, &others) {
-        list.extend(quorum(picture, times, condition.remedy.filter(|_| !more.has_witness)));
+        list.extend(quorum(picture, times, condition.remedy.filter(|_| !facts.has_witness)));
         list.extend(condition.waits.into_iter().map(|wait| {
             let found = Found {
                 predicate: "this node waits".to_owned(),

@@ -3,7 +3,9 @@
 use client::picture::{Picture, is_there};
 use text::quote;
 
-use crate::{Code, FencedNode, Found};
+use crate::code::Code;
+use crate::fencing::FencedNode;
+use crate::problem::Found;
 
 /// Time for a new member to start its programs, seconds. `fenced` of a two-node cluster may wait 45
 /// seconds for the other node.

@@ -3,7 +3,13 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Code, FencedNode, Found, Remedy, Severity, Times, Wait};
+use crate::code::Code;
+use crate::fencing::FencedNode;
+use crate::problem::Found;
+use crate::remedy::Remedy;
+use crate::severity::Severity;
+use crate::times::Times;
+use crate::wait::Wait;
 
 /// Reason why a node cannot start a service while its manager probes the node.
 pub const STILL_CHECKING: &str = "its manager still checks what runs there";

@@ -55,10 +55,6 @@ fn service(name: &str, state: &str) -> Service {
     Service { name, state: state.to_owned(), wanted: true, since: 5, ..Service::default() }
 }
 
-fn problems(facts: &Facts<'_>) -> Vec<CodedProblem> {
-    super::problems(facts, &MoreFacts::default())
-}
-
 fn kinds(facts: &Facts<'_>) -> Vec<Kind> {
     problems(facts).iter().map(|problem| problem.kind).collect()
 }
@@ -141,7 +137,7 @@ fn a_stopped_node_is_brought_back_with_one_command() {
         nodes[2].departure = Some(proto::Departure::Restarted.into());
     });
     let facts = Facts { picture: Some(&stopped), ..Facts::default() };
-    let remedies: Vec<String> = problems(&facts).into_iter().map(|it| it.problem.remedy).collect();
+    let remedies: Vec<String> = problems(&facts).into_iter().map(|it| it.remedy).collect();
     assert_eq!(
         remedies,
         [
@@ -237,8 +233,8 @@ fn a_service_on_an_unfenced_node_is_the_first_problem() {
         precondition: Some(Precondition::NodeIsOff),
         remedy: Some(Remedy::Confirm("iscsi3".to_owned())),
     };
-    let waits = [("service:www".to_owned(), wait)].into();
-    let all = super::problems(&facts, &MoreFacts { waits, ..MoreFacts::default() });
+    let waits = [("service:www".to_owned(), wait)];
+    let all = problems(&Facts { waits: &waits, ..facts });
     assert_eq!(kinds(&facts), [Kind::ServiceDown, Kind::FencingFailed, Kind::ServiceFrozen]);
     let remedy = "once you have made sure that it is off: cluster fence confirm iscsi3";
     assert_eq!((all[0].remedy.as_str(), all[1].remedy.as_str()), (remedy, remedy));
@@ -261,7 +257,7 @@ fn an_operator_is_only_asked_to_confirm_a_loss_if_fencing_does_not_work() {
         let facts =
             Facts { fencing: Some(&fencing), services: Some(&services), ..Facts::default() };
         let first = problems(&facts).remove(0);
-        (first.problem.why, first.problem.remedy)
+        (first.why, first.remedy)
     };
     let lost = || FencedNode { lost: "fell silent".to_owned(), ..FencedNode::default() };
     let alone = |why: &str| (why.to_owned(), String::new());
@@ -360,8 +356,8 @@ fn a_node_that_was_fenced_before_it_joined_needs_no_diagnosis() {
     picture.nodes.pop();
     picture.status.ring_members = vec![1];
     let facts = Facts { picture: Some(&picture), ..Facts::default() };
-    let found = |fenced| super::problems(&facts, &MoreFacts { fenced, ..MoreFacts::default() });
-    let codes = |problems: &[CodedProblem]| Vec::from_iter(problems.iter().map(|it| it.code));
+    let found = |fenced: Vec<String>| problems(&Facts { fenced: &fenced, ..facts });
+    let codes = |problems: &[Problem]| Vec::from_iter(problems.iter().map(|it| it.code));
     assert_eq!(codes(&found(Vec::new())), [Code::NodeMissing, Code::NodeWaits]);
     let problems = found(vec!["iscsi2".to_owned()]);
     assert_eq!(codes(&problems), [Code::NodeFenced]);

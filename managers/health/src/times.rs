@@ -1,11 +1,12 @@
-//! Start and duration of problems.
+//! Start of problems.
 //!
 //! The daemon does not report when a node was lost, so that is derived from its history of
 //! membership changes.
 
 use std::collections::BTreeMap;
 
-use crate::Facts;
+use client::HistoryEvent;
+use client::picture::Picture;
 
 /// When nodes and quorum were lost, as far as the history reaches. All times are Unix times.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -18,15 +19,15 @@ pub struct Times {
 
 impl Times {
     #[must_use]
-    pub fn of(facts: &Facts<'_>) -> Self {
+    pub fn of(picture: Option<&Picture>, history: &[HistoryEvent]) -> Self {
         let (mut quorum, mut left) = (None, BTreeMap::new());
-        for event in facts.history {
+        for event in history {
             quorum = if event.quorate { None } else { quorum.or(Some(event.at)) };
             left.extend(event.left.iter().map(|(node, _)| (*node, event.at)));
             // A restarted node is in both lists.
             left.retain(|node, _| !event.joined.contains(node));
         }
-        let nodes = facts.picture.map(|picture| &picture.nodes[..]).unwrap_or_default();
+        let nodes = picture.map(|picture| &picture.nodes[..]).unwrap_or_default();
         let named = nodes.iter().filter(|node| !client::picture::is_there(node));
         let left = named.filter_map(|node| Some((node.name.clone(), *left.get(&node.id)?)));
         Self { quorum, left: left.collect() }
@@ -36,16 +37,5 @@ impl Times {
     #[must_use]
     pub fn of_node(&self, name: &str) -> Option<i64> {
         self.left.get(name).copied()
-    }
-}
-
-/// A duration as text, in its largest unit: "40 s", "12 min", "3 h" or "5 days".
-#[must_use]
-pub fn duration(seconds: i64) -> String {
-    match seconds.max(0) {
-        seconds @ 0..120 => format!("{seconds} s"),
-        seconds @ 120..7_200 => format!("{} min", seconds / 60),
-        seconds @ 7_200..172_800 => format!("{} h", seconds / 3_600),
-        seconds => format!("{} days", seconds / 86_400),
     }
 }

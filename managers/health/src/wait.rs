@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use crate::Remedy;
 use crate::fencing::MADE_SURE;
+use crate::remedy::Remedy;
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Wait {

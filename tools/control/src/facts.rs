@@ -11,8 +11,7 @@ use client::{Connection, Error, HistoryEvent};
 use confdb::cluster::modes::Modes;
 use confdb::witness::MAP_KEY;
 use health::{
-    CodedProblem, FencedNode, Headline, ManagerView, MissingProgram, MoreFacts, Problem, Programs,
-    Service, Times, without_codes,
+    FencedNode, Headline, ManagerView, MissingProgram, Problem, Programs, Service, Times, Wait,
 };
 use services::machine::LocalState;
 
@@ -24,7 +23,6 @@ const PACEMAKER_GROUP: &[u8] = b"crmd\0";
 
 /// Replies of the cluster daemon and the managers of one node.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct Facts {
     pub picture: Picture,
     /// Recent changes of membership and quorum.
@@ -38,8 +36,9 @@ pub struct Facts {
     /// Problems of `cluster-files`.
     pub files: Vec<Problem>,
     /// Names of the members that run Pacemaker.
-    pub(crate) pacemaker: Vec<String>,
-    pub(crate) witness: Option<Witness>,
+    pub pacemaker: Vec<String>,
+    /// `None` if the configuration has no witness.
+    pub witness: Option<Witness>,
 }
 
 impl Facts {
@@ -96,18 +95,6 @@ impl Facts {
         &self.picture.status.me.name
     }
 
-    /// The names of the members that run Pacemaker.
-    #[must_use]
-    pub fn pacemaker_nodes(&self) -> &[String] {
-        &self.pacemaker
-    }
-
-    /// The witness; `None` if the configuration has none.
-    #[must_use]
-    pub const fn witness(&self) -> Option<&Witness> {
-        self.witness.as_ref()
-    }
-
     /// Judges the facts at the Unix time `now`.
     #[must_use]
     pub fn assess(&self, now: i64) -> Assessment {
@@ -120,8 +107,10 @@ impl Facts {
             fencing: self.fencing.as_ref(),
             services: self.services.as_ref(),
             files: &self.files,
+            pacemaker: &self.pacemaker,
+            witness: self.witness.as_ref(),
         };
-        Assessment::beside(&sources, &self.pacemaker, self.witness.as_ref(), now)
+        Assessment::of(&sources, now)
     }
 }
 
@@ -166,11 +155,12 @@ pub struct Sources<'a> {
     pub fencing: Result<&'a FenceView, &'a Unknown>,
     pub services: Result<&'a ServiceView, &'a Unknown>,
     pub files: &'a [Problem],
+    pub pacemaker: &'a [String],
+    pub witness: Option<&'a Witness>,
 }
 
 /// The health of a cluster.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct Assessment {
     pub headline: Headline,
     /// All problems, the most serious first. Their remedies are commands of `cluster`.
@@ -182,31 +172,12 @@ pub struct Assessment {
     /// Members that do not run a required manager.
     pub missing: Vec<MissingProgram>,
     pub times: Times,
-    /// The same problems with their codes.
-    pub(crate) coded: Vec<CodedProblem>,
 }
 
 impl Assessment {
-    /// The problems with their codes.
-    #[must_use]
-    pub fn problems(&self) -> &[CodedProblem] {
-        &self.coded
-    }
-
     /// Judges replies at the Unix time `now`.
     #[must_use]
     pub fn of(sources: &Sources<'_>, now: i64) -> Self {
-        Self::beside(sources, &[], None, now)
-    }
-
-    /// `pacemaker` are the members that run Pacemaker.
-    #[must_use]
-    pub fn beside(
-        sources: &Sources<'_>,
-        pacemaker: &[String],
-        witness: Option<&Witness>,
-        now: i64,
-    ) -> Self {
         let fencing = sources.fencing.ok().map(|view| view.domain.facts());
         let services = sources.services.ok().map(services_of);
         let rgmanagers: Option<Vec<u32>> =
@@ -223,6 +194,8 @@ impl Assessment {
             rgmanagers: rgmanagers.as_deref(),
         };
         let missing = sources.picture.map(|it| managers.missing(it, now)).unwrap_or_default();
+        let waits = waits(sources, services.as_deref().unwrap_or_default());
+        let fenced = sources.fencing.map(fenced_nodes).unwrap_or_default();
         let facts = health::Facts {
             away: sources.away,
             picture: sources.picture,
@@ -232,33 +205,38 @@ impl Assessment {
             missing_programs: &missing,
             standby: &sources.modes.standby,
             maintenance: sources.modes.maintenance,
+            waits: &waits,
+            fenced: &fenced,
+            has_witness: sources.witness.is_some(),
         };
-        let more = more_facts(sources, services.as_deref().unwrap_or_default(), witness.is_some());
-        let mut coded = health::problems(&facts, &more);
+        let mut found = health::problems(&facts);
         if let Some(picture) = sources.picture.filter(|_| sources.away.is_none()) {
-            problems::explain_fencings(&mut coded, sources);
-            coded.extend(problems::of_managers(sources, picture, &missing, now));
-            coded.extend(problems::pacemaker(sources, pacemaker));
-            if let Some(witness) = witness {
-                witness.explain(&mut coded, picture);
+            problems::explain_fencings(&mut found, sources);
+            found.extend(problems::of_managers(sources, picture, &missing, now));
+            found.extend(problems::pacemaker(sources, sources.pacemaker));
+            if let Some(witness) = sources.witness {
+                witness.explain(&mut found, picture);
             }
-            coded.sort_by_key(|problem| (problem.severity, problem.kind));
+            found.sort_by_key(|problem| (problem.severity, problem.kind));
         }
-        let (headline, times) = (health::headline(&facts, &coded), Times::of(&facts));
-        Self { headline, problems: without_codes(&coded), fencing, services, missing, times, coded }
+        let (headline, times) = (health::headline(&facts, &found), facts.times());
+        Self { headline, problems: found, fencing, services, missing, times }
     }
 }
 
-fn more_facts(sources: &Sources<'_>, services: &[Service], has_witness: bool) -> MoreFacts {
+fn waits(sources: &Sources<'_>, services: &[Service]) -> Vec<(String, Wait)> {
     let waiting = services.iter().filter(|it| !it.waits_for.is_empty() || !it.next.is_empty());
     let wait = |it: &Service| Some((it.name.clone(), sources.services.ok()?.wait(&it.name)));
-    let nodes = sources.fencing.into_iter().flat_map(|view| view.domain.nodes().values());
-    let fenced = nodes.filter(|node| {
+    waiting.filter_map(wait).collect()
+}
+
+/// Names of the nodes that were switched off, or confirmed to be off.
+fn fenced_nodes(view: &FenceView) -> Vec<String> {
+    let fenced = view.domain.nodes().values().filter(|node| {
         let proofs = [Proof::Fenced, Proof::External, Proof::Acknowledged];
         node.is_safe() && !node.member && node.safe.iter().any(|it| proofs.contains(&it.proof))
     });
-    let fenced = fenced.map(|node| node.name.clone()).collect();
-    MoreFacts { waits: waiting.filter_map(wait).collect(), fenced, has_witness }
+    fenced.map(|node| node.name.clone()).collect()
 }
 
 /// The services as [`health`] judges them, with commands of `cluster` as their remedies.

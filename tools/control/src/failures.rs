@@ -1,14 +1,14 @@
 //! Failed health checks, restarts, changes, copies and missing parts of services, as problems
 //! and as text.
 
-use health::{Code, CodedProblem, Remedy, duration};
+use health::{Code, Problem, Remedy, duration};
 use services::{CheckOutcome, Restarts, Stray};
 use text::quote;
 
 use crate::{Goal, Phase, ServiceView};
 
 /// The problems of all services at the Unix time `now`.
-pub(crate) fn problems(view: &ServiceView, now: i64) -> Vec<CodedProblem> {
+pub(crate) fn problems(view: &ServiceView, now: i64) -> Vec<Problem> {
     let names = view.services.services().keys().filter(|_| view.acting);
     let of = |name: &String| {
         [
@@ -25,13 +25,13 @@ pub(crate) fn problems(view: &ServiceView, now: i64) -> Vec<CodedProblem> {
 
 /// The problem of a service that was found on a node where the cluster has not started it.
 #[must_use]
-pub fn stray_problem(view: &ServiceView, name: &str) -> Option<CodedProblem> {
+pub fn stray_problem(view: &ServiceView, name: &str) -> Option<Problem> {
     let Stray { node, has_manager, is_whole, error } = view.services.stray(name)?;
     let service = view.services.services().get(name)?;
     let problem = |code, [what, why, remedy]: [String; 3]| {
         let remedy =
             if has_manager { remedy } else { Remedy::StartManager(node.clone()).to_string() };
-        CodedProblem::new(code, vec![name.to_owned()], [what, why, remedy])
+        Problem::new(code, vec![name.to_owned()], [what, why, remedy])
     };
     let found = "the last probe did not find it stopped there".to_owned();
     if service.owner.is_none() {
@@ -56,7 +56,7 @@ pub fn stray_problem(view: &ServiceView, name: &str) -> Option<CodedProblem> {
 
 /// The problem of a service that runs without a non-critical resource.
 #[must_use]
-pub fn missing_part_problem(view: &ServiceView, name: &str) -> Option<CodedProblem> {
+pub fn missing_part_problem(view: &ServiceView, name: &str) -> Option<Problem> {
     let what = view.services.missing_parts(name)?;
     let why = "a non-critical resource has failed; the log of its node has the reason".to_owned();
     let remedy = if view.services.is_held(name) {
@@ -64,25 +64,25 @@ pub fn missing_part_problem(view: &ServiceView, name: &str) -> Option<CodedProbl
     } else {
         format!("once the cause is repaired: clusvcadm -c {}", quote(name))
     };
-    Some(CodedProblem::new(Code::PartMissing, vec![name.to_owned()], [what, why, remedy]))
+    Some(Problem::new(Code::PartMissing, vec![name.to_owned()], [what, why, remedy]))
 }
 
-fn change(view: &ServiceView, name: &str) -> Option<CodedProblem> {
+fn change(view: &ServiceView, name: &str) -> Option<Problem> {
     view.services.is_changing(name).then(|| {
         let why = "its resources follow a new configuration, and may restart".to_owned();
         let texts = [format!("{name} is being changed"), why, String::new()];
-        CodedProblem::new(Code::ResourcesChanging, vec![name.to_owned()], texts)
+        Problem::new(Code::ResourcesChanging, vec![name.to_owned()], texts)
     })
 }
 
-fn check(view: &ServiceView, name: &str) -> Option<CodedProblem> {
+fn check(view: &ServiceView, name: &str) -> Option<Problem> {
     let (code, what, why) = match view.services.check_verdict(name)? {
         CheckOutcome::Passes | CheckOutcome::Pending => return None,
         CheckOutcome::Unknown(why) => (Code::CheckUnknown, "checks give no result", why),
         CheckOutcome::Fails(why) => (Code::CheckFails, "its check fails", why),
     };
     let remedy = "repair the cause, or correct the check; the service is left running".to_owned();
-    Some(CodedProblem::new(
+    Some(Problem::new(
         code,
         vec![name.to_owned()],
         [format!("{name} runs, but {what}"), why, remedy],
@@ -90,7 +90,7 @@ fn check(view: &ServiceView, name: &str) -> Option<CodedProblem> {
 }
 
 /// A crash loop is a warning, and other restarts are a note.
-fn restarts(view: &ServiceView, name: &str, now: i64) -> Option<CodedProblem> {
+fn restarts(view: &ServiceView, name: &str, now: i64) -> Option<Problem> {
     view.services.services().get(name).filter(|it| it.phase != Phase::Idle)?;
     let Restarts { count, crash_loop, last_failure, .. } =
         view.services.recent_restarts(name, now)?;
@@ -98,16 +98,16 @@ fn restarts(view: &ServiceView, name: &str, now: i64) -> Option<CodedProblem> {
     let Some((count, first)) = crash_loop else {
         let times = if count == 1 { "once".to_owned() } else { format!("{count} times") };
         let texts = [format!("{name} was restarted {times} in the last 24 h"), why, String::new()];
-        return Some(CodedProblem::new(Code::ServiceRestarted, vec![name.to_owned()], texts));
+        return Some(Problem::new(Code::ServiceRestarted, vec![name.to_owned()], texts));
     };
     let what = format!("{name} was restarted {count} times in {}", age(first, now));
     let condition = "once the cause is repaired, this resets the count";
     let remedy = format!("{condition}: cluster service restart {}", quote(name));
-    Some(CodedProblem::new(Code::CrashLoop, vec![name.to_owned()], [what, why, remedy]))
+    Some(Problem::new(Code::CrashLoop, vec![name.to_owned()], [what, why, remedy]))
 }
 
 /// Other nodes that could not take over a running service, because they lack its gateway.
-fn gateway(view: &ServiceView, name: &str) -> Option<CodedProblem> {
+fn gateway(view: &ServiceView, name: &str) -> Option<Problem> {
     let services = &view.services;
     let owner = services.services().get(name)?.owner?;
     let is_able = |id: &u32| {
@@ -121,7 +121,7 @@ fn gateway(view: &ServiceView, name: &str) -> Option<CodedProblem> {
     let why = (*reasons.first()?).to_owned();
     let what = format!("{name} would lack its gateway on {}", nodes.join(", "));
     let texts = [what, why, "repair the network there".to_owned()];
-    Some(CodedProblem::new(Code::GatewayLost, vec![name.to_owned()], texts))
+    Some(Problem::new(Code::GatewayLost, vec![name.to_owned()], texts))
 }
 
 fn age(at: u64, now: i64) -> String {

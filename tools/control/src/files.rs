@@ -1,25 +1,10 @@
 //! The problems that `cluster-files` reports.
 
-use health::{Code, CodedProblem, Kind, Problem, Severity};
+use health::{Code, Problem};
 use runtime::files::{GroupSummary, Reply, Summary};
-use text::printable;
 
-fn problem(severity: Severity, node: &str, what: &str, why: &str) -> Problem {
-    let [what, why] = [what, why].map(|text| printable(text).into_owned());
-    let (names, remedy) = (vec![node.to_owned()], "cluster files status".to_owned());
-    Problem { kind: Kind::Waiting, severity, names, what, why, remedy, since: None }
-}
-
-/// Adds the code to a problem of this module. The released [`crate::Sources`] cannot carry it.
-pub(crate) fn with_code(problem: &Problem) -> CodedProblem {
-    let code = if problem.names.is_empty() {
-        Code::FilesUnknown
-    } else if problem.severity == Severity::Note {
-        Code::FilesEdited
-    } else {
-        Code::FilesFailed
-    };
-    CodedProblem { code, problem: problem.clone() }
+fn problem(code: Code, names: Vec<String>, what: String, why: String) -> Problem {
+    Problem::new(code, names, [what, why, "cluster files status".to_owned()])
 }
 
 /// The problems in the result of a query.
@@ -35,16 +20,21 @@ pub(crate) fn judge(reply: Result<Reply, crate::Unknown>) -> Vec<Problem> {
 
 /// A warning for each failure of a node, and a note for each node with edits.
 #[must_use]
-pub fn problems(groups: &Summary) -> Vec<Problem> {
+pub(crate) fn problems(groups: &Summary) -> Vec<Problem> {
     let mut found = Vec::new();
     for (name, GroupSummary { problems, edits, .. }) in groups {
         for (node, why) in problems {
             let what = format!("the files of the group {name} need attention on {node}");
-            found.push(problem(Severity::Warning, node, &what, &format!("{node} {why}")));
+            found.push(problem(
+                Code::FilesFailed,
+                vec![node.clone()],
+                what,
+                format!("{node} {why}"),
+            ));
         }
         for (node, count) in edits {
             let what = format!("{node} has {count} undistributed changes in the group {name}");
-            found.push(problem(Severity::Note, node, &what, ""));
+            found.push(problem(Code::FilesEdited, vec![node.clone()], what, String::new()));
         }
     }
     found
@@ -52,11 +42,13 @@ pub fn problems(groups: &Summary) -> Vec<Problem> {
 
 fn unknown(why: &str) -> Vec<Problem> {
     let (what, why) = ("the state of the files is unknown", format!("cluster-files {why}"));
-    vec![Problem { names: Vec::new(), ..problem(Severity::Warning, "", what, &why) }]
+    vec![problem(Code::FilesUnknown, Vec::new(), what.to_owned(), why)]
 }
 
 #[cfg(test)]
 mod tests {
+    use health::Severity;
+
     use super::*;
 
     #[test]

@@ -3,10 +3,10 @@
 use client::Node;
 use client::picture::{Picture, is_there, several};
 use fence::domain::FenceReason;
-use health::{Code, CodedProblem, MissingProgram, Program, hang_remedy};
+use health::{Code, MissingProgram, Problem, Program, hang_remedy};
 use text::quote;
 
-use crate::{FenceRecord, FenceView, Goal, ServiceView, Sources, Unknown, failures, files};
+use crate::{FenceRecord, FenceView, Goal, ServiceView, Sources, Unknown, failures};
 
 /// Longest time from a fencing by hand until the ring notices the loss, seconds.
 const FENCING_TO_LOSS: i64 = 60;
@@ -19,7 +19,7 @@ pub(crate) fn of_managers(
     picture: &Picture,
     missing: &[MissingProgram],
     now: i64,
-) -> Vec<CodedProblem> {
+) -> Vec<Problem> {
     let mut problems = unknowns(sources, &picture.status.me, missing);
     if let Ok(view) = sources.services {
         problems.extend(locks(view, picture));
@@ -40,19 +40,20 @@ pub(crate) fn of_managers(
         problems
             .extend(nodes.map(|it| hang(Code::FencedHangs, "fencing", Program::Fenced, &it.name)));
     }
-    problems.extend(sources.files.iter().map(files::with_code));
+    problems.extend(sources.files.iter().cloned());
     problems
 }
 
 /// Replaces the cause of missing nodes that an operator has fenced: nothing has to be diagnosed.
-pub(crate) fn explain_fencings(problems: &mut [CodedProblem], sources: &Sources<'_>) {
+pub(crate) fn explain_fencings(problems: &mut [Problem], sources: &Sources<'_>) {
     let Ok(view) = sources.fencing else { return };
-    for CodedProblem { code, problem } in problems {
-        let (Code::NodeMissing | Code::NodeFenced, [name]) = (*code, &problem.names[..]) else {
+    for problem in problems {
+        let (Code::NodeMissing | Code::NodeFenced, [name]) = (problem.code, &problem.names[..])
+        else {
             continue;
         };
         if was_fenced_on_request(view, name, problem.since) {
-            *code = Code::NodeFenced;
+            problem.code = Code::NodeFenced;
             "an operator has fenced it".clone_into(&mut problem.why);
             problem.remedy =
                 format!("if it does not return by itself: cluster start {}", quote(name));
@@ -71,7 +72,7 @@ fn was_fenced_on_request(view: &FenceView, name: &str, since: Option<i64>) -> bo
 }
 
 /// Managers whose state is required and unknown, unless they are reported as `missing`.
-fn unknowns(sources: &Sources<'_>, me: &Node, missing: &[MissingProgram]) -> Vec<CodedProblem> {
+fn unknowns(sources: &Sources<'_>, me: &Node, missing: &[MissingProgram]) -> Vec<Problem> {
     let unknown = |code: Code, subject: &str, program: Program, why: &Unknown| {
         let (name, node) = (program.name(), quote(&me.name));
         let remedy = match why {
@@ -79,7 +80,7 @@ fn unknowns(sources: &Sources<'_>, me: &Node, missing: &[MissingProgram]) -> Vec
             Unknown::NoReply | Unknown::Refused(_) | Unknown::Broken(_) => FIND_CAUSE.to_owned(),
         };
         let what = format!("the state of {subject} is unknown");
-        CodedProblem::new(code, Vec::new(), [what, format!("{name} {why}"), remedy])
+        Problem::new(code, Vec::new(), [what, format!("{name} {why}"), remedy])
     };
     let is_reported =
         missing.iter().any(|it| it.node == me.name && it.program == Program::Rgmanager);
@@ -91,7 +92,7 @@ fn unknowns(sources: &Sources<'_>, me: &Node, missing: &[MissingProgram]) -> Vec
         Ok(view) if view.services.policies().nodes.is_empty() => {
             let what = "the state of the services is unknown".to_owned();
             let why = "rgmanager has not loaded the configuration yet".to_owned();
-            Some(CodedProblem::new(Code::ServicesLoading, Vec::new(), [what, why, String::new()]))
+            Some(Problem::new(Code::ServicesLoading, Vec::new(), [what, why, String::new()]))
         }
         Ok(_) => None,
     };
@@ -99,23 +100,23 @@ fn unknowns(sources: &Sources<'_>, me: &Node, missing: &[MissingProgram]) -> Vec
 }
 
 /// A manager that hangs on another node.
-fn hang(code: Code, subject: &str, program: Program, node: &str) -> CodedProblem {
+fn hang(code: Code, subject: &str, program: Program, node: &str) -> Problem {
     let what = format!("the state of {subject} on {node} is unknown");
     let why = format!("{} does not answer there", program.name());
-    CodedProblem::new(code, vec![node.to_owned()], [what, why, hang_remedy(program.name(), node)])
+    Problem::new(code, vec![node.to_owned()], [what, why, hang_remedy(program.name(), node)])
 }
 
 /// Instances of promotable clones that could not take over.
-fn vetoes(view: &ServiceView) -> impl Iterator<Item = CodedProblem> {
+fn vetoes(view: &ServiceView) -> impl Iterator<Item = Problem> {
     view.services.vetoed_instances().into_iter().map(|(name, reason)| {
         let what = format!("{name} runs, but must not be promoted");
         let texts = [what, format!("its agent reports: {reason}"), String::new()];
-        CodedProblem::new(Code::PromotionVetoed, vec![name.clone()], texts)
+        Problem::new(Code::PromotionVetoed, vec![name.clone()], texts)
     })
 }
 
 /// Members on which no service may start, because of `cluster stop --all` or `clusvcadm -l`.
-fn locks(view: &ServiceView, picture: &Picture) -> Option<CodedProblem> {
+fn locks(view: &ServiceView, picture: &Picture) -> Option<Problem> {
     let is_locked = |node: &&Node| view.services.nodes().get(&node.id).is_some_and(|it| it.locked);
     let locked = picture.nodes.iter().filter(|node| is_there(node)).filter(is_locked);
     let names: Vec<&str> = locked.map(|node| node.name.as_str()).collect();
@@ -125,12 +126,12 @@ fn locks(view: &ServiceView, picture: &Picture) -> Option<CodedProblem> {
     let is_stopped = view.services.services().values().any(|it| it.goal == Goal::Rest);
     let code = if is_stopped { Code::StopUnfinished } else { Code::NodesLocked };
     let names: Vec<String> = names.into_iter().map(str::to_owned).collect();
-    (!names.is_empty()).then(|| CodedProblem::new(code, names, texts))
+    (!names.is_empty()).then(|| Problem::new(code, names, texts))
 }
 
 /// Pacemaker on these `nodes`, if the status would otherwise speak for all resources. Without
 /// `rgmanager`, it speaks only of nodes and votes.
-pub(crate) fn pacemaker(sources: &Sources<'_>, nodes: &[String]) -> Option<CodedProblem> {
+pub(crate) fn pacemaker(sources: &Sources<'_>, nodes: &[String]) -> Option<Problem> {
     if nodes.is_empty() || !sources.required.rgmanager && sources.services.is_err() {
         return None;
     }
@@ -141,5 +142,5 @@ pub(crate) fn pacemaker(sources: &Sources<'_>, nodes: &[String]) -> Option<Coded
         why.push_str("; if it has fence devices too, a lost node is fenced twice");
     }
     let texts = [what, why, "to see its state: crm_mon -1".to_owned()];
-    Some(CodedProblem::new(Code::PacemakerUnchecked, nodes.to_vec(), texts))
+    Some(Problem::new(Code::PacemakerUnchecked, nodes.to_vec(), texts))
 }

@@ -32,19 +32,17 @@ pub(crate) fn assess(state: &ClusterState, now: i64) -> Assessment {
         fencing: state.fencing().ok_or(no_fencing),
         services: state.services().ok_or(no_services),
         files: state.file_problems(),
+        pacemaker: state.pacemaker_nodes(),
+        witness: state.witness(),
     };
-    Assessment::beside(&sources, state.pacemaker_nodes(), state.witness(), now)
+    Assessment::of(&sources, now)
 }
 
 impl Judgement {
     /// Evaluates the state at the Unix time `now`.
     #[must_use]
     pub fn of(state: &ClusterState, now: i64) -> Self {
-        Self::of_assessment(assess(state, now))
-    }
-
-    pub(crate) fn of_assessment(assessment: Assessment) -> Self {
-        let Assessment { headline, problems, services, times, .. } = assessment;
+        let Assessment { headline, problems, services, times, .. } = assess(state, now);
         let mut services = services.unwrap_or_default();
         services.sort_by_key(Service::severity);
         Self { headline, problems, services, times }
@@ -61,8 +59,7 @@ impl Summary {
     pub(crate) fn with_code(state: &ClusterState, now: i64) -> (Self, Option<Code>) {
         let assessment = assess(state, now);
         let Headline { severity, text, since } = assessment.headline.clone();
-        let problems = assessment.problems();
-        let first = problems.first().filter(|it| it.severity < Severity::Note);
+        let first = assessment.problems.first().filter(|it| it.severity < Severity::Note);
         let summary = Self {
             cluster: state.picture().map_or_else(String::new, |it| it.status.cluster.clone()),
             severity,

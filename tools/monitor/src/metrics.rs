@@ -96,7 +96,7 @@ pub fn text(state: &ClusterState, took: Duration, hooks: [(&str, u64); 3]) -> St
 fn problems(values: &mut Values, state: &ClusterState) {
     let assessment = judgement::assess(state, jiff::Timestamp::now().as_second());
     let mut samples = BTreeSet::new();
-    for problem in assessment.problems() {
+    for problem in &assessment.problems {
         let names = problem.names.iter().map(String::as_str);
         let names = names.chain(problem.names.is_empty().then_some(""));
         samples.extend(names.map(|name| [problem.code.name(), problem.severity.class(), name]));

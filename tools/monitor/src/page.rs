@@ -91,9 +91,7 @@ pub fn render(
     // Nobody operates a wall.
     let access = if layout == Layout::Wall { &Permission::Off } else { access };
     let acts = access.is_operator();
-    let assessment = crate::judgement::assess(state, now);
-    let problems = assessment.problems().to_vec();
-    let judgement = Judgement::of_assessment(assessment);
+    let judgement = Judgement::of(state, now);
     let severity = judgement.headline.severity;
     let cluster = state.picture().map_or("cluster", |picture| &picture.status.cluster);
     let markup = html! {
@@ -123,7 +121,7 @@ pub fn render(
                     (services::section(state.services(), &judgement, now, &clock, acts))
                     (clusters::section(state, now))
                     (attention(state, &judgement, now, &clock))
-                    (nodes::section(state, &problems, &judgement.services, &clock, acts))
+                    (nodes::section(state, &judgement.problems, &judgement.services, &clock, acts))
                     @if let Some(picture) = state.picture() { (votes(picture)) }
                     (events(state, &clock))
                     (fence_history(state.fencing(), &clock))

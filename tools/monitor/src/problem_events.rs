@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use health::{Code, CodedProblem, Severity};
+use health::{Code, Problem, Severity};
 
 use crate::event::Event;
 
@@ -52,7 +52,7 @@ struct Open {
 
 impl OpenProblems {
     /// Stores the problems at the Unix time `at`, and returns the events.
-    pub(crate) fn update(&mut self, at: i64, problems: &[CodedProblem]) -> Vec<(Event, Code)> {
+    pub(crate) fn update(&mut self, at: i64, problems: &[Problem]) -> Vec<(Event, Code)> {
         let (mut before, mut events) = (std::mem::take(&mut self.0), Vec::new());
         let event = |kind, trouble, text| Event { at, kind, trouble, nodes: Vec::new(), text };
         for problem in problems.iter().filter(|it| needs_event(it)) {
@@ -85,7 +85,7 @@ impl OpenProblems {
     }
 }
 
-fn needs_event(problem: &CodedProblem) -> bool {
+fn needs_event(problem: &Problem) -> bool {
     // A service that no node may run is down without a recovery.
     let is_reported =
         problem.code != Code::ServiceDown && REPORTED.iter().any(|(_, it)| *it == problem.code);
@@ -98,10 +98,10 @@ mod tests {
 
     #[test]
     fn a_lasting_problem_has_one_event_at_its_start_and_one_at_its_end() {
-        let problem = |code| CodedProblem::new(code, Vec::new(), [const { String::new() }; 3]);
+        let problem = |code| Problem::new(code, Vec::new(), [const { String::new() }; 3]);
         let all = [Code::CrashLoop, Code::NotQuorate, Code::NodeStandby].map(problem);
         let mut open = OpenProblems::default();
-        let mut kinds = |at, problems: &[CodedProblem]| -> Vec<(&'static str, Code)> {
+        let mut kinds = |at, problems: &[Problem]| -> Vec<(&'static str, Code)> {
             open.update(at, problems).into_iter().map(|(it, code)| (it.kind, code)).collect()
         };
         assert_eq!([kinds(0, &all), kinds(5, &[]), kinds(10, &all)], [[], [], []]);
@@ -116,7 +116,7 @@ mod tests {
         let mut kinds = |at, names: &str| -> Vec<&'static str> {
             let texts = [names, "", ""].map(str::to_owned);
             let nodes = names.split(' ').map(str::to_owned).collect();
-            let problem = CodedProblem::new(Code::ProgramMissing, nodes, texts);
+            let problem = Problem::new(Code::ProgramMissing, nodes, texts);
             open.update(at, &[problem]).into_iter().map(|(it, _)| it.kind).collect()
         };
         assert_eq!([kinds(0, "a b"), kinds(10, "a b")].concat(), ["problem_began"]);

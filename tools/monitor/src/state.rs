@@ -104,8 +104,8 @@ impl ClusterState {
     /// Stores the result of a query, and returns the new events. The views of the managers come
     /// from their subscriptions, which miss no change.
     pub(crate) fn update_facts(&mut self, at: i64, facts: Facts, first: bool) -> Vec<Event> {
-        self.pacemaker_nodes = facts.pacemaker_nodes().to_vec();
-        self.set_witness(facts.witness().cloned());
+        self.pacemaker_nodes = facts.pacemaker.to_vec();
+        self.set_witness(facts.witness.as_ref().cloned());
         self.has_other_managers |= !self.pacemaker_nodes.is_empty();
         let Facts { picture, history, required, fencing, services, files, .. } = facts;
         let runs = |why: &Unknown| *why != Unknown::NotRunning;
@@ -131,7 +131,7 @@ impl ClusterState {
     /// Returns the events for problems that have begun or ended, with their codes.
     pub(crate) fn update_problems(&mut self, at: i64) -> Vec<(Event, Code)> {
         let assessment = judgement::assess(self, at);
-        let new = self.open_problems.update(at, assessment.problems());
+        let new = self.open_problems.update(at, &assessment.problems);
         self.record(new.iter().map(|(event, _)| event.clone()).collect());
         new
     }

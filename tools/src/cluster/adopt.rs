@@ -20,7 +20,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use confdb::load::{Configuration, configuration};
-use health::{Code, CodedProblem};
+use health::{Code, Problem};
 use nix::sys::signal::{SigSet, Signal};
 use rustix::fs::FlockOperation::NonBlockingLockExclusive;
 use rustix::fs::flock;
@@ -30,7 +30,7 @@ use text::printable_lines;
 use self::hosts::{Failure, Hosts, Reports};
 use self::step::Step;
 use self::transaction::Outcome;
-use super::engine::{COROSYNC_CONF, Engine, JOURNAL, PACEMAKER};
+use super::engine::{COROSYNC_CONF, Engine, JOURNAL};
 use super::finding::{Finding, News, any_problem, print};
 use super::host_report::{Host, ReportRequest};
 use super::remote::{Remote, RemoteError, hostname, in_parallel};
@@ -63,10 +63,10 @@ pub(super) fn findings(hosts: &[Host], conf: &Configuration) -> Vec<Finding> {
 }
 
 /// The problem for `cluster status` if this host has the journal of a switch.
-pub(super) fn unfinished_here() -> Option<CodedProblem> {
+pub(super) fn unfinished_here() -> Option<Problem> {
     let why = "the switch is still running, or was interrupted";
     let texts = [UNFINISHED, why, HOW_TO_FINISH].map(str::to_owned);
-    let problem = || CodedProblem::new(Code::AdoptionUnfinished, vec![hostname()], texts);
+    let problem = || Problem::new(Code::AdoptionUnfinished, vec![hostname()], texts);
     Path::new(JOURNAL).exists().then(problem)
 }
 

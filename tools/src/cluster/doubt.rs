@@ -117,7 +117,7 @@ pub(super) fn warn_of_parts_and_copies(names: Vec<String>) -> Step {
         let mut steps = Vec::new();
         for name in &names {
             let problems = parts(view, name).flat_map(|(part, _)| of(part)).flatten();
-            for it in problems.map(|it| it.problem) {
+            for it in problems {
                 let remedy = if it.remedy.is_empty() { show_command(name) } else { it.remedy };
                 steps.push(Step::Warn(Finding::warning([facts.here()], it.what, remedy)));
             }

@@ -152,7 +152,7 @@ pub(super) fn show_command(service: &str) -> String {
 fn refusal(facts: &Facts, view: &ServiceView, service: &str, code: Code) -> Finding {
     let copy = facts.services.as_ref().ok().and_then(|now| stray_problem(now, service));
     if let Some(copy) = copy.filter(|_| matches!(code, Code::Abort | Code::Fence)) {
-        let health::Problem { what, why, remedy, .. } = copy.problem;
+        let health::Problem { what, why, remedy, .. } = copy;
         return Finding::problem([facts.here()], format!("{what}: {why}"), remedy);
     }
     let nodes = view.explain(service).nodes.into_iter().filter(|(_, why)| !why.is_empty());

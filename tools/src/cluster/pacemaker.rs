@@ -12,7 +12,7 @@ use super::finding::Finding;
 
 /// An objection to a standby, unless Pacemaker has no resources on the node, and starts none.
 pub(super) fn standby(cluster: &dyn Inspect, facts: &Facts, node: &Node) -> Option<Finding> {
-    let hosts = facts.pacemaker_nodes();
+    let hosts = facts.pacemaker;
     let host = hosts.iter().find(|it| *it == facts.here()).or(hosts.first())?;
     let reply = cluster.query(std::slice::from_ref(host), "crm_mon --output-as=xml").pop();
     let state = reply.and_then(Result::ok).and_then(|xml| is_vacated(&xml, node.id));
@@ -40,14 +40,14 @@ fn is_vacated(xml: &str, id: u32) -> Option<bool> {
 
 /// A warning if Pacemaker runs on one of these nodes, which are about to stop.
 pub(super) fn stop(facts: &Facts, nodes: &[String]) -> Option<Finding> {
-    let hosts = Vec::from_iter(facts.pacemaker_nodes().iter().filter(|it| nodes.contains(it)));
+    let hosts = Vec::from_iter(facts.pacemaker.iter().filter(|it| nodes.contains(it)));
     let what = "Pacemaker runs there, too: this command neither predicts nor awaits its resources";
     (!hosts.is_empty()).then(|| Finding::warning(hosts, what, "to see its state: crm_mon -1"))
 }
 
 /// A warning that the maintenance mode does not apply to Pacemaker.
 pub(super) fn maintenance(facts: &Facts) -> Option<Finding> {
-    let hosts = facts.pacemaker_nodes();
+    let hosts = facts.pacemaker;
     let what = "Pacemaker runs there, and has a maintenance mode of its own";
     let remedy = "to turn it on: crm_attribute -n maintenance-mode -v true";
     (!hosts.is_empty()).then(|| Finding::warning(hosts, what, remedy))

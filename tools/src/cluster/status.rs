@@ -12,8 +12,8 @@ use client::{Connection, Error, Link};
 use health::access::no_key_warning;
 use health::nodes::has_failed;
 use health::{
-    Code, CodedProblem, Facts, FencedNode, Headline, MoreFacts, Service, Severity, Times, duration,
-    headline, node_state,
+    Code, Facts, FencedNode, Headline, Problem, Service, Severity, Times, duration, headline,
+    node_state,
 };
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
@@ -22,7 +22,7 @@ use serde_json::{Value, json};
 use super::inspect::is_disabled_at_boot;
 use super::source::{no_cluster, uses_corosync_conf};
 use super::{EXIT_PROBLEM, NAME, adopt, engine};
-use crate::cman::cluster_view::{ClusterView, Overview, problem_lines};
+use crate::cman::cluster_view::{ClusterView, problem_lines};
 use crate::cman::{Environment, local_time, top};
 use crate::loader;
 
@@ -50,21 +50,21 @@ struct Screen<'a> {
 pub(super) fn run(json: bool, full: bool, out: &mut dyn Write) -> io::Result<u8> {
     let socket = Environment::from_env().socket();
     let view = Connection::open(&socket, NAME)
-        .and_then(|mut daemon| Overview::query(&mut daemon, &socket))
+        .and_then(|mut daemon| ClusterView::query(&mut daemon, &socket))
         .or_else(|why| corosync().ok_or(why));
-    let (view, mut problems, has_pacemaker, witness) = match view {
-        Ok(it) => (Some(it.view), it.problems, it.has_pacemaker, it.witness),
-        Err(why) => (None, without_daemon(&why), false, None),
-    };
+    let mut problems = view.as_ref().map_or_else(without_daemon, |it| it.problems.clone());
+    let view = view.ok();
     problems.splice(..0, adopt::unfinished_here());
     problems.extend(super::diagnosis::files::unused_here(&socket));
     if json {
-        writeln!(out, "{}", object(view.as_ref(), &problems, witness.is_some()))?;
+        writeln!(out, "{}", object(view.as_ref(), &problems))?;
     } else {
         let (zone, now) = (TimeZone::system(), Timestamp::now().as_second());
         // Corosync does not list Pacemaker, and it may not have joined yet.
-        let has_pacemaker = has_pacemaker || engine::will_run(engine::PACEMAKER);
-        let screen = Screen { full, has_pacemaker, witness: witness.as_deref() };
+        let has_pacemaker =
+            view.as_ref().is_some_and(|it| it.has_pacemaker) || engine::will_run(engine::PACEMAKER);
+        let witness = view.as_ref().and_then(|it| it.witness.as_deref());
+        let screen = Screen { full, has_pacemaker, witness };
         out.write_all(text(view.as_ref(), &problems, screen, &zone, now).as_bytes())?;
         if !uses_corosync_conf(&loader::Environment::from_env()) && is_disabled_at_boot() {
             writeln!(
@@ -76,34 +76,34 @@ pub(super) fn run(json: bool, full: bool, out: &mut dyn Write) -> io::Result<u8>
     Ok(if works(&problems) { 0 } else { EXIT_PROBLEM })
 }
 
-fn works(problems: &[CodedProblem]) -> bool {
+fn works(problems: &[Problem]) -> bool {
     problems.iter().all(|it| it.severity >= Severity::Note)
 }
 
 /// The state of Corosync, unless it runs the example that Debian installs, which has one node.
-fn corosync() -> Option<Overview> {
-    let is_cluster = |it: &Overview| {
-        let status = &it.view.picture.status;
+fn corosync() -> Option<ClusterView> {
+    let is_cluster = |it: &ClusterView| {
+        let status = &it.picture.status;
         status.cluster != "debian" || uses_corosync_conf(&loader::Environment::from_env())
     };
-    Overview::corosync().filter(is_cluster)
+    ClusterView::corosync().filter(is_cluster)
 }
 
-fn without_daemon(why: &Error) -> Vec<CodedProblem> {
+fn without_daemon(why: &Error) -> Vec<Problem> {
     let (environment, why) = (loader::Environment::from_env(), why.to_string());
     let facts = Facts { away: Some((&why, None)), ..Facts::default() };
-    let mut problems = health::problems(&facts, &MoreFacts::default());
+    let mut problems = health::problems(&facts);
     let is_node = environment.file().exists() || uses_corosync_conf(&environment);
     if !is_node && !environment.uses_directory() {
-        problems.iter_mut().for_each(|it| it.problem.remedy = no_cluster());
+        problems.iter_mut().for_each(|it| it.remedy = no_cluster());
     }
     problems
 }
 
-fn object(view: Option<&ClusterView>, problems: &[CodedProblem], has_witness: bool) -> Value {
+fn object(view: Option<&ClusterView>, problems: &[Problem]) -> Value {
     let facts = view.map(ClusterView::facts).unwrap_or_default();
     let mut object = match view {
-        Some(view) => top::object(view, problems, has_witness),
+        Some(view) => top::object(view, problems),
         None => json!({ "problems": problems }),
     };
     let Headline { severity, text, .. } = headline(&facts, problems);
@@ -116,7 +116,7 @@ fn object(view: Option<&ClusterView>, problems: &[CodedProblem], has_witness: bo
 /// The whole screen. Without a view, it shows only the problems.
 fn text(
     view: Option<&ClusterView>,
-    problems: &[CodedProblem],
+    problems: &[Problem],
     screen: Screen<'_>,
     zone: &TimeZone,
     now: i64,
@@ -147,7 +147,7 @@ fn text(
     }
     lines.extend(no_key.iter().map(|it| format!("{:<7} {}", it.severity.word(), no_key_warning())));
     if let Some(view) = view {
-        let (times, status) = (Times::of(&facts), &view.picture.status);
+        let (times, status) = (facts.times(), &view.picture.status);
         let cluster = format!("{}, as {} sees it", status.cluster, status.me.name);
         lines.push(String::new());
         lines.extend(section("Cluster", vec![cluster]));
@@ -238,7 +238,7 @@ fn services(view: &ClusterView, times: &Times, now: i64) -> Vec<String> {
 
 fn nodes(
     view: &ClusterView,
-    problems: &[CodedProblem],
+    problems: &[Problem],
     times: &Times,
     now: i64,
     full: bool,

@@ -6,7 +6,7 @@ use std::path::Path;
 use client::corosync::CorosyncState;
 use client::picture::Picture;
 use client::{Connection, Error, HistoryEvent};
-use health::{CodedProblem, Facts, MoreFacts, Problem, Severity};
+use health::{Facts, Problem, Severity};
 use jiff::Timestamp;
 
 use super::line::Line;
@@ -18,82 +18,48 @@ pub struct ClusterView {
     /// Recent changes of membership and quorum.
     pub history: Vec<HistoryEvent>,
     pub managers: Managers,
-}
-
-/// A view with all problems.
-pub(crate) struct Overview {
-    pub(crate) view: ClusterView,
-    pub(crate) problems: Vec<CodedProblem>,
+    pub problems: Vec<Problem>,
     /// Whether a member is known to run Pacemaker.
-    pub(crate) has_pacemaker: bool,
+    pub has_pacemaker: bool,
     /// The state of the witness in one line, if the cluster has one.
-    pub(crate) witness: Option<String>,
-}
-
-impl Overview {
-    /// Queries the daemon at `socket`, and the managers.
-    pub(crate) fn query(daemon: &mut Connection, socket: &Path) -> Result<Self, Error> {
-        let facts = control::Facts::collect(daemon, &control::Managers::beside(socket))?;
-        let assessment = facts.assess(Timestamp::now().as_second());
-        let managers = Managers::of(&facts, &assessment, managers::warnings(daemon));
-        let problems = assessment.problems().to_vec();
-        let has_pacemaker = !facts.pacemaker_nodes().is_empty();
-        let witness = facts.witness().map(|it| it.summary(&facts.picture));
-        let view = ClusterView { picture: facts.picture, history: facts.history, managers };
-        Ok(Self { view, problems, has_pacemaker, witness })
-    }
-
-    /// See [`ClusterView::corosync`].
-    pub(crate) fn corosync() -> Option<Self> {
-        let view = ClusterView::corosync()?;
-        let problems = health::problems(&view.facts(), &MoreFacts::default());
-        Some(Self { view, problems, has_pacemaker: false, witness: None })
-    }
+    pub witness: Option<String>,
 }
 
 impl ClusterView {
-    /// Queries the daemon at `socket`, and the managers. `_program_dir` has no effect.
+    /// Queries the daemon at `socket`, and the managers.
     ///
     /// # Errors
     /// The daemon does not reply.
-    pub fn query(
-        daemon: &mut Connection,
-        socket: &Path,
-        _program_dir: Option<&Path>,
-    ) -> Result<Self, Error> {
-        Self::with_problems(daemon, socket).map(|(view, _)| view)
-    }
-
-    /// Like [`ClusterView::query`], with all problems. These include managers that do not reply,
-    /// which [`ClusterView::facts`] cannot express.
-    ///
-    /// # Errors
-    /// The daemon does not reply.
-    pub fn with_problems(
-        daemon: &mut Connection,
-        socket: &Path,
-    ) -> Result<(Self, Vec<CodedProblem>), Error> {
-        Overview::query(daemon, socket).map(|it| (it.view, it.problems))
-    }
-
-    /// Like [`ClusterView::corosync`], with all problems.
-    #[must_use]
-    pub fn corosync_with_problems() -> Option<(Self, Vec<CodedProblem>)> {
-        Overview::corosync().map(|it| (it.view, it.problems))
+    pub fn query(daemon: &mut Connection, socket: &Path) -> Result<Self, Error> {
+        let facts = control::Facts::collect(daemon, &control::Managers::beside(socket))?;
+        let assessment = facts.assess(Timestamp::now().as_second());
+        Ok(Self {
+            managers: Managers::of(&facts, &assessment, managers::warnings(daemon)),
+            problems: assessment.problems,
+            has_pacemaker: !facts.pacemaker.is_empty(),
+            witness: facts.witness.map(|it| it.summary(&facts.picture)),
+            picture: facts.picture,
+            history: facts.history,
+        })
     }
 
     /// The state of a host that runs Corosync, as far as its tools report it. `None` if it does
     /// not, or if Corosync refuses this user.
     #[must_use]
     pub fn corosync() -> Option<Self> {
-        let picture = CorosyncState::take().ok()?.picture;
-        Some(Self { picture, history: Vec::new(), managers: Managers::default() })
+        Some(Self::new(CorosyncState::take().ok()?.picture, Vec::new(), Managers::default()))
+    }
+
+    /// A view with the problems that follow from these parts alone.
+    pub(crate) fn new(picture: Picture, history: Vec<HistoryEvent>, managers: Managers) -> Self {
+        let (problems, has_pacemaker, witness) = (Vec::new(), false, None);
+        let view = Self { picture, history, managers, problems, has_pacemaker, witness };
+        Self { problems: health::problems(&view.facts()), ..view }
     }
 
     #[must_use]
     pub fn facts(&self) -> Facts<'_> {
         Facts {
-            away: None,
             picture: Some(&self.picture),
             history: &self.history,
             fencing: self.managers.fencing.as_deref(),
@@ -101,6 +67,7 @@ impl ClusterView {
             missing_programs: &self.managers.missing,
             standby: &self.managers.modes.standby,
             maintenance: self.managers.modes.maintenance,
+            ..Facts::default()
         }
     }
 }

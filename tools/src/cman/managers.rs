@@ -73,20 +73,6 @@ impl Managers {
     }
 }
 
-/// Queries the managers that belong to the daemon at `socket`. `_program_dir` has no effect.
-#[must_use]
-pub fn query(
-    daemon: &mut Connection,
-    socket: &Path,
-    _program_dir: Option<&Path>,
-    picture: &Picture,
-) -> Managers {
-    let facts = Facts::collect(daemon, &control::Managers::beside(socket));
-    let mut facts = facts.unwrap_or_else(|_| Facts::new(picture.clone()));
-    facts.picture.clone_from(picture);
-    Managers::of(&facts, &facts.assess(Timestamp::now().as_second()), warnings(daemon))
-}
-
 /// Standby nodes and the maintenance mode, from the running configuration. Only root may read it.
 pub(super) fn modes(daemon: &mut Connection) -> Modes {
     let text = daemon.running().map(|running| running.text).unwrap_or_default();

@@ -10,12 +10,12 @@ use std::process::Command;
 
 use client::picture::{Picture, is_there};
 use client::{Node, NodeState};
-use health::{CodedProblem, Service, Severity};
+use health::{Problem, Service, Severity};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use serde_json::{Value, json};
 
-use super::cluster_view::{ClusterView, Overview, problem_lines};
+use super::cluster_view::{ClusterView, problem_lines};
 use super::failure::Failure;
 pub use super::line::Line;
 use super::managers::FenceRecord;
@@ -37,14 +37,14 @@ pub(super) fn run(
     if !options.json && !options.once && io::stdout().is_terminal() {
         return Err(exec_cman_top(context));
     }
-    let Overview { view, problems, witness, .. } = match context.connect() {
-        Ok(mut daemon) => Overview::query(&mut daemon, &context.socket)?,
-        Err(why) => Overview::corosync().ok_or(why)?,
+    let view = match context.connect() {
+        Ok(mut daemon) => ClusterView::query(&mut daemon, &context.socket)?,
+        Err(why) => ClusterView::corosync().ok_or(why)?,
     };
     if options.json {
-        return Ok(print_json(out, &object(&view, &problems, witness.is_some()))?);
+        return Ok(print_json(out, &object(&view, &view.problems))?);
     }
-    let shown = lines(&view, &problems, &context.zone, Timestamp::now().as_second());
+    let shown = lines(&view, &context.zone, Timestamp::now().as_second());
     Ok(shown.iter().try_for_each(|line| writeln!(out, "{}", line.text))?)
 }
 
@@ -55,7 +55,7 @@ fn exec_cman_top(context: &Context) -> Failure {
     Failure::Message(format!("cannot start {}: {why}; --once does not need it", program.display()))
 }
 
-pub(crate) fn object(view: &ClusterView, problems: &[CodedProblem], has_witness: bool) -> Value {
+pub(crate) fn object(view: &ClusterView, problems: &[Problem]) -> Value {
     let ClusterView { picture, managers, .. } = view;
     let path = |path: &client::PeerPath| {
         json!({
@@ -63,7 +63,8 @@ pub(crate) fn object(view: &ClusterView, problems: &[CodedProblem], has_witness:
             "unheard": path.unheard, "largest_packet": path.fits,
         })
     };
-    let adapt = |it| if has_witness { condition::with_refusal(it, problems) } else { it };
+    let adapt =
+        |it| if view.witness.is_some() { condition::with_refusal(it, problems) } else { it };
     let state = picture.condition().map(adapt);
     json!({
         "status": status::object(&picture.status),
@@ -81,13 +82,8 @@ pub(crate) fn object(view: &ClusterView, problems: &[CodedProblem], has_witness:
 
 /// All lines of the screen, with times in this zone. `now` is the Unix time.
 #[must_use]
-pub fn lines(
-    view: &ClusterView,
-    problems: &[CodedProblem],
-    zone: &TimeZone,
-    now: i64,
-) -> Vec<Line> {
-    let ClusterView { picture, managers, .. } = view;
+pub fn lines(view: &ClusterView, zone: &TimeZone, now: i64) -> Vec<Line> {
+    let ClusterView { picture, managers, problems, .. } = view;
     let quorum = &picture.status.quorum;
     let headline = health::headline(&view.facts(), problems);
     let text = format!("{}: {}", picture.status.cluster, headline.text(now));

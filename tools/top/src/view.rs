@@ -6,7 +6,6 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use client::Connection;
-use health::CodedProblem;
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, Zoned};
 use ratatui::style::{Color, Modifier, Style};
@@ -25,7 +24,6 @@ pub(crate) struct Screen {
     socket: PathBuf,
     daemon: Option<Connection>,
     cluster: Option<ClusterView>,
-    problems: Vec<CodedProblem>,
     /// Set while the daemon does not reply.
     away: Option<String>,
     /// The newest first.
@@ -40,7 +38,6 @@ impl Screen {
             socket: environment.socket(),
             daemon: None,
             cluster: None,
-            problems: Vec::new(),
             away: None,
             events: VecDeque::new(),
             at: String::new(),
@@ -65,21 +62,21 @@ impl Screen {
             none => match Connection::open_within(&self.socket, "cman_top", Some(REPLY_TIMEOUT)) {
                 Ok(daemon) => none.insert(daemon),
                 Err(why) => {
-                    let (cluster, problems) = ClusterView::corosync_with_problems().ok_or(why)?;
+                    let cluster = ClusterView::corosync().ok_or(why)?;
                     let before = self.cluster.as_ref();
                     let was_corosync = before.is_some_and(|it| it.picture.status.is_corosync());
-                    self.show(cluster, problems, !was_corosync);
+                    self.show(cluster, !was_corosync);
                     return Ok(());
                 }
             },
         };
-        let (cluster, problems) = ClusterView::with_problems(daemon, &self.socket)?;
-        self.show(cluster, problems, first);
+        let cluster = ClusterView::query(daemon, &self.socket)?;
+        self.show(cluster, first);
         Ok(())
     }
 
     /// Replaces the state. `first` marks the first reply of a daemon.
-    fn show(&mut self, cluster: ClusterView, problems: Vec<CodedProblem>, first: bool) {
+    fn show(&mut self, cluster: ClusterView, first: bool) {
         // A restarted daemon has no history, so a comparison would report all nodes as new.
         if let Some(before) = self.cluster.as_ref().filter(|_| !first) {
             for news in cluster.picture.news(&before.picture) {
@@ -87,7 +84,7 @@ impl Screen {
             }
             self.events.truncate(MAX_EVENTS);
         }
-        (self.cluster, self.problems) = (Some(cluster), problems);
+        self.cluster = Some(cluster);
     }
 
     /// Local time of the last query.
@@ -104,7 +101,7 @@ impl Screen {
         }
         if let Some(cluster) = &self.cluster {
             let now = Timestamp::now().as_second();
-            lines.extend(top::lines(cluster, &self.problems, &TimeZone::system(), now));
+            lines.extend(top::lines(cluster, &TimeZone::system(), now));
         }
         lines.push(top::Line::new("", false));
         lines.extend(self.events.iter().map(|event| top::Line::new(event, false)));

@@ -5,7 +5,7 @@
 
 use client::picture::{Picture, several};
 use client::{Node, NodeState};
-use health::{Code, CodedProblem, hang_remedy};
+use health::{Code, Problem, hang_remedy};
 use runtime::witness::{Health, Standing, VOTE, WitnessView};
 use text::quote;
 
@@ -17,7 +17,7 @@ const PROGRAM: &str = "cluster-witness";
 impl Witness {
     /// All problems, as the node of `picture` sees them.
     #[must_use]
-    pub fn problems(&self, picture: &Picture) -> Vec<CodedProblem> {
+    pub fn problems(&self, picture: &Picture) -> Vec<Problem> {
         let me = &picture.status.me;
         let view = match &self.view {
             Ok(view) if view.url.is_some() => view,
@@ -47,13 +47,13 @@ impl Witness {
     }
 
     /// Adds the problems to those of the cluster, and replaces their general advice about votes.
-    pub(crate) fn explain(&self, all: &mut Vec<CodedProblem>, picture: &Picture) {
+    pub(crate) fn explain(&self, all: &mut Vec<Problem>, picture: &Picture) {
         let own = self.problems(picture);
         all.retain(|it| it.code != Code::VotesMissing || own.is_empty());
         if let Some(refusal) = own.iter().find(|it| it.code == Code::WitnessRefuses) {
             for lost in all.iter_mut().filter(|it| it.code == Code::NotQuorate) {
-                lost.problem.why = format!("{}; {}", lost.why, refusal.what);
-                lost.problem.remedy.clone_from(&refusal.remedy);
+                lost.why = format!("{}; {}", lost.why, refusal.what);
+                lost.remedy.clone_from(&refusal.remedy);
             }
         }
         all.extend(own);
@@ -63,7 +63,7 @@ impl Witness {
     #[must_use]
     pub fn unable_members(&self, picture: &Picture) -> Vec<u32> {
         let problems = self.problems(picture);
-        let affects = |node: &Node, it: &CodedProblem| {
+        let affects = |node: &Node, it: &Problem| {
             // Another member may still reach the store, but it would find the same record.
             matches!(it.code, Code::WitnessForeign | Code::WitnessRecordMissing)
                 || it.names.contains(&node.name)
@@ -172,20 +172,20 @@ fn member_risk(node: &Node, picture: &Picture) -> String {
     }
 }
 
-fn unknown(picture: &Picture, why: &str, remedy: String) -> CodedProblem {
+fn unknown(picture: &Picture, why: &str, remedy: String) -> Problem {
     let what = "the state of the witness is unknown".to_owned();
     let texts = [what, format!("{why}; {}", risk(picture)), remedy];
-    CodedProblem::new(Code::WitnessUnknown, Vec::new(), texts)
+    Problem::new(Code::WitnessUnknown, Vec::new(), texts)
 }
 
-fn without_program(node: &Node, picture: &Picture) -> CodedProblem {
+fn without_program(node: &Node, picture: &Picture) -> Problem {
     let what = format!("{PROGRAM} does not run on {}", node.name);
     let remedy = format!("on {}: systemctl enable --now cluster-witness", quote(&node.name));
     let texts = [what, member_risk(node, picture), remedy];
-    CodedProblem::new(Code::WitnessProgramMissing, vec![node.name.clone()], texts)
+    Problem::new(Code::WitnessProgramMissing, vec![node.name.clone()], texts)
 }
 
-fn not_current(node: &Node, view: &WitnessView, picture: &Picture) -> CodedProblem {
+fn not_current(node: &Node, view: &WitnessView, picture: &Picture) -> Problem {
     let what = format!("the witness does not list {} as current", node.name);
     let (mut why, mut remedy) = (member_risk(node, picture), log(&node.name));
     if let Some(hosts) = current_non_members(view, picture) {
@@ -195,7 +195,7 @@ fn not_current(node: &Node, view: &WitnessView, picture: &Picture) -> CodedProbl
              accept-loss"
         );
     }
-    CodedProblem::new(Code::WitnessNotCurrent, vec![node.name.clone()], [what, why, remedy])
+    Problem::new(Code::WitnessNotCurrent, vec![node.name.clone()], [what, why, remedy])
 }
 
 /// The current hosts, if it is certain that no member is one of them.
@@ -214,7 +214,7 @@ fn current_non_members(view: &WitnessView, picture: &Picture) -> Option<String> 
 }
 
 /// The problem of the last access.
-fn of_store(view: &WitnessView, picture: &Picture) -> Option<CodedProblem> {
+fn of_store(view: &WitnessView, picture: &Picture) -> Option<Problem> {
     let me = &picture.status.me.name;
     let (code, state, why, remedy) = match &view.health {
         Health::Unknown => return Some(unknown(picture, "it has not replied yet", log(me))),
@@ -260,11 +260,11 @@ fn of_store(view: &WitnessView, picture: &Picture) -> Option<CodedProblem> {
         ),
     };
     let what = format!("the witness {} {state}", view.url.as_deref().unwrap_or_default());
-    Some(CodedProblem::new(code, Vec::new(), [what, format!("{why}; {}", risk(picture)), remedy]))
+    Some(Problem::new(code, Vec::new(), [what, format!("{why}; {}", risk(picture)), remedy]))
 }
 
 /// Why the witness keeps this node from a quorum.
-fn refusal(view: &WitnessView, picture: &Picture) -> Option<CodedProblem> {
+fn refusal(view: &WitnessView, picture: &Picture) -> Option<Problem> {
     let quorum = &picture.status.quorum;
     let claim = view.claims.get(VOTE).filter(|_| !quorum.quorate)?;
     let (why, current) = match &claim.standing {
@@ -292,5 +292,5 @@ fn refusal(view: &WitnessView, picture: &Picture) -> Option<CodedProblem> {
     } else {
         format!("start {hosts}")
     };
-    Some(CodedProblem::new(Code::WitnessRefuses, Vec::new(), [what, why.to_owned(), remedy]))
+    Some(Problem::new(Code::WitnessRefuses, Vec::new(), [what, why.to_owned(), remedy]))
 }

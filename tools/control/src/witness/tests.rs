@@ -1,6 +1,6 @@
 use client::picture::Picture;
 use client::{Node, Status, proto};
-use health::{Code, CodedProblem};
+use health::{Code, Problem};
 use runtime::witness::{Claim, ClaimState, Standing, VOTE};
 
 use super::*;
@@ -44,10 +44,10 @@ fn with(change: impl FnOnce(&mut WitnessView)) -> Witness {
     Witness { view: Ok(view) }
 }
 
-fn assessed(witness: &Witness, picture: Picture) -> Vec<CodedProblem> {
+fn assessed(witness: &Witness, picture: Picture) -> Vec<Problem> {
     let mut facts = Facts::new(picture);
     facts.witness = Some(witness.clone());
-    facts.assess(0).coded
+    facts.assess(0).problems
 }
 
 #[test]

@@ -4,7 +4,7 @@
 use client::Node;
 use client::picture::{Picture, is_there};
 use fence::shell::control::View;
-use health::{CodedProblem, Service, Severity, node_state};
+use health::{Problem, Service, Severity, node_state};
 use maud::{Markup, html};
 
 use super::{LocalTime, details, labelled, operator};
@@ -13,7 +13,7 @@ use crate::task::Task;
 
 pub(super) fn section(
     state: &ClusterState,
-    problems: &[CodedProblem],
+    problems: &[Problem],
     services: &[Service],
     clock: &LocalTime<'_>,
     acts: bool,
@@ -66,7 +66,7 @@ pub(super) fn section(
     }
 }
 
-fn identity(node: &Node, picture: &Picture, problems: &[CodedProblem]) -> Markup {
+fn identity(node: &Node, picture: &Picture, problems: &[Problem]) -> Markup {
     let own = node.id == picture.status.me.id;
     let (severity, state) = node_state(node, problems);
     html! {

@@ -243,9 +243,8 @@ fn a_manager_that_hangs_is_unknown_and_problems_of_files_are_shown() {
     let mut facts = control::Facts::new(picture(|_, _| {}));
     (facts.required.rgmanager, facts.services) = (true, Err(control::Unknown::NoReply));
     let what = "the files of the group web need attention".to_owned();
-    let (kind, severity) = (health::Kind::Waiting, Severity::Warning);
-    let (names, [why, remedy]) = (Vec::new(), [const { String::new() }; 2]);
-    facts.files = vec![Problem { kind, severity, names, what, why, remedy, since: None }];
+    let texts = [what, String::new(), String::new()];
+    facts.files = vec![Problem::new(health::Code::FilesFailed, Vec::new(), texts)];
     let _ = state.update_facts(NOW, facts.clone(), true);
     assert_eq!(Judgement::of(&state, NOW).problems, facts.assess(NOW).problems);
     let page = shown(&state);

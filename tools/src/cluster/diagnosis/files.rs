@@ -10,7 +10,7 @@ use confdb::Severity;
 use confdb::cluster::ring::Key;
 use confdb::load::configuration;
 use confdb::load::corosync::{common_digest, is_corosync};
-use health::{Code, CodedProblem};
+use health::{Code, Problem};
 
 use super::{group_by, has_known_cause, names_of, short_list, usual_and_others};
 use crate::cluster::finding::{Finding, Level};
@@ -40,12 +40,12 @@ fn unused(value: &str) -> Vec<(String, &'static str)> {
 }
 
 /// The problems for `cluster status` if the daemon of this host does not use its files.
-pub(in crate::cluster) fn unused_here(socket: &Path) -> Vec<CodedProblem> {
+pub(in crate::cluster) fn unused_here(socket: &Path) -> Vec<Problem> {
     let why = "a setting was changed at run time, or a reload or restart is missing, was refused, \
                or waits for another node";
     let problem = |(what, remedy): (String, &str)| {
         let texts = [what, why.to_owned(), remedy.to_owned()];
-        CodedProblem::new(Code::FileUnused, vec![hostname()], texts)
+        Problem::new(Code::FileUnused, vec![hostname()], texts)
     };
     unused(&daemon::unused(socket)).into_iter().map(problem).collect()
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use client::Connection;
 use client::picture::Picture;
 use control::{Managers, Witness};
-use health::{CodedProblem, Severity};
+use health::{Problem, Severity};
 
 use crate::cluster::NAME;
 use crate::cluster::finding::{Finding, Level};
@@ -30,7 +30,7 @@ pub(in crate::cluster) fn report(environment: &Environment, probe: bool) -> Opti
     if probe {
         witness.probe(&managers.with_timeout(PROBE_TIMEOUT));
     }
-    let problem = |CodedProblem { problem, .. }: CodedProblem| WitnessProblem {
+    let problem = |Problem { problem, .. }: Problem| WitnessProblem {
         is_critical: problem.severity == Severity::Critical,
         nodes: problem.names,
         what: format!("{}: {}", problem.what, problem.why),

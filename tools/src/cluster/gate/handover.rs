@@ -58,7 +58,7 @@ fn warn_of_confirmation(view: &ServiceView, name: &str) -> Option<Step> {
 fn stuck_copy(view: &ServiceView, name: &str) -> Option<Finding> {
     let copy = view.services.stray(name).filter(|it| it.error.is_some())?;
     let found = stray_problem(view, name).filter(|it| it.code == Code::SecondCopy)?;
-    let health::Problem { what, why, remedy, .. } = found.problem;
+    let health::Problem { what, why, remedy, .. } = found;
     Some(Finding::problem([copy.node], format!("{what}: {why}"), remedy))
 }
 

@@ -24,7 +24,7 @@ fn cluster(nodes: u32, lost: bool) -> ClusterView {
     let daemon = FakeDaemon::start(world);
     let mut connection = Connection::open(daemon.socket(), "x").expect("it listens");
     let mut view =
-        ClusterView::query(&mut connection, daemon.socket(), None).expect("the daemon replies");
+        ClusterView::query(&mut connection, daemon.socket()).expect("the daemon replies");
     if lost {
         let (left, joined) = (vec![(nodes, None)], Vec::new());
         let event = HistoryEvent { at: NOW - 720, members: vec![1], joined, left, quorate: true };
@@ -55,9 +55,8 @@ fn shown(view: &ClusterView) -> String {
         precondition: Some(Precondition::NodeIsOff),
         remedy: Some(health::Remedy::Confirm("iscsi3".to_owned())),
     };
-    let waits = [("service:www".to_owned(), wait)].into();
-    let more = MoreFacts { waits, ..MoreFacts::default() };
-    let problems = health::problems(&view.facts(), &more);
+    let waits = [("service:www".to_owned(), wait)];
+    let problems = health::problems(&Facts { waits: &waits, ..view.facts() });
     text(Some(view), &problems, Screen::default(), &TimeZone::UTC, NOW)
 }
 
@@ -186,8 +185,8 @@ fn a_large_cluster_shows_all_services_and_the_rest_on_one_screen() {
 #[test]
 fn without_a_daemon_the_problem_is_shown() {
     let facts = Facts { away: Some(("gone", None)), ..Facts::default() };
-    let problems = health::problems(&facts, &MoreFacts::default());
-    assert_eq!(object(None, &problems, false)["problems"][0]["code"], "daemon_down");
+    let problems = health::problems(&facts);
+    assert_eq!(object(None, &problems)["problems"][0]["code"], "daemon_down");
     let text = text(None, &problems, Screen::default(), &TimeZone::UTC, NOW);
     let expected = "PROBLEM the cluster daemon of this node does not answer\n        gone\n        \
                     To do: cluster start, or find the cause with: cluster check --here\n";

@@ -7,7 +7,7 @@ use client::Connection;
 pub(in crate::cman) use client::picture::Condition;
 use client::picture::Picture;
 use control::{Managers, Witness};
-use health::{Code, CodedProblem};
+use health::{Code, Problem};
 use serde_json::{Value, json};
 
 /// The condition, to explain a timeout. `None` if the cluster is healthy or the daemon does not
@@ -36,10 +36,7 @@ pub(super) fn with_witness(
 
 /// Adapts the condition to a cluster with a witness, and adds its refusal. Fewer expected votes are
 /// never advised there: they could start a node with old data.
-pub(in crate::cman) fn with_refusal(
-    mut condition: Condition,
-    problems: &[CodedProblem],
-) -> Condition {
+pub(in crate::cman) fn with_refusal(mut condition: Condition, problems: &[Problem]) -> Condition {
     condition.remedy = None;
     if let Some(refusal) = problems.iter().find(|it| it.code == Code::WitnessRefuses) {
         condition

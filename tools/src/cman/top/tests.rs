@@ -78,9 +78,8 @@ fn top_shows_fencing_and_services() {
         ]),
         modes: Modes { standby: vec!["iscsi1".to_owned()], maintenance: true },
     };
-    let view = ClusterView { picture: picture.unwrap(), history: Vec::new(), managers };
-    let problems = health::problems(&view.facts(), &health::MoreFacts::default());
-    let lines = lines(&view, &problems, &TimeZone::UTC, 1_795_171_200);
+    let view = ClusterView::new(picture.unwrap(), Vec::new(), managers);
+    let lines = lines(&view, &TimeZone::UTC, 1_795_171_200);
     let line = |text: &str| lines.iter().rfind(|line| line.text.contains(text)).unwrap();
     let fencing = "Last fencing: 2026-11-20 10:39:49 iscsi3 was stopped by iscsi2, method power";
     assert_eq!(line("Last fencing").text, fencing);
