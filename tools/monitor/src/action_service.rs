@@ -1,11 +1,10 @@
 //! `cluster-monitor actions`: checks passwords and runs the actions of operators.
 //!
 //! The web server has no permissions. It forwards passwords, session tokens and actions to this
-//! service, which runs as root and can do nothing else than a [`Task`]. They speak JSON over
+//! service, which runs as root and can do nothing else than an [`Action`]. They speak JSON over
 //! a socket in the run directory of the cluster daemon. Every local user may connect to it, as to
 //! the web server, and needs the password there, too.
 
-mod renamed;
 mod socket;
 
 use std::io;
@@ -23,11 +22,10 @@ use tokio::net::UnixStream;
 use tokio::time::timeout;
 use tracing::{info, warn};
 
-pub use self::renamed::{Answer, Ask, SessionView, ask};
 pub use self::socket::ActionSocket;
+use crate::action::Action;
 use crate::operators::{ActionResult, Entry, Sessions};
 use crate::password::{self, HashedPassword, MAX_LENGTH};
-use crate::task::Task;
 use crate::watcher::unix_time;
 
 const NAME: &str = "cluster-monitor actions";
@@ -71,7 +69,7 @@ pub enum Request {
     Act {
         session: String,
         client: String,
-        action: Task,
+        action: Action,
     },
 }
 
@@ -257,7 +255,7 @@ impl ActionService {
         Reply::Session(Session { ends, records: operators.records().cloned().collect() })
     }
 
-    fn act(self: Arc<Self>, token: &str, client: &str, action: Task) -> Reply {
+    fn act(self: Arc<Self>, token: &str, client: &str, action: Action) -> Reply {
         let number = {
             let (mut operators, now) = (self.operators(), Instant::now());
             if operators.remaining(token, now).is_none() {
@@ -288,7 +286,7 @@ impl ActionService {
     }
 }
 
-async fn run(programs: &Path, action: &Task) -> ActionResult {
+async fn run(programs: &Path, action: &Action) -> ActionResult {
     let (program, arguments) = action.command();
     let call = Call {
         arguments: arguments.into_iter().map(Into::into).collect(),

@@ -19,7 +19,6 @@
 //! | [`page`] | the status page |
 //! | [`http_server`] | HTTP server for both |
 //! | [`action`] | the actions of operators, and when each of them makes sense |
-//! | [`task`] | the same with their opposites, and the maintenance mode |
 //! | [`action_service`] | the process that runs actions as root |
 //! | [`operators`] | sessions, and the limit for wrong passwords |
 //! | [`password`] | the hashed password |
@@ -47,6 +46,5 @@ mod problem_events;
 pub mod service_events;
 pub mod state;
 mod summary;
-pub mod task;
 pub mod watcher;
 mod webhook;

@@ -1,15 +1,12 @@
 //! Sessions of operators, the limit for wrong passwords, and the list of actions. Callers pass the
 //! time.
 
-mod renamed;
-
 use std::collections::{BTreeMap, VecDeque};
 use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 
-pub use self::renamed::{Operators, Record};
-use crate::task::Task;
+use crate::action::Action;
 
 /// A session ends after this time without an action.
 pub const SESSION_TIMEOUT: Duration = Duration::from_secs(3600);
@@ -73,7 +70,7 @@ pub struct Entry {
     pub at: i64,
     /// Address of the operator.
     pub client: String,
-    pub action: Task,
+    pub action: Action,
     /// `None` while it runs.
     pub result: Option<ActionResult>,
 }

@@ -12,7 +12,6 @@ pub(crate) mod details;
 pub mod forms;
 mod nodes;
 mod operator;
-mod renamed;
 mod services;
 
 use client::picture::{Kind, Picture};
@@ -23,7 +22,6 @@ use jiff::tz::TimeZone;
 use maud::{DOCTYPE, Markup, html};
 
 pub use self::operator::Permission;
-pub use self::renamed::{Access, page};
 use crate::fence_events;
 use crate::judgement::Judgement;
 use crate::state::{Away, ClusterState, Event};

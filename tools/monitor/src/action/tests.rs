@@ -1,3 +1,5 @@
+use services::machine::{Command, Done, Outcome};
+
 use super::*;
 use crate::state::tests::{
     HOSTILE, domain, failed_fencing, failed_service, loss, picture, services,
@@ -21,12 +23,12 @@ fn only_actions_that_make_sense_are_offered() {
     let _ = state.update(1, picture(|_, _| {}), true);
     let _ = state.update_fencing(1, Some(domain(&[])));
     let _ = state.update_services(1, Some(services(false)));
-    assert_eq!(offered(&state), [vec!["Move", "Restart"], vec!["Standby"]]);
+    assert_eq!(offered(&state), [vec!["Move", "Restart", "Stop"], vec!["Standby"]]);
 
     let _ = state.update_services(2, Some(ServiceView { acting: false, ..services(false) }));
     assert_eq!(offered(&state).concat(), [""; 0], "without quorum, nothing can be done");
     let _ = state.update_services(2, Some(failed_service()));
-    assert_eq!(offered(&state), [vec!["Start"], vec!["Standby"]]);
+    assert_eq!(offered(&state), [vec!["Start", "Stop"], vec!["Standby"]]);
 
     // While a device may still stop the node, nobody has to confirm anything.
     let _ = state.update_services(3, Some(services(false)));
@@ -46,7 +48,10 @@ fn forms_keep_names_as_they_are() {
         Action::Move { service: name(), to: None },
         Action::Restart { service: name() },
         Action::Start { service: name() },
+        Action::Stop { service: name() },
         Action::Standby { node: name() },
+        Action::Unstandby { node: name() },
+        Action::Maintenance { on: true },
         Action::Confirm { node: name(), incarnation: 7 },
     ] {
         let fields = action.fields().into_iter().map(|(name, value)| (name.to_owned(), value));
@@ -57,7 +62,7 @@ fn forms_keep_names_as_they_are() {
     let moved = fields(&[("do", "move"), ("service", "x"), ("to", "iscsi2")]);
     let to = Some("iscsi2".to_owned());
     assert_eq!(Action::from_fields(&moved), Some(Action::Move { service: "x".to_owned(), to }));
-    for invalid in [&[("do", "stop"), ("service", "x")][..], &[("do", "move")], &[]] {
+    for invalid in [&[("do", "erase"), ("service", "x")][..], &[("do", "move")], &[]] {
         assert_eq!(Action::from_fields(&fields(invalid)), None, "{invalid:?}");
     }
 }
@@ -70,4 +75,28 @@ fn a_name_that_begins_with_a_hyphen_is_no_option() {
     let confirm = Action::Confirm { node: node(), incarnation: 1 };
     assert_eq!(confirm.command(), ("cluster", vec!["fence", "confirm", "--", "--force"]));
     assert_eq!(confirm.sentence(), "Confirm that --force is off");
+}
+
+#[test]
+fn a_clone_with_an_instance_that_did_not_stop_has_no_stop_button() {
+    let offers_stop = |view: &ServiceView| {
+        let actions = Action::for_clone(view, "clone:web", &Vec::from_iter(&view.facts()));
+        actions.iter().any(|it| matches!(it, Action::Stop { .. }))
+    };
+    let mut view = services(false);
+    let name = view.facts().remove(0).name;
+    let mut policies = view.services.policies().clone();
+    policies.version += 1;
+    policies.services.insert("service:second".to_owned(), policies.services[&name].clone());
+    policies.nodes.values_mut().for_each(|it| it.fenced = false);
+    view.services.on_command(1, Command::Configure(Box::new(policies), 2));
+    assert!(offers_stop(&view));
+
+    for result in [Outcome::Broken(String::new()), Outcome::NotStopped(String::new())] {
+        let generation = view.services.services()[&name].generation;
+        let done = Done { service: name.clone(), generation, result, at: 3 };
+        view.services.on_command(1, Command::Done(done));
+    }
+    assert_eq!(view.services.services()[&name].phase, Phase::Failed);
+    assert!(!offers_stop(&view));
 }

@@ -66,21 +66,21 @@ impl TestService {
 #[tokio::test]
 async fn actions_need_a_session_and_report_their_result() {
     let service = TestService::start().await;
-    let act = |session: &str, action: &Task| {
+    let act = |session: &str, action: &Action| {
         let (session, client) = (session.to_owned(), "192.0.2.9".to_owned());
         service.ask(Request::Act { session, client, action: action.clone() })
     };
-    let restart = Task::from(Action::Restart { service: HOSTILE.to_owned() });
+    let restart = Action::Restart { service: HOSTILE.to_owned() };
     assert_eq!(act("", &restart).await, Reply::NoSession);
     assert_eq!(service.log_in("wrong", "a").await, Reply::Refused("wrong password".to_owned()));
     let Reply::LoggedIn(session) = service.log_in(PASSWORD, "b").await else { panic!("refused") };
     assert_eq!(session.len(), 64);
-    let refused = Task::Unstandby { node: "iscsi2".to_owned() };
+    let refused = Action::Unstandby { node: "iscsi2".to_owned() };
     let moved = Action::Move { service: "service:www".to_owned(), to: Some("--force".to_owned()) };
     for (action, success, text) in [
         (restart, true, format!("<service><restart><--><{}>", HOSTILE.trim())),
         (refused, false, "no: iscsi2".to_owned()),
-        (moved.into(), true, "<service><move><--><service:www><--force>".to_owned()),
+        (moved, true, "<service><move><--><service:www><--force>".to_owned()),
     ] {
         assert_eq!(act(&session, &action).await, Reply::Done);
         let record = loop {

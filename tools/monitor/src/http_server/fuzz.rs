@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use hyper::{HeaderMap, Version};
 
 use super::visit::Visit;
-use crate::task::Task;
+use crate::action::Action;
 
 /// Whether a request from `source` to `at` may carry a password.
 #[must_use]
@@ -16,9 +16,9 @@ pub fn is_private(source: SocketAddr, at: SocketAddr, headers: &HeaderMap) -> bo
 /// Decodes the form of an action, and encodes it again.
 #[must_use]
 pub fn form(bytes: &[u8]) -> Option<Vec<u8>> {
-    let task = Task::from_fields(&form_urlencoded::parse(bytes).into_owned().collect())?;
+    let action = Action::from_fields(&form_urlencoded::parse(bytes).into_owned().collect())?;
     let mut form = form_urlencoded::Serializer::new(String::new());
-    for (name, value) in task.fields() {
+    for (name, value) in action.fields() {
         form.append_pair(name, &value);
     }
     Some(form.finish().into_bytes())

@@ -13,7 +13,6 @@ use super::{Reply, Server, local_user, respond, text};
 use crate::action::{Action, Fields};
 use crate::action_service::{self, Reply as ActionReply, Request as ActionRequest};
 use crate::page::{Permission, forms};
-use crate::task::Task;
 
 /// Maximum size of a form in bytes.
 const MAX_FORM: usize = 8 << 10;
@@ -131,27 +130,27 @@ fn question(server: &Server, access: &Permission, query: &str) -> Reply {
         return login_form(server, None);
     }
     let fields = parse(query.as_bytes()).into_owned().collect();
-    let Some(action) = Task::from_fields(&fields) else {
+    let Some(action) = Action::from_fields(&fields) else {
         return text(StatusCode::BAD_REQUEST, "unknown action\n");
     };
     let state = server.watcher.state();
     if !action.is_offered(&state) {
         return refused(&action.sentence(), CHANGED);
     }
-    respond(StatusCode::OK, HTML, forms::question_of(&state, &action))
+    respond(StatusCode::OK, HTML, forms::question(&state, &action))
 }
 
 const CHANGED: &str = "This is not possible now: the state of the cluster has changed.";
 
 async fn act(server: &Server, visit: &Visit, fields: &Fields) -> Reply {
-    let Some(action) = Task::from_fields(fields) else {
+    let Some(action) = Action::from_fields(fields) else {
         return text(StatusCode::BAD_REQUEST, "unknown action\n");
     };
-    let is_confirmation = matches!(action, Task::Action(Action::Confirm { .. }));
+    let is_confirmation = matches!(action, Action::Confirm { .. });
     if is_confirmation && !fields.contains_key("sure") {
         return refused(&action.sentence(), "You have not confirmed that the machine is off.");
     }
-    if is_confirmation || matches!(action, Task::Stop { .. }) {
+    if is_confirmation || matches!(action, Action::Stop { .. }) {
         // Since the question, the node may have returned and failed again, or the service may have
         // failed to stop.
         server.watcher.refresh().await;

@@ -169,7 +169,7 @@ async fn operators_log_in_act_and_log_out() {
 
     // Browsers send each line break in a field as CR LF.
     let start = crate::action::Action::Start { service: "a\nb".to_owned() };
-    let question = page::forms::question_of(&ClusterState::default(), &start.into());
+    let question = page::forms::question(&ClusterState::default(), &start);
     let inputs = question.split("type=\"hidden\" name=\"").skip(1).map(|it| {
         let parts: Vec<&str> = it.split('"').collect();
         (parts[0], parts[2].replace("&amp;", "&").replace('\n', "\r\n"))

@@ -5,7 +5,7 @@ const SECOND: Duration = Duration::from_secs(1);
 
 /// The record of a restart.
 fn restart(name: &str) -> Entry {
-    let action = Action::Restart { service: name.to_owned() }.into();
+    let action = Action::Restart { service: name.to_owned() };
     Entry { number: 0, at: 5, client: "a".to_owned(), action, result: None }
 }
 
@@ -72,7 +72,7 @@ fn an_action_runs_once_at_a_time() {
     let (mut operators, now) = (Sessions::default(), Instant::now());
     let begin = |operators: &mut Sessions, name: &str| operators.begin("t", restart(name), now);
     assert_eq!(begin(&mut operators, "first"), Ok(1));
-    assert!(begin(&mut operators, "first").expect_err("it runs").contains("already"));
+    assert_eq!(begin(&mut operators, "first"), Err(Busy::SameAction));
     let done = || ActionResult { success: true, text: "Success".to_owned() };
     for number in 2..50 {
         assert_eq!(begin(&mut operators, "other"), Ok(number));
@@ -85,7 +85,7 @@ fn an_action_runs_once_at_a_time() {
     for name in 0..MAX_RUNNING {
         assert!(begin(&mut operators, &name.to_string()).is_ok());
     }
-    assert!(begin(&mut operators, "more").expect_err("too many").contains("are running"));
+    assert_eq!(begin(&mut operators, "more"), Err(Busy::TooManyActions));
 }
 
 #[test]

@@ -13,9 +13,9 @@ use services::policy::{Policy, Recovery};
 use super::forms::form_page;
 use super::operator::{self, Permission};
 use super::{LocalTime, labelled};
+use crate::action::Action;
 use crate::judgement::Judgement;
 use crate::state::ClusterState;
-use crate::task::Task;
 
 const SHOWN_EVENTS: usize = 20;
 
@@ -49,11 +49,13 @@ pub(crate) fn render(
             @if clone.is_some() { h2 { bdi { (service.name) } } }
             (condition(service, &duration(now - service.since(&judgement.times))))
             (failures(view, &service.name, now))
-            @if permission.is_operator() { (operator::buttons(&Task::for_service(view, service))) }
+            @if permission.is_operator() {
+                (operator::buttons(&Action::for_service(view, service)))
+            }
         }
         @if clone.is_some() && permission.is_operator() {
             h2 { "All instances" }
-            (operator::buttons(&Task::for_clone(view, name, &parts)))
+            (operator::buttons(&Action::for_clone(view, name, &parts)))
         }
         h2 { "Resources" }
         (resource_list(resources, permission))

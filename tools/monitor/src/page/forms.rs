@@ -9,7 +9,6 @@ use services::shell::control::ServiceView;
 
 use crate::action::{Action, targets};
 use crate::state::ClusterState;
-use crate::task::Task;
 
 /// The field of a form that contains the fields of its action, encoded as a query.
 pub(crate) const ENCODED_FIELDS: &str = "fields";
@@ -33,7 +32,7 @@ pub(super) fn form_page(title: &str, content: &Markup) -> String {
 
 /// The log-in. `refusal` is the reason why the last attempt failed.
 #[must_use]
-pub fn login(cluster: &str, refusal: Option<&str>) -> String {
+pub(crate) fn login(cluster: &str, refusal: Option<&str>) -> String {
     let content = html! {
         @if let Some(refusal) = refusal { p.refusal role="alert" { (refusal) } }
         form method="post" action="login" {
@@ -52,7 +51,7 @@ pub fn login(cluster: &str, refusal: Option<&str>) -> String {
 
 /// A text instead of a form, for example the reason of a refusal.
 #[must_use]
-pub fn message(title: &str, text: &str) -> String {
+pub(crate) fn message(title: &str, text: &str) -> String {
     let content = html! {
         p.output role="alert" { (text) }
         p { a.button href="./" { "Back to the cluster" } }
@@ -61,19 +60,14 @@ pub fn message(title: &str, text: &str) -> String {
 }
 
 /// The question before an action.
-#[must_use]
-pub fn question(state: &ClusterState, action: &Action) -> String {
-    question_of(state, &action.clone().into())
-}
-
-pub(crate) fn question_of(state: &ClusterState, action: &Task) -> String {
+pub(crate) fn question(state: &ClusterState, action: &Action) -> String {
     let encoded = Serializer::new(String::new()).extend_pairs(action.fields()).finish();
     let content = html! {
         (consequences(state, action))
         form method="post" action="act" {
             // A browser would change the line breaks in the value of a field.
             input type="hidden" name=(ENCODED_FIELDS) value=(encoded);
-            @if let Task::Action(action) = action { (choice(state, action)) }
+            (choice(state, action))
             button { (action.sentence()) }
             a href="./" { "Cancel" }
         }
@@ -86,8 +80,8 @@ fn facts(state: &ClusterState) -> Vec<health::Service> {
     state.services().map(ServiceView::facts).unwrap_or_default()
 }
 
-/// The changes that `cluster` passes to its gate for a task.
-fn changes(view: &ServiceView, task: &Task) -> Vec<Change> {
+/// The changes that `cluster` passes to its gate for a action.
+fn changes(view: &ServiceView, action: &Action) -> Vec<Change> {
     let services = &view.services;
     let operate = |name: &String, operation| {
         let is_needed = |phase| operation != Operation::Restart || phase == Phase::Started;
@@ -99,37 +93,31 @@ fn changes(view: &ServiceView, task: &Task) -> Vec<Change> {
         let all = services.policies().nodes.iter();
         Vec::from_iter(all.filter(|(_, node)| node.name == *name).map(|(id, _)| *id)).into_iter()
     };
-    match task {
-        Task::Action(Action::Move { service, .. }) => {
-            operate(service, Operation::Relocate { target: None })
-        }
-        Task::Action(Action::Restart { service }) => operate(service, Operation::Restart),
-        Task::Action(Action::Start { service }) => {
+    match action {
+        Action::Move { service, .. } => operate(service, Operation::Relocate { target: None }),
+        Action::Restart { service } => operate(service, Operation::Restart),
+        Action::Start { service } => {
             operate(service, Operation::Enable { target: None, only: false })
         }
-        Task::Stop { service } => operate(service, Operation::Disable),
-        Task::Action(Action::Standby { node }) => {
-            nodes(node).map(|id| Change::Standby(id, true)).collect()
-        }
-        Task::Unstandby { node } => nodes(node).map(|id| Change::Standby(id, false)).collect(),
-        Task::Action(Action::Confirm { node, .. }) => nodes(node).map(Change::Fence).collect(),
-        Task::Maintenance { on } => vec![Change::Maintenance(*on)],
+        Action::Stop { service } => operate(service, Operation::Disable),
+        Action::Standby { node } => nodes(node).map(|id| Change::Standby(id, true)).collect(),
+        Action::Unstandby { node } => nodes(node).map(|id| Change::Standby(id, false)).collect(),
+        Action::Confirm { node, .. } => nodes(node).map(Change::Fence).collect(),
+        Action::Maintenance { on } => vec![Change::Maintenance(*on)],
     }
 }
 
-/// The effect of a task on each service, as `cluster` predicts it.
-fn effects(state: &ClusterState, task: &Task) -> Markup {
+/// The effect of a action on each service, as `cluster` predicts it.
+fn effects(state: &ClusterState, action: &Action) -> Markup {
     let Some(view) = state.services() else {
         return html! { p.refusal { "The effect on the services is unknown." } };
     };
-    let predicted = forecast(view, &changes(view, task));
-    let is_guarded = matches!(
-        task,
-        Task::Action(Action::Move { .. } | Action::Restart { .. } | Action::Standby { .. })
-    );
+    let predicted = forecast(view, &changes(view, action));
+    let is_guarded =
+        matches!(action, Action::Move { .. } | Action::Restart { .. } | Action::Standby { .. });
     let is_refused =
         predicted.refusal.is_some() || is_guarded && predicted.stranded().next().is_some();
-    let vacated = if let Task::Action(Action::Standby { node }) = task { Some(node) } else { None };
+    let vacated = if let Action::Standby { node } = action { Some(node) } else { None };
     let mut staying = predicted.after.facts();
     staying.retain(|it| vacated.is_some() && it.owner.as_ref() == vacated);
     html! {
@@ -142,31 +130,33 @@ fn effects(state: &ClusterState, task: &Task) -> Markup {
     }
 }
 
-fn consequences(state: &ClusterState, task: &Task) -> Markup {
-    let effects = effects(state, task);
-    match task {
-        Task::Action(Action::Move { .. }) => html! { p { "With the best other node:" } (effects) },
-        Task::Action(Action::Restart { .. }) | Task::Unstandby { .. } => effects,
-        Task::Action(Action::Start { service }) => html! {
+fn consequences(state: &ClusterState, action: &Action) -> Markup {
+    let effects = effects(state, action);
+    match action {
+        Action::Move { .. } => html! { p { "With the best other node:" } (effects) },
+        Action::Restart { .. } | Action::Unstandby { .. } => effects,
+        Action::Start { service } => html! {
             @for known in facts(state).iter().filter(|it| it.name == *service) {
                 p { "It is " (known.state) ": " (known.reason) }
             }
             (effects)
         },
-        Task::Stop { .. } => html! { (effects) p { "It stays stopped until somebody starts it." } },
-        Task::Action(Action::Standby { .. }) => html! {
+        Action::Stop { .. } => {
+            html! { (effects) p { "It stays stopped until somebody starts it." } }
+        }
+        Action::Standby { .. } => html! {
             (effects)
             p { "No service starts there until somebody ends the standby." }
         },
-        Task::Maintenance { on: true } => html! {
+        Action::Maintenance { on: true } => html! {
             p { "Services keep running, and are still checked." }
             p.refusal { "Until the mode ends, none is restarted or moved, even if its node fails." }
         },
-        Task::Maintenance { on: false } => html! {
+        Action::Maintenance { on: false } => html! {
             p { "The nodes check which services run, and start those that are missing." }
             (effects)
         },
-        Task::Action(Action::Confirm { node, .. }) => html! {
+        Action::Confirm { node, .. } => html! {
             p.refusal {
                 "Only if you have made sure that the machine is really off: its power is cut, or "
                 "somebody has seen it."
@@ -201,6 +191,11 @@ fn choice(state: &ClusterState, action: &Action) -> Markup {
                 span { "I have made sure that " bdi { (node) } " is off" }
             }
         },
-        Action::Restart { .. } | Action::Start { .. } | Action::Standby { .. } => Markup::default(),
+        Action::Restart { .. }
+        | Action::Start { .. }
+        | Action::Stop { .. }
+        | Action::Standby { .. }
+        | Action::Unstandby { .. }
+        | Action::Maintenance { .. } => Markup::default(),
     }
 }

@@ -8,8 +8,8 @@ use health::{Problem, Service, Severity, node_state};
 use maud::{Markup, html};
 
 use super::{LocalTime, details, labelled, operator};
+use crate::action::Action;
 use crate::state::ClusterState;
-use crate::task::Task;
 
 pub(super) fn section(
     state: &ClusterState,
@@ -20,7 +20,7 @@ pub(super) fn section(
 ) -> Markup {
     let Some(picture) = state.picture() else { return Markup::default() };
     let view = state.fencing();
-    let action = |node| if acts { Task::for_node(state, node) } else { None };
+    let action = |node| if acts { Action::for_node(state, node) } else { None };
     let has_paths = !picture.status.ways.is_empty();
     let mut nodes: Vec<&Node> = picture.nodes.iter().collect();
     nodes.sort_by_key(|node| health::nodes::state(node).0);

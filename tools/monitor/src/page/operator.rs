@@ -11,7 +11,6 @@ use crate::action::Action;
 use crate::action_service::Session;
 use crate::operators::Entry;
 use crate::state::ClusterState;
-use crate::task::Task;
 
 /// Number of listed actions. Only the latest one is open, so that the services stay in view.
 const SHOWN_RECORDS: usize = 5;
@@ -51,8 +50,7 @@ pub(super) fn section(access: &Permission, state: &ClusterState, clock: &LocalTi
     let Permission::Operator(session) = access else { return Markup::default() };
     let nodes = state.picture().map(|Picture { nodes, .. }| nodes.as_slice()).unwrap_or_default();
     let lost = nodes.iter().filter_map(|node| Action::for_node(state, node));
-    let lost = lost.filter(|action| matches!(action, Action::Confirm { .. }));
-    let lost: Vec<Task> = lost.map(Task::from).collect();
+    let lost: Vec<Action> = lost.filter(|it| matches!(it, Action::Confirm { .. })).collect();
     if lost.is_empty() && session.records.is_empty() {
         return Markup::default();
     }
@@ -94,7 +92,7 @@ fn row(record: &Entry, clock: &LocalTime<'_>) -> Markup {
 }
 
 /// Buttons that lead to the questions of these actions.
-pub(super) fn buttons(actions: &[Task]) -> Markup {
+pub(super) fn buttons(actions: &[Action]) -> Markup {
     html! {
         @if !actions.is_empty() {
             p.actions {
@@ -109,7 +107,7 @@ pub(super) fn buttons(actions: &[Task]) -> Markup {
 }
 
 /// Address of the question, relative to the page.
-fn address(action: &Task) -> String {
+fn address(action: &Action) -> String {
     let path = "act?";
     Serializer::for_suffix(path.to_owned(), path.len()).extend_pairs(action.fields()).finish()
 }

@@ -10,8 +10,8 @@ use maud::{Markup, html};
 use services::shell::control::ServiceView;
 
 use super::{LocalTime, details, labelled, operator};
+use crate::action::Action;
 use crate::judgement::Judgement;
-use crate::task::Task;
 
 /// For this many seconds, a service that works shows why it was started.
 const NEWS: i64 = 86_400;
@@ -28,7 +28,7 @@ pub(super) fn section(
     };
     // The headline explains these.
     let explained = judgement.problems.first().map(|it| it.names.as_slice()).unwrap_or_default();
-    let offered = |tasks: Vec<Task>| if acts { tasks } else { Vec::new() };
+    let offered = |actions: Vec<Action>| if acts { actions } else { Vec::new() };
     let (mut tiles, mut clones) = (Vec::new(), BTreeMap::<&str, Vec<&Service>>::new());
     for service in &judgement.services {
         if let Some(clone) = service.clone_name() {
@@ -38,8 +38,8 @@ pub(super) fn section(
     for service in judgement.services.iter().filter(|it| it.clone_name().is_none()) {
         let since = service.since(&judgement.times);
         let lasts = html! { time title=(clock.text(since)) { (duration(now - since)) } };
-        let (reason, tasks) =
-            (reason(service, explained, now - since), Task::for_service(view, service));
+        let (reason, actions) =
+            (reason(service, explained, now - since), Action::for_service(view, service));
         let (mut severity, failures) = failures(view, service, now);
         let short = service.name.strip_prefix("service:");
         let clone = short.filter(|_| view.services.is_primary(&service.name));
@@ -50,7 +50,7 @@ pub(super) fn section(
         let addresses = view.services.addresses(&service.name);
         let footer = html! {
             @if !addresses.is_empty() { p.addresses { bdi { (addresses.join(", ")) } } }
-            (roles) (failures) (operator::buttons(&offered(tasks)))
+            (roles) (failures) (operator::buttons(&offered(actions)))
         };
         tiles.push((severity, tile(service, severity, &lasts, reason, &footer)));
     }
@@ -60,7 +60,7 @@ pub(super) fn section(
             name,
             instances,
             now,
-            &offered(Task::for_clone(view, name, instances)),
+            &offered(Action::for_clone(view, name, instances)),
         ));
     }
     tiles.sort_by_key(|(severity, _)| *severity);
@@ -69,7 +69,7 @@ pub(super) fn section(
             h2 { "Services" }
             @if !view.acting { p { "State when this node last had quorum." } }
             ul.tiles { @for (_, tile) in tiles { (tile) } }
-            (operator::buttons(&offered(Vec::from_iter(Task::for_cluster(view)))))
+            (operator::buttons(&offered(Vec::from_iter(Action::for_cluster(view)))))
         }
     }
 }
@@ -115,7 +115,7 @@ fn clone_tile(
     name: &str,
     instances: &[&Service],
     now: i64,
-    tasks: &[Task],
+    actions: &[Action],
 ) -> Option<(Severity, Markup)> {
     let running = instances.iter().filter(|it| it.is_running());
     let nodes: Vec<&str> = running.filter_map(|it| it.owner.as_deref()).collect();
@@ -130,7 +130,7 @@ fn clone_tile(
             p { @if nodes.is_empty() { "on no node" } @else { "on " bdi { (nodes.join(", ")) } } }
             @if severity != Severity::Good { p.why { bdi { (worst.name) } ": " (worst.summary) } }
             (failures)
-            (operator::buttons(tasks))
+            (operator::buttons(actions))
         }
     };
     Some((severity, tile))

@@ -167,7 +167,7 @@ fn operators_see_results_and_buttons_with_escaped_names() {
         number: 1,
         at: NOW,
         client: text.clone(),
-        action: Action::Restart { service: text.clone() }.into(),
+        action: Action::Restart { service: text.clone() },
         result: Some(ActionResult { success: false, text }),
     };
     let access = Permission::Operator(Session { ends: NOW + 60, records: vec![record] });
@@ -259,7 +259,6 @@ fn a_manager_that_hangs_is_unknown_and_problems_of_files_are_shown() {
 #[test]
 fn a_clone_has_one_tile_and_questions_name_the_other_services() {
     use crate::action::Action;
-    use crate::task::Task;
     let state = crate::state::tests::scenes::with_clone();
     let now = Timestamp::now().as_second();
     let page = render(&state, now, &TimeZone::UTC, Layout::Desk, &Permission::Visitor);
@@ -269,20 +268,20 @@ fn a_clone_has_one_tile_and_questions_name_the_other_services() {
     assert!(nodes.contains("in standby") && nodes.matches("<bdi>clone:cache<").count() == 2);
 
     let name = |text: &str| text.to_owned();
-    let stop = |service| Task::Stop { service: name(service) };
-    for (task, expected) in [
-        (Action::Move { service: name("service:www"), to: None }.into(), "vm:build moves from"),
+    let stop = |service| Action::Stop { service: name(service) };
+    for (action, expected) in [
+        (Action::Move { service: name("service:www"), to: None }, "vm:build moves from"),
         (stop("service:www"), "vm:build would stop, because it needs service:www"),
         (stop("clone:cache"), "clone:cache@iscsi2 stops on iscsi2"),
-        (Task::Unstandby { node: name("iscsi3") }, "clone:cache@iscsi3 starts on iscsi3"),
-        (Task::Maintenance { on: true }, "none is restarted"),
+        (Action::Unstandby { node: name("iscsi3") }, "clone:cache@iscsi3 starts on iscsi3"),
+        (Action::Maintenance { on: true }, "none is restarted"),
     ] {
-        let fields = task.fields().into_iter().map(|(key, value)| (key.to_owned(), value));
-        assert_eq!(Task::from_fields(&fields.collect()).as_ref(), Some(&task));
-        let question = forms::question_of(&state, &task);
-        assert!(task.is_offered(&state) && question.contains(expected), "{question}");
+        let fields = action.fields().into_iter().map(|(key, value)| (key.to_owned(), value));
+        assert_eq!(Action::from_fields(&fields.collect()).as_ref(), Some(&action));
+        let question = forms::question(&state, &action);
+        assert!(action.is_offered(&state) && question.contains(expected), "{question}");
     }
-    assert!(!Task::Maintenance { on: false }.is_offered(&state));
+    assert!(!Action::Maintenance { on: false }.is_offered(&state));
 
     let details = |name| details::render(&state, name, None, &Permission::Off, now);
     let page = details("vm:build").unwrap();
