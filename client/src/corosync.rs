@@ -32,6 +32,17 @@ const MAX_LINKS: u32 = 8;
 /// How the release of a Corosync daemon begins in [`Status::releases`].
 pub(crate) const RELEASE: &str = "corosync ";
 
+/// Why the state of Corosync is unknown.
+#[derive(Debug, thiserror::Error)]
+pub enum QueryError {
+    #[error("{program}: {source}")]
+    NotStarted { program: &'static str, source: std::io::Error },
+    #[error("{program}: {output}")]
+    Failed { program: &'static str, output: String },
+    #[error("Corosync has no node list")]
+    NoNodeList,
+}
+
 /// Output of Corosync's tools.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct ToolOutput {
@@ -58,16 +69,15 @@ impl CorosyncState {
     /// Queries Corosync on this host.
     ///
     /// # Errors
-    /// The error message of the tool that failed. Corosync does not run, is not installed, or
-    /// refuses this user.
-    pub fn take() -> Result<Self, String> {
+    /// Corosync does not run, is not installed, or refuses this user.
+    pub fn take() -> Result<Self, QueryError> {
         let output = ToolOutput {
             map: run("corosync-cmapctl", &[])?,
             stats: run("corosync-cmapctl", &["-m", "stats"])?,
             quorum: run("corosync-quorumtool", &["-s"])?,
             version: run("corosync", &["-v"])?,
         };
-        Self::parse(&output).ok_or_else(|| "Corosync has no node list".to_owned())
+        Self::parse(&output).ok_or(QueryError::NoNodeList)
     }
 
     /// Converts the output of the tools. `None` if it has no node list with this node.
@@ -125,14 +135,14 @@ impl CorosyncState {
 }
 
 /// Runs a tool and returns its stdout.
-fn run(program: &str, words: &[&str]) -> Result<String, String> {
+fn run(program: &'static str, words: &[&str]) -> Result<String, QueryError> {
     let mut command = Command::new("timeout");
     command.arg(TOOL_TIMEOUT).arg(program).args(words).stdin(Stdio::null());
-    let ran = command.output().map_err(|why| format!("{program}: {why}"))?;
+    let ran = command.output().map_err(|source| QueryError::NotStarted { program, source })?;
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     match ran.status.code() {
         Some(0 | NOT_QUORATE) => Ok(text(&ran.stdout)),
-        _ => Err(format!("{program}: {}", text(&ran.stderr).trim())),
+        _ => Err(QueryError::Failed { program, output: text(&ran.stderr).trim().to_owned() }),
     }
 }
 

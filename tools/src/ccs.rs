@@ -76,6 +76,8 @@ impl std::fmt::Display for Failure {
     }
 }
 
+impl std::error::Error for Failure {}
+
 impl From<io::Error> for Failure {
     fn from(error: io::Error) -> Self {
         Self::line(format_args!("cannot write: {error}"))
@@ -144,7 +146,8 @@ fn execute(
             code: 1,
         })?,
     };
-    let options = Options::parse(command, rest).map_err(|why| Failure::usage(why, command))?;
+    let options =
+        Options::parse(command, rest).map_err(|why| Failure::usage(why.to_string(), command))?;
     if options.has('h') {
         return Ok(out.write_all(command.usage().as_bytes())?);
     }

@@ -43,13 +43,28 @@ pub(crate) struct Scanner<'a> {
     operands: Vec<&'a str>,
 }
 
+/// The texts are those of the C library.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum OptionError {
+    #[error("invalid option -- '{0}'")]
+    UnknownShort(char),
+    #[error("unrecognized option '--{0}'")]
+    UnknownLong(String),
+    #[error("option requires an argument -- '{0}'")]
+    ShortNeedsArgument(char),
+    #[error("option '--{0}' requires an argument")]
+    LongNeedsArgument(&'static str),
+    #[error("option '--{0}' doesn't allow an argument")]
+    LongHasArgument(&'static str),
+}
+
 impl<'a> Scanner<'a> {
     pub(crate) fn new(grammar: Grammar, words: &'a [String]) -> Self {
         Self { grammar, words: words.iter(), bundle: None, operands: Vec::new() }
     }
 
-    /// The next option, or `None` at the end. An error has the text of the C library.
-    pub(crate) fn next(&mut self) -> Result<Option<Opt>, String> {
+    /// The next option, or `None` at the end.
+    pub(crate) fn next(&mut self) -> Result<Option<Opt>, OptionError> {
         loop {
             if let Some(bundle) = self.bundle.take() {
                 return self.short(bundle).map(Some);
@@ -74,13 +89,13 @@ impl<'a> Scanner<'a> {
         self.operands
     }
 
-    fn short(&mut self, bundle: &'a str) -> Result<Opt, String> {
+    fn short(&mut self, bundle: &'a str) -> Result<Opt, OptionError> {
         let mut letters = bundle.chars();
         let letter = letters.next().expect("a bundle is kept only while letters are left");
         let rest = letters.as_str();
         let attached = (!rest.is_empty()).then_some(rest);
         let argument = match self.argument(letter) {
-            None => return Err(format!("invalid option -- '{letter}'")),
+            None => return Err(OptionError::UnknownShort(letter)),
             Some(Argument::None) => {
                 self.bundle = attached;
                 None
@@ -89,8 +104,7 @@ impl<'a> Scanner<'a> {
             Some(Argument::OptionalNumber) => attached.or_else(|| self.number()).map(str::to_owned),
             Some(Argument::Required) => {
                 let next = attached.or_else(|| self.words.next().map(String::as_str));
-                let missing = || format!("option requires an argument -- '{letter}'");
-                Some(next.ok_or_else(missing)?.to_owned())
+                Some(next.ok_or(OptionError::ShortNeedsArgument(letter))?.to_owned())
             }
         };
         Ok(Opt::Short(letter, argument))
@@ -116,7 +130,7 @@ impl<'a> Scanner<'a> {
         })
     }
 
-    fn long(&mut self, word: &'a str) -> Result<Opt, String> {
+    fn long(&mut self, word: &'a str) -> Result<Opt, OptionError> {
         let (typed, attached) = match word.split_once('=') {
             Some((name, value)) => (name, Some(value)),
             None => (word, None),
@@ -129,16 +143,16 @@ impl<'a> Scanner<'a> {
         }
         let known = self.grammar.long.iter().find(|(name, _)| *name == typed);
         let Some((name, takes)) = known else {
-            return Err(format!("unrecognized option '--{typed}'"));
+            return Err(OptionError::UnknownLong(typed.to_owned()));
         };
         let argument = match takes {
             Argument::None if attached.is_some() => {
-                return Err(format!("option '--{name}' doesn't allow an argument"));
+                return Err(OptionError::LongHasArgument(name));
             }
             Argument::None | Argument::Optional | Argument::OptionalNumber => attached,
             Argument::Required => {
                 let next = attached.or_else(|| self.words.next().map(String::as_str));
-                Some(next.ok_or_else(|| format!("option '--{name}' requires an argument"))?)
+                Some(next.ok_or(OptionError::LongNeedsArgument(name))?)
             }
         };
         Ok(Opt::Long(name, argument.map(str::to_owned)))

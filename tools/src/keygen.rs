@@ -58,7 +58,7 @@ pub fn run(arguments: &[String], out: &mut dyn Write, err: &mut dyn Write) -> u8
 fn execute(arguments: &[String]) -> Result<String, String> {
     let mut scanner = Scanner::new(GRAMMAR, arguments);
     let mut replace = false;
-    while let Some(option) = scanner.next()? {
+    while let Some(option) = scanner.next().map_err(|why| why.to_string())? {
         match option {
             Opt::Short('f', _) => replace = true,
             Opt::Short('h', _) => return Ok(USAGE.to_owned()),

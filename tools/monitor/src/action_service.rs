@@ -25,7 +25,7 @@ use tracing::{info, warn};
 pub use self::socket::ActionSocket;
 use crate::action::Action;
 use crate::operators::{ActionResult, Entry, Sessions};
-use crate::password::{self, HashedPassword, MAX_LENGTH};
+use crate::password::{self, HashedPassword, MAX_LENGTH, PasswordError};
 use crate::watcher::unix_time;
 
 const NAME: &str = "cluster-monitor actions";
@@ -149,7 +149,7 @@ pub struct ActionService {
 impl ActionService {
     /// # Errors
     /// There is no valid password file.
-    pub fn new(password_file: PathBuf, programs: PathBuf) -> Result<Arc<Self>, String> {
+    pub fn new(password_file: PathBuf, programs: PathBuf) -> Result<Arc<Self>, PasswordError> {
         HashedPassword::read(&password_file)?;
         Ok(Arc::new(Self {
             password_file,
@@ -178,7 +178,7 @@ impl ActionService {
                 Request::Session { session } => self.session(&session),
                 Request::Act { session, client, action } => self.act(&session, &client, action),
             },
-            Err(why) => Reply::Refused(why),
+            Err(why) => Reply::Refused(why.to_string()),
         }
     }
 
@@ -204,7 +204,7 @@ impl ActionService {
     }
 
     /// Reads the password file. A change ends all sessions.
-    fn read_password(&self) -> Result<HashedPassword, String> {
+    fn read_password(&self) -> Result<HashedPassword, PasswordError> {
         let now = HashedPassword::read(&self.password_file);
         let mut known = self.password.lock().unwrap_or_else(PoisonError::into_inner);
         if *known != now.as_ref().ok().cloned() {
@@ -239,7 +239,7 @@ impl ActionService {
         }
         let token = match password::random::<32>() {
             Ok(token) => token.iter().map(|byte| format!("{byte:02x}")).collect::<String>(),
-            Err(why) => return Reply::Refused(why),
+            Err(why) => return Reply::Refused(why.to_string()),
         };
         info!(client = shown, "{shown}: logged in");
         self.operators().log_in(token.clone(), client, Instant::now());
@@ -265,7 +265,7 @@ impl ActionService {
             let record = Entry { number: 0, at: unix_time(), client, action, result: None };
             match operators.begin(token, record, now) {
                 Ok(number) => number,
-                Err(why) => return Reply::Refused(why),
+                Err(why) => return Reply::Refused(why.to_string()),
             }
         };
         let client = client.to_owned();

@@ -30,21 +30,24 @@ const MAX_REPLY: usize = 64 << 10;
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Monitors(Vec<Uri>);
 
-impl FromStr for Monitors {
-    type Err = String;
+#[derive(PartialEq, Eq, Debug, thiserror::Error)]
+#[error(
+    "the address of a monitor is http://HOST:PORT/ or https://HOST:PORT/, several ones of the same \
+     cluster separated by commas"
+)]
+pub struct InvalidMonitors;
 
-    fn from_str(text: &str) -> Result<Self, String> {
+impl FromStr for Monitors {
+    type Err = InvalidMonitors;
+
+    fn from_str(text: &str) -> Result<Self, InvalidMonitors> {
         let address = |text: &str| {
             let address: Uri = text.parse().ok()?;
             let known = matches!(address.scheme_str(), Some("http" | "https"));
             (known && address.host().is_some() && address.path() == "/").then_some(address)
         };
         let all: Option<Vec<Uri>> = text.split(',').map(address).collect();
-        all.map(Self).ok_or_else(|| {
-            "the address of a monitor is http://HOST:PORT/ or https://HOST:PORT/, several ones of \
-             the same cluster separated by commas"
-                .to_owned()
-        })
+        all.map(Self).ok_or(InvalidMonitors)
     }
 }
 

@@ -39,21 +39,21 @@ pub enum Hook {
     Address(Uri),
 }
 
-impl FromStr for Hook {
-    type Err = String;
+#[derive(PartialEq, Eq, Debug, thiserror::Error)]
+#[error("a hook is the full path of a program, or an address that begins with http:// or https://")]
+pub struct InvalidHook;
 
-    fn from_str(text: &str) -> Result<Self, String> {
+impl FromStr for Hook {
+    type Err = InvalidHook;
+
+    fn from_str(text: &str) -> Result<Self, InvalidHook> {
         if text.starts_with('/') {
             return Ok(Self::Program { path: text.into(), user: None });
         }
         let address: Option<Uri> = text.parse().ok();
         let known =
             |it: &Uri| it.host().is_some() && matches!(it.scheme_str(), Some("http" | "https"));
-        address.filter(known).map(Self::Address).ok_or_else(|| {
-            "a hook is the full path of a program, or an address that begins with http:// or \
-             https://"
-                .to_owned()
-        })
+        address.filter(known).map(Self::Address).ok_or(InvalidHook)
     }
 }
 

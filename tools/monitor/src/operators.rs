@@ -9,20 +9,20 @@ use serde::{Deserialize, Serialize};
 use crate::action::Action;
 
 /// A session ends after this time without an action.
-pub const SESSION_TIMEOUT: Duration = Duration::from_secs(3600);
+pub(crate) const SESSION_TIMEOUT: Duration = Duration::from_secs(3600);
 
 /// Maximum number of sessions. A further one ends the oldest.
-pub const MAX_SESSIONS: usize = 16;
+pub(crate) const MAX_SESSIONS: usize = 16;
 
 /// Maximum number of actions that run at the same time.
-pub const MAX_RUNNING: usize = 8;
+pub(crate) const MAX_RUNNING: usize = 8;
 
 /// Number of actions that are listed.
 const MAX_RECORDS: usize = 20;
 
 /// Wrong passwords within [`WINDOW`] of all clients that come through one local user, such as the
 /// user of a proxy or of an SSH tunnel. After that, they wait until the oldest one is over.
-pub const MAX_FAILURES: usize = 30;
+pub(crate) const MAX_FAILURES: usize = 30;
 
 /// The same limit for all requests of one caller of the action service. The web server reports the
 /// local user truthfully, but any other caller can invent users.
@@ -83,7 +83,7 @@ pub struct ActionResult {
 }
 
 #[derive(Debug, Default)]
-pub struct Sessions {
+pub(crate) struct Sessions {
     sessions: BTreeMap<String, Session>,
     /// Wrong passwords within [`WINDOW`], oldest first.
     failures: VecDeque<(Instant, Source)>,
@@ -91,12 +91,21 @@ pub struct Sessions {
     last_number: u64,
 }
 
+/// Why an action cannot begin now.
+#[derive(PartialEq, Eq, Debug, thiserror::Error)]
+pub(crate) enum Busy {
+    #[error("this is running already")]
+    SameAction,
+    #[error("{MAX_RUNNING} actions are running; wait for one of them")]
+    TooManyActions,
+}
+
 impl Sessions {
     /// Checks whether a client may try a password now. Each calling user has separate limits.
     ///
     /// # Errors
     /// The time that it has to wait.
-    pub fn may_try(
+    pub(crate) fn may_try(
         &mut self,
         caller: Option<u32>,
         client: &str,
@@ -121,12 +130,12 @@ impl Sessions {
         }
     }
 
-    pub fn wrong_password(&mut self, caller: Option<u32>, client: &str, now: Instant) {
+    pub(crate) fn wrong_password(&mut self, caller: Option<u32>, client: &str, now: Instant) {
         self.failures.push_back((now, Source { caller, client: client.to_owned() }));
     }
 
     /// Opens a session. `token` is its secret.
-    pub fn log_in(&mut self, token: String, client: &str, now: Instant) {
+    pub(crate) fn log_in(&mut self, token: String, client: &str, now: Instant) {
         self.failures.retain(|(_, from)| from.client != client);
         self.sessions.retain(|_, session| session.ends > now);
         if self.sessions.len() >= MAX_SESSIONS {
@@ -140,18 +149,18 @@ impl Sessions {
     }
 
     /// Ends a session. Returns whether there was one.
-    pub fn log_out(&mut self, token: &str) -> bool {
+    pub(crate) fn log_out(&mut self, token: &str) -> bool {
         self.sessions.remove(token).is_some()
     }
 
     /// Ends all sessions.
-    pub fn log_all_out(&mut self) {
+    pub(crate) fn log_all_out(&mut self) {
         self.sessions.clear();
     }
 
     /// Remaining time of a session; `None` if it has ended.
     #[must_use]
-    pub fn remaining(&self, token: &str, now: Instant) -> Option<Duration> {
+    pub(crate) fn remaining(&self, token: &str, now: Instant) -> Option<Duration> {
         let ends = self.sessions.get(token)?.ends;
         ends.checked_duration_since(now).filter(|left| !left.is_zero())
     }
@@ -161,13 +170,18 @@ impl Sessions {
     ///
     /// # Errors
     /// The reason why it cannot begin now.
-    pub fn begin(&mut self, token: &str, mut record: Entry, now: Instant) -> Result<u64, String> {
+    pub(crate) fn begin(
+        &mut self,
+        token: &str,
+        mut record: Entry,
+        now: Instant,
+    ) -> Result<u64, Busy> {
         let running = || self.records.iter().filter(|record| record.result.is_none());
         if running().any(|other| other.action == record.action) {
-            return Err("this is running already".to_owned());
+            return Err(Busy::SameAction);
         }
         if running().count() >= MAX_RUNNING {
-            return Err(format!("{MAX_RUNNING} actions are running; wait for one of them"));
+            return Err(Busy::TooManyActions);
         }
         if let Some(session) = self.sessions.get_mut(token) {
             session.ends = now + SESSION_TIMEOUT;
@@ -183,14 +197,14 @@ impl Sessions {
         Ok(self.last_number)
     }
 
-    pub fn end(&mut self, number: u64, result: ActionResult) {
+    pub(crate) fn end(&mut self, number: u64, result: ActionResult) {
         if let Some(record) = self.records.iter_mut().find(|record| record.number == number) {
             record.result = Some(result);
         }
     }
 
     /// Recent actions, the newest first.
-    pub fn records(&self) -> impl Iterator<Item = &Entry> {
+    pub(crate) fn records(&self) -> impl Iterator<Item = &Entry> {
         self.records.iter()
     }
 }

@@ -1,6 +1,7 @@
 //! Command line and environment variables of `cluster-monitor`. Hooks can be given in a variable,
 //! because other users can read the command line, and a web address may contain a secret.
 
+use std::error::Error;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::str::FromStr;
@@ -69,12 +70,22 @@ Environment: CLUSTER_MONITOR_LISTEN, CLUSTER_MONITOR_HOOKS and CLUSTER_MONITOR_C
 separated by blanks) apply if the options are not given. CLUSTER_RUN_DIR and CLUSTER_SOCKET select
 the cluster daemon.";
 
+#[derive(Debug, thiserror::Error)]
+#[error("{name}: {why}")]
+pub struct InvalidVariable {
+    name: &'static str,
+    why: Box<dyn Error>,
+}
+
 impl Options {
     /// Applies environment variables, then defaults, to options that were not given.
     ///
     /// # Errors
-    /// A variable has an invalid value; the message names the variable.
-    pub fn complete(mut self, variable: impl Fn(&str) -> Option<String>) -> Result<Self, String> {
+    /// A variable has an invalid value.
+    pub fn complete(
+        mut self,
+        variable: impl Fn(&str) -> Option<String>,
+    ) -> Result<Self, InvalidVariable> {
         if self.listen.is_empty() {
             self.listen = list("CLUSTER_MONITOR_LISTEN", &variable)?;
         }
@@ -91,13 +102,15 @@ impl Options {
     }
 }
 
-fn list<T: FromStr<Err: std::fmt::Display>>(
-    name: &str,
+fn list<T: FromStr<Err: Error + 'static>>(
+    name: &'static str,
     variable: impl Fn(&str) -> Option<String>,
-) -> Result<Vec<T>, String> {
+) -> Result<Vec<T>, InvalidVariable> {
     let text = variable(name).unwrap_or_default();
     let words = text.split_whitespace();
-    words.map(|word| word.parse().map_err(|why| format!("{name}: {why}"))).collect()
+    words
+        .map(|word| word.parse().map_err(|why| InvalidVariable { name, why: Box::new(why) }))
+        .collect()
 }
 
 fn seconds(text: &str) -> Result<Duration, String> {

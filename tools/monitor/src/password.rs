@@ -5,7 +5,7 @@ use std::fs;
 use std::io::{self, IsTerminal};
 use std::num::NonZeroU32;
 use std::os::unix::fs::MetadataExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -34,6 +34,34 @@ pub const MIN_LENGTH: usize = 12;
 /// Maximum length in bytes.
 pub const MAX_LENGTH: usize = 1024;
 
+/// Why a password was not read or set.
+#[derive(Debug, thiserror::Error)]
+pub enum PasswordError {
+    #[error("{}: {source}; set one: cluster-monitor password", file.display())]
+    Unreadable { file: PathBuf, source: io::Error },
+    #[error(
+        "{}: other users may read it; run: chmod 600 {}",
+        .0.display(),
+        text::quote(&.0.to_string_lossy())
+    )]
+    Exposed(PathBuf),
+    #[error("{}: damaged; set a new one: cluster-monitor password", .0.display())]
+    Damaged(PathBuf),
+    #[error("cannot write {}: {source}", file.display())]
+    Unwritable { file: PathBuf, source: io::Error },
+    #[error("cannot read the password: {0}")]
+    Input(io::Error),
+    #[error("the two passwords differ; nothing was changed")]
+    Mismatch,
+    #[error(
+        "a password has {MIN_LENGTH} characters at least, and {MAX_LENGTH} bytes at most; nothing \
+         was changed"
+    )]
+    Length,
+    #[error("no random numbers")]
+    NoRandomNumbers,
+}
+
 /// A hashed password. The text is `pbkdf2-sha256 ROUNDS SALT HASH`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct HashedPassword {
@@ -45,11 +73,11 @@ pub struct HashedPassword {
 impl HashedPassword {
     /// # Errors
     /// The system has no random numbers.
-    pub fn new(password: &str) -> Result<Self, String> {
+    pub fn new(password: &str) -> Result<Self, PasswordError> {
         Self::with_rounds(password, ROUNDS)
     }
 
-    pub(crate) fn with_rounds(password: &str, rounds: NonZeroU32) -> Result<Self, String> {
+    pub(crate) fn with_rounds(password: &str, rounds: NonZeroU32) -> Result<Self, PasswordError> {
         let salt = random::<16>()?.to_vec();
         let mut hash = vec![0; 32];
         pbkdf2::derive(PBKDF2_HMAC_SHA256, rounds, &salt, password.as_bytes(), &mut hash);
@@ -67,16 +95,13 @@ impl HashedPassword {
     ///
     /// # Errors
     /// The file is missing or damaged, or other users can read it.
-    pub fn read(file: &Path) -> Result<Self, String> {
-        let shown = file.display();
-        let failed = |why: io::Error| format!("{shown}: {why}; set one: cluster-monitor password");
+    pub fn read(file: &Path) -> Result<Self, PasswordError> {
+        let failed = |source| PasswordError::Unreadable { file: file.to_owned(), source };
         if fs::metadata(file).map_err(failed)?.mode() & 0o077 != 0 {
-            let word = text::quote(&file.to_string_lossy()).into_owned();
-            return Err(format!("{shown}: other users may read it; run: chmod 600 {word}"));
+            return Err(PasswordError::Exposed(file.to_owned()));
         }
         let text = fs::read_to_string(file).map_err(failed)?;
-        Self::parse(&text)
-            .ok_or_else(|| format!("{shown}: damaged; set a new one: cluster-monitor password"))
+        Self::parse(&text).ok_or_else(|| PasswordError::Damaged(file.to_owned()))
     }
 
     fn parse(text: &str) -> Option<Self> {
@@ -101,50 +126,46 @@ impl HashedPassword {
 
 /// # Errors
 /// The system has no random numbers.
-pub(crate) fn random<const N: usize>() -> Result<[u8; N], String> {
+pub(crate) fn random<const N: usize>() -> Result<[u8; N], PasswordError> {
     let mut bytes = [0; N];
     let filled = SystemRandom::new().fill(&mut bytes);
-    filled.map(|()| bytes).map_err(|_| "no random numbers".to_owned())
+    filled.map(|()| bytes).map_err(|_| PasswordError::NoRandomNumbers)
 }
 
 /// `cluster-monitor password`: reads a new password, twice from a terminal, and writes the file.
 ///
 /// # Errors
 /// The password is refused, or the file cannot be written.
-pub fn set(file: &Path) -> Result<(), String> {
-    let text = |why: io::Error| why.to_string();
+pub fn set(file: &Path) -> Result<(), PasswordError> {
     let password = if io::stdin().is_terminal() {
-        let _echo = EchoOff::new().map_err(text)?;
+        let _echo = EchoOff::new().map_err(PasswordError::Input)?;
         let first = ask(&format!("New password (at least {MIN_LENGTH} characters): "))?;
         if ask("The same again: ")? != first {
-            return Err("the two passwords differ; nothing was changed".to_owned());
+            return Err(PasswordError::Mismatch);
         }
         first
     } else {
         read_line()?
     };
     if password.chars().count() < MIN_LENGTH || password.len() > MAX_LENGTH {
-        return Err(format!(
-            "a password has {MIN_LENGTH} characters at least, and {MAX_LENGTH} bytes at most; \
-             nothing was changed"
-        ));
+        return Err(PasswordError::Length);
     }
     HashedPassword::new(&password)?
         .write(file)
-        .map_err(|why| format!("cannot write {}: {why}", file.display()))
+        .map_err(|source| PasswordError::Unwritable { file: file.to_owned(), source })
 }
 
-fn ask(prompt: &str) -> Result<String, String> {
+fn ask(prompt: &str) -> Result<String, PasswordError> {
     eprint!("{prompt}");
     let line = read_line();
     eprintln!();
     line
 }
 
-fn read_line() -> Result<String, String> {
+fn read_line() -> Result<String, PasswordError> {
     match text::password::read(io::stdin().lock()) {
         Err(why) if why.kind() == io::ErrorKind::UnexpectedEof => Ok(String::new()),
-        read => read.map_err(|why| format!("cannot read the password: {why}")),
+        read => read.map_err(PasswordError::Input),
     }
 }
 

@@ -1,7 +1,7 @@
 //! Parses the command line of `ccs_tool`: its commands with their options.
 
 use super::usage;
-use crate::getopt::{Argument, Grammar, Opt, Scanner};
+use crate::getopt::{Argument, Grammar, Opt, OptionError, Scanner};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Command {
@@ -73,7 +73,7 @@ pub(super) struct Options {
 }
 
 impl Options {
-    pub(super) fn parse(command: Command, words: &[String]) -> Result<Self, String> {
+    pub(super) fn parse(command: Command, words: &[String]) -> Result<Self, OptionError> {
         let long = &[("json", Argument::None)];
         let mut scanner = Scanner::new(Grammar { short: command.short_options(), long }, words);
         let mut options = Self::default();

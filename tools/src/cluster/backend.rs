@@ -8,7 +8,7 @@ use client::{Connection, Error, NodeState, Step};
 use confdb::load::configuration;
 use control::{Code, Facts, Managers, Operation, Unknown};
 
-use super::edit::Editor;
+use super::edit::{ActivationError, Editor};
 use super::execute::{FailedStep, run_tasks};
 use super::finding::Finding;
 use super::plan::HostTask;
@@ -65,7 +65,7 @@ pub(super) trait Backend: Inspect {
     fn run(&self, tasks: &[HostTask], seconds: u32) -> Vec<FailedStep>;
 
     /// Returns the new version. Nothing is changed if this fails.
-    fn activate(&self, editor: &Editor) -> Result<u64, String>;
+    fn activate(&self, editor: &Editor) -> Result<u64, ActivationError>;
 
     fn operate(&self, names: &[String], it: Operation, seconds: u32) -> Vec<Result<Code, Unknown>>;
 
@@ -185,9 +185,8 @@ impl Backend for RealCluster {
         run_tasks(&self.remote, tasks, seconds)
     }
 
-    fn activate(&self, editor: &Editor) -> Result<u64, String> {
-        let daemon = Connection::open(&self.environment.socket, NAME);
-        editor.activate(&mut daemon.map_err(|why| why.to_string())?)
+    fn activate(&self, editor: &Editor) -> Result<u64, ActivationError> {
+        editor.activate(&mut Connection::open(&self.environment.socket, NAME)?)
     }
 
     fn operate(&self, names: &[String], it: Operation, seconds: u32) -> Vec<Result<Code, Unknown>> {

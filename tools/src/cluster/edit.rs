@@ -189,8 +189,9 @@ impl Editor {
     }
 
     /// The difference to the text in use, in the format of `diff -u`. Passwords are hidden.
-    pub(super) fn difference(&self) -> Result<String, String> {
-        let old = Document::parse(CONF, &self.original).map_err(|_| "invalid XML".to_owned())?;
+    pub(super) fn difference(&self) -> io::Result<String> {
+        let old =
+            Document::parse(CONF, &self.original).map_err(|_| io::Error::other("invalid XML"))?;
         difference(&old, &self.document, [self.version, self.next_version()])
     }
 
@@ -203,25 +204,25 @@ impl Editor {
     }
 
     /// Fails if the text has a new service, fence device or alert that the gate has not seen.
-    pub(super) fn require_approval(&self) -> Result<(), String> {
+    pub(super) fn require_approval(&self) -> Result<(), approval::Unapproved> {
         let old = confdb::load::parse(CONF, &self.original).tree;
         approval::require(&old, self.tree(), self.approval.as_ref())
     }
 
     /// Activates the new text on all nodes, and returns its version. Nothing is changed if this
     /// fails.
-    pub(super) fn activate(&self, daemon: &mut Connection) -> Result<u64, String> {
+    pub(super) fn activate(&self, daemon: &mut Connection) -> Result<u64, ActivationError> {
         self.require_approval()?;
         let done = if self.is_replaced { self.load_file(daemon) } else { self.send(daemon) };
         done.map_err(|why| match daemon.running() {
             Ok(it) if it.version != self.version && *it.text != *self.text().as_bytes() => {
-                "another command has changed the configuration; repeat this one".to_owned()
+                ActivationError::Overtaken
             }
             Ok(_) | Err(_) => why,
         })
     }
 
-    fn send(&self, daemon: &mut Connection) -> Result<u64, String> {
+    fn send(&self, daemon: &mut Connection) -> Result<u64, ActivationError> {
         // The daemon chooses the version itself, unless an edit changes it. Without this edit, it
         // would do so if another command has just activated the next version. The changes of the
         // nodes need that, because their earlier steps can change the access list.
@@ -229,17 +230,17 @@ impl Editor {
         let expected = Edit::Set { path, key, value: self.version.to_string() };
         let expected = self.is_exact.then_some(expected);
         let edits: Vec<Edit> = expected.into_iter().chain(self.edits.clone()).collect();
-        retry(|| daemon.tree_edit(&edits)).map(|it| it.version).map_err(|why| why.to_string())
+        Ok(retry(|| daemon.tree_edit(&edits))?.version)
     }
 
     /// Writes the file of this node, and lets all nodes load it. If they refuse, the file gets the
     /// text in use again.
-    fn load_file(&self, daemon: &mut Connection) -> Result<u64, String> {
+    fn load_file(&self, daemon: &mut Connection) -> Result<u64, ActivationError> {
         let environment = Environment::from_env();
         let file = environment.file();
         let text = self.text();
-        let store = Store::lock(file).map_err(|why| why.to_string())?;
-        store.write_complete(&text).map_err(|why| why.to_string())?;
+        let store = Store::lock(file)?;
+        store.write_complete(&text)?;
         let Err(why) = retry(|| daemon.reload(self.next_version(), false)) else {
             return Ok(self.next_version());
         };
@@ -248,10 +249,23 @@ impl Editor {
             let running =
                 daemon.running().map_or_else(|_| self.original.clone(), |it| it.text.to_vec());
             let running = String::from_utf8_lossy(&running);
-            store.write_complete(&running).map_err(|why| why.to_string())?;
+            store.write_complete(&running)?;
         }
-        Err(why.to_string())
+        Err(why.into())
     }
+}
+
+/// Why a new version is not active.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ActivationError {
+    #[error(transparent)]
+    Unapproved(#[from] approval::Unapproved),
+    #[error("another command has changed the configuration; repeat this one")]
+    Overtaken,
+    #[error(transparent)]
+    Daemon(#[from] client::Error),
+    #[error(transparent)]
+    File(#[from] crate::ccs::Failure),
 }
 
 /// The edit in the form that the editor takes. The daemon converts it in the same way.
@@ -315,11 +329,7 @@ pub(super) fn value(tree: &Tree, object: Handle, key: &str) -> String {
 }
 
 /// The difference between two texts, in the format of `diff -u`. Passwords are hidden.
-pub(super) fn difference(
-    old: &Document,
-    new: &Document,
-    versions: [u64; 2],
-) -> Result<String, String> {
+pub(super) fn difference(old: &Document, new: &Document, versions: [u64; 2]) -> io::Result<String> {
     let texts =
         [(old, None), (new, Some(old))].map(|(document, before)| without_secrets(document, before));
     let labels = versions.map(|version| format!("--label={CONF} (version {version})"));
@@ -334,7 +344,10 @@ pub(super) fn difference(
         let paths = files.each_ref().map(|file| format!("/proc/self/fd/{}", file.as_raw_fd()));
         Command::new("diff").arg("-u").args(labels).args(paths).stdin(Stdio::null()).output()
     });
-    Ok(String::from_utf8_lossy(&ran.map_err(|why| format!("diff: {why}"))?.stdout).into_owned())
+    Ok(String::from_utf8_lossy(
+        &ran.map_err(|why| io::Error::new(why.kind(), format!("diff: {why}")))?.stdout,
+    )
+    .into_owned())
 }
 
 /// Converts problems of a configuration: those that `refuses` selects prevent the change.

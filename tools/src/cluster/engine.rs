@@ -4,6 +4,7 @@
 //! Programs that use the engine, such as Pacemaker, stop before it and start after it. If the new
 //! engine does not start, the old one is started again.
 
+mod error;
 mod files;
 mod host;
 pub(super) mod proxmox;
@@ -18,6 +19,7 @@ use clap::ValueEnum;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
+use self::error::EngineError;
 use self::files::{Files, Selection};
 use self::host::{Membership, is_active};
 pub(super) use self::host::{run, stop_line, will_run};
@@ -162,14 +164,14 @@ fn selection(engine: Engine, environment: &Environment) -> Selection {
 }
 
 /// Makes systemd and the linker read the files of the selection.
-fn activate() -> Result<(), String> {
+fn activate() -> Result<(), EngineError> {
     run("ldconfig", &[], START_TIMEOUT)?;
     run("systemctl", &["daemon-reload"], START_TIMEOUT).map(drop)
 }
 
-fn select(files: &Files, selection: Selection) -> Result<(), String> {
+fn select(files: &Files, selection: Selection) -> Result<(), EngineError> {
     let from = files.selection();
-    files.select(selection).map_err(|why| format!("cannot write the selection: {why}"))?;
+    files.select(selection).map_err(EngineError::Selection)?;
     activate()?;
     if from == Selection::Alias && from != selection && host::is_enabled("cman.target") {
         // The node still starts when the host boots.
@@ -183,7 +185,7 @@ fn select(files: &Files, selection: Selection) -> Result<(), String> {
 ///
 /// # Errors
 /// The reason for not starting: this host uses Corosync.
-pub(super) fn claim() -> Result<(), String> {
+pub(super) fn claim() -> Result<(), EngineError> {
     let files = this_host();
     if files.selection() == Selection::Alias {
         return Ok(());
@@ -192,10 +194,7 @@ pub(super) fn claim() -> Result<(), String> {
     let is_used = is_active(unit) || host::is_enabled(unit);
     let conf = fs::read_to_string(COROSYNC_CONF).unwrap_or_default();
     if is_used && (connects_hosts(&conf) || is_active(PACEMAKER)) {
-        return Err(format!(
-            "not started, because this host runs its cluster in {unit}; to use cluster.conf \
-             instead: cluster engine clusterd"
-        ));
+        return Err(EngineError::UsesCorosync { unit });
     }
     if is_active(unit) {
         // Debian starts it after its installation, without other nodes.
@@ -226,7 +225,7 @@ struct Switch<'s> {
 
 impl Switch<'_> {
     /// Replaces the engine, and returns the new membership.
-    fn replace(&mut self, members: u32) -> Result<Membership, String> {
+    fn replace(&mut self, members: u32) -> Result<Membership, EngineError> {
         let (from, to) = (self.from.unit(), self.to.unit());
         let mut units: Vec<&str> = self.dependents.iter().map(String::as_str).collect();
         units.retain(|unit| *unit != PMXCFS);
@@ -238,24 +237,21 @@ impl Switch<'_> {
         select(&self.files, self.to)?;
         let engine = Engine::of(self.to);
         (self.log)(&format!("starting {}", engine.name()));
-        start(&[to]).map_err(|why| format!("{why}\n{}", last_messages(to)))?;
+        start(&[to])
+            .map_err(|why| EngineError::Unit { why: Box::new(why), log: last_messages(to) })?;
         let socket = &self.environment.socket;
         let now = host::wait(engine, socket, members, MEMBER_TIMEOUT)?;
         if now.quorate
             && now.members < self.before.members
             && now.members * 2 <= self.before.members
         {
-            return Err(format!(
-                "this node would be quorate without the others, which still use the other engine, \
-                 and services could run twice; switch all nodes together: {}",
-                adopt_command(engine)
-            ));
+            return Err(EngineError::QuorateAlone { command: adopt_command(engine) });
         }
         Ok(now)
     }
 
     /// Starts the programs that use the engine.
-    fn resume(&mut self) -> Result<(), String> {
+    fn resume(&mut self) -> Result<(), EngineError> {
         let units = self.dependents.clone();
         let units: Vec<&str> = units.iter().map(String::as_str).collect();
         if units.is_empty() {
@@ -269,7 +265,7 @@ impl Switch<'_> {
     }
 
     /// Returns to the old engine.
-    fn revert(&mut self) -> Result<(), String> {
+    fn revert(&mut self) -> Result<(), EngineError> {
         let (from, to) = (self.from.unit(), self.to.unit());
         (self.log)(&format!("returning to {}", Engine::of(self.from).name()));
         host::stop(&[to], STOP_TIMEOUT)?;
@@ -287,7 +283,7 @@ const fn adopt_command(to: Engine) -> &'static str {
     }
 }
 
-fn start(units: &[&str]) -> Result<(), String> {
+fn start(units: &[&str]) -> Result<(), EngineError> {
     run("systemctl", &[&["start"], units].concat(), START_TIMEOUT).map(drop)
 }
 
@@ -324,7 +320,7 @@ impl Session<'_, '_, '_> {
         // Selecting the same engine completes a selection that was interrupted.
         if !is_switch {
             if let Err(why) = select(&files, to) {
-                return self.failed(&why);
+                return self.failed(&why.to_string());
             }
             return self.show_engine(to);
         }
@@ -372,7 +368,7 @@ impl Session<'_, '_, '_> {
         };
         let missing = switch.before.members.saturating_sub(now.members);
         if let Err(why) = switch.resume() {
-            return self.failed(&why);
+            return self.failed(&why.to_string());
         }
         if missing > 0 {
             let (name, other) = (Engine::of(to).name(), Engine::of(from).name());

@@ -247,8 +247,8 @@ impl<'a> Steps<'a> {
         self.outcome.changed |= !is_refused;
     }
 
-    fn failure(&self, why: impl AsRef<str>) -> FailedStep {
-        FailedStep::because(self.remote.own().map_or("", String::as_str), why.as_ref())
+    fn failure(&self, why: impl fmt::Display) -> FailedStep {
+        FailedStep::because(self.remote.own().map_or("", String::as_str), &why.to_string())
     }
 
     pub(super) fn facts(&self) -> StepResult<Facts> {
@@ -334,7 +334,7 @@ impl<'a> Steps<'a> {
         let version = editor.next_version();
         self.outcome.steps.push(json!({ "activate": version }));
         let difference = editor.difference();
-        self.outcome.difference = difference.clone().unwrap_or_default();
+        self.outcome.difference = difference.as_ref().cloned().unwrap_or_default();
         if self.dry_run {
             let difference = difference.map_err(|why| self.failure(why))?;
             self.print(difference.trim_end());
@@ -347,7 +347,7 @@ impl<'a> Steps<'a> {
             return Ok(());
         }
         if editor.is_replaced() {
-            self.print(difference.unwrap_or_else(|why| why).trim_end());
+            self.print(difference.unwrap_or_else(|why| why.to_string()).trim_end());
         }
         let done = self.cluster.activate(editor);
         self.note_reply(done.is_err());
@@ -374,7 +374,7 @@ impl<'a> Steps<'a> {
             }
             let editor = change.edit(version, &text).map_err(|why| self.failure(why.what))?;
             let done = editor.is_changed().then(|| self.cluster.activate(&editor)).transpose();
-            let Err(why) = done.clone() else {
+            let Err(why) = &done else {
                 self.outcome.changed |= editor.is_changed();
                 self.was_refused = false;
                 if let (Ok(Some(new)), true) = (done, self.detail > Detail::Result) {
@@ -383,7 +383,7 @@ impl<'a> Steps<'a> {
                 let is_managed = self.facts()?.services != Err(Unknown::NotRunning);
                 return self.all(is_managed.then_some(Step::Wait(Condition::Applied)));
             };
-            refusal = Some((version, why));
+            refusal = Some((version, why.to_string()));
         }
         let why = refusal.map_or_else(|| "the cluster has no cluster.conf".to_owned(), |it| it.1);
         Err(self.failure(why))

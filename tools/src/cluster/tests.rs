@@ -14,7 +14,7 @@ use control::{Code, Facts, Operation, ServiceView, Unknown};
 use services::machine::{Command, Done, Job, Outcome, Request, Services, Ticket};
 
 use super::backend::{Backend, Inspect, Source};
-use super::edit::Editor;
+use super::edit::{ActivationError, Editor};
 use super::execute::FailedStep;
 use super::finding::Finding;
 use super::plan::HostTask;
@@ -227,11 +227,11 @@ impl Backend for Model {
         Vec::new()
     }
 
-    fn activate(&self, editor: &Editor) -> Result<u64, String> {
+    fn activate(&self, editor: &Editor) -> Result<u64, ActivationError> {
         editor.require_approval()?;
         let mut world = self.0.borrow_mut();
         if !world.may_change() {
-            return Err("interrupted".to_owned());
+            return Err(client::Error::System(std::io::Error::other("interrupted")).into());
         }
         world.conf = editor.text();
         if !world.managers.is_empty() {

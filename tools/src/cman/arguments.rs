@@ -101,7 +101,7 @@ pub(super) enum Parsed {
 pub(super) fn parse(words: &[String]) -> Result<Parsed, Failure> {
     let mut options = Options::default();
     let mut scanner = Scanner::new(GRAMMAR, words);
-    while let Some(found) = scanner.next().map_err(Failure::Usage)? {
+    while let Some(found) = scanner.next().map_err(|why| Failure::Usage(why.to_string()))? {
         match found {
             Opt::Short('h', _) => return Ok(Parsed::Usage),
             Opt::Short('V', _) => return Ok(Parsed::Version),

@@ -141,7 +141,8 @@ impl Snapshot {
                 (reports, nodes, warnings, true)
             }
             Source::Corosync => {
-                let state = CorosyncState::take().map_err(Failure::Message)?;
+                let state =
+                    CorosyncState::take().map_err(|why| Failure::Message(why.to_string()))?;
                 (vec![state.links], state.picture.nodes, vec![OWN_LINKS_ONLY.to_owned()], false)
             }
         };

@@ -9,7 +9,7 @@ fn scan(words: &[&str]) -> Result<(Vec<Opt>, Vec<String>), String> {
     let words: Vec<String> = words.iter().map(|word| (*word).to_owned()).collect();
     let mut scanner = Scanner::new(GRAMMAR, &words);
     let mut found = Vec::new();
-    while let Some(option) = scanner.next()? {
+    while let Some(option) = scanner.next().map_err(|why| why.to_string())? {
         found.push(option);
     }
     Ok((found, scanner.operands().into_iter().map(str::to_owned).collect()))

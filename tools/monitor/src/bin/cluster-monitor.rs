@@ -1,5 +1,6 @@
 //! `cluster-monitor`: see [`monitor`]. Runs in the foreground, as systemd expects.
 
+use std::error::Error;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -24,7 +25,7 @@ async fn main() -> ExitCode {
         None => run(options).await,
         Some(Task::Actions { file }) => run_actions(file).await,
         Some(Task::Alerts) => run_alerts(options.hook_limit).await,
-        Some(Task::Password { file }) => password::set(&file).map(|()| {
+        Some(Task::Password { file }) => password::set(&file).map_err(Box::from).map(|()| {
             println!("{} is written. To enable actions:\n{ENABLE}", file.display());
         }),
     };
@@ -40,9 +41,9 @@ async fn main() -> ExitCode {
 /// Enables the log-in on the page.
 const ENABLE: &str = "systemctl enable --now cluster-actions";
 
-async fn run(options: Options) -> Result<(), String> {
+async fn run(options: Options) -> Result<(), Box<dyn Error>> {
     let options = options.complete(|name| std::env::var(name).ok())?;
-    runtime::log::start("monitor", None).map_err(|why| why.to_string())?;
+    runtime::log::start("monitor", None)?;
     let (watcher, requests) = Watcher::new(Hooks::start(options.hook, options.hook_limit));
     let HostPaths { run_dir, socket, .. } = HostPaths::of_process();
     let server = Server::new(Arc::clone(&watcher), run_dir.clone());
@@ -64,8 +65,8 @@ async fn run(options: Options) -> Result<(), String> {
 }
 
 /// `cluster-monitor actions`.
-async fn run_actions(password_file: PathBuf) -> Result<(), String> {
-    runtime::log::start("monitor", None).map_err(|why| why.to_string())?;
+async fn run_actions(password_file: PathBuf) -> Result<(), Box<dyn Error>> {
+    runtime::log::start("monitor", None)?;
     let service = ActionService::new(password_file, PathBuf::new())?;
     let run_dir = HostPaths::of_process().run_dir;
     let socket = ActionSocket::bind(&run_dir).await;
@@ -75,20 +76,20 @@ async fn run_actions(password_file: PathBuf) -> Result<(), String> {
 }
 
 /// `cluster-monitor alerts`.
-async fn run_alerts(hook_limit: Duration) -> Result<(), String> {
-    runtime::log::start("monitor", None).map_err(|why| why.to_string())?;
+async fn run_alerts(hook_limit: Duration) -> Result<(), Box<dyn Error>> {
+    runtime::log::start("monitor", None)?;
     let (watcher, requests) = Watcher::new(Hooks::start(Vec::new(), hook_limit));
     let HostPaths { run_dir, socket, .. } = HostPaths::of_process();
     until_signal(alerts::run(watcher, requests, socket, run_dir)).await
 }
 
 /// Reports to systemd that the program is ready, and runs it until a signal ends it.
-async fn until_signal(work: impl Future<Output = ()>) -> Result<(), String> {
+async fn until_signal(work: impl Future<Output = ()>) -> Result<(), Box<dyn Error>> {
     let mut stop =
         event_loop::signals(&event_loop::STOP).map_err(|why| format!("signals: {why}"))?;
     event_loop::notify_ready();
     tokio::select! {
-        () = work => Err("stopped unexpectedly".to_owned()),
+        () = work => Err("stopped unexpectedly".into()),
         _ = stop.recv() => Ok(()),
     }
 }

@@ -3,10 +3,11 @@ use super::*;
 fn complete(line: &[&str], variables: &[(&str, &str)]) -> Result<Options, String> {
     let words = ["cluster-monitor"].iter().chain(line);
     let options = Options::try_parse_from(words).map_err(|why| why.to_string())?;
-    options.complete(|name| {
+    let completed = options.complete(|name| {
         let found = variables.iter().find(|(known, _)| *known == name);
         found.map(|(_, value)| (*value).to_owned())
-    })
+    });
+    completed.map_err(|why| why.to_string())
 }
 
 #[test]

@@ -10,7 +10,7 @@ use text::{printable, quote};
 use crate::cluster::engine::Engine;
 use crate::cluster::finding::Finding;
 use crate::cluster::host_report::Host;
-use crate::cluster::remote::Remote;
+use crate::cluster::remote::{Remote, RemoteError};
 
 const SIMULATE: &str = "crm_simulate --xml-pipe --run";
 
@@ -24,7 +24,7 @@ const LOST_ATTRIBUTES: [&str; 4] = ["fail-count-", "last-failure-", "standby", "
 const TIMEOUT: u32 = 100;
 
 /// Runs a command line with an input on a node with Pacemaker, and returns its output.
-type Run<'r> = &'r dyn Fn(&str, &str) -> Result<String, String>;
+type Run<'r> = &'r dyn Fn(&str, &str) -> Result<String, RemoteError>;
 
 /// The actions that a switch to an engine would cause.
 pub(super) fn findings(
@@ -42,13 +42,13 @@ pub(super) fn findings(
     let Some(Host { name, .. }) = hosts.iter().find(restarts).filter(|_| !is_resumed) else {
         return Vec::new();
     };
-    let run = |line: &str, input: &str| match remote.run(name, line, input.as_bytes(), TIMEOUT) {
-        Ok(output) => Ok(String::from_utf8_lossy(&output).into_owned()),
-        Err(why) => Err(why.cause().to_owned()),
+    let run = |line: &str, input: &str| {
+        let output = remote.run(name, line, input.as_bytes(), TIMEOUT)?;
+        Ok(String::from_utf8_lossy(&output).into_owned())
     };
     let ids: Vec<String> = conf.cluster.nodes.iter().map(|node| node.id.to_string()).collect();
     let findings = predict(&run, &ids).unwrap_or_else(|why| {
-        let what = format!("cannot predict what Pacemaker does after the switch: {why}");
+        let what = format!("cannot predict what Pacemaker does after the switch: {}", why.cause());
         vec![Finding::new(what, "repeat this command when Pacemaker answers")]
     });
     findings.into_iter().map(|finding| finding.at(name)).collect()
@@ -56,7 +56,7 @@ pub(super) fn findings(
 
 /// Compares the actions with the status of now and with that after a restart. `ids` are the nodes
 /// in `corosync.conf`.
-fn predict(run: Run<'_>, ids: &[String]) -> Result<Vec<Finding>, String> {
+fn predict(run: Run<'_>, ids: &[String]) -> Result<Vec<Finding>, RemoteError> {
     // A maintenance of the administrator only delays the actions.
     let cib = run("cibadmin --query", "")?;
     let cib: Vec<&str> =
@@ -84,9 +84,11 @@ fn predict(run: Run<'_>, ids: &[String]) -> Result<Vec<Finding>, String> {
 }
 
 /// The actions that the scheduler plans for a CIB, such as `Move web ( a -> b )`.
-fn actions(run: Run<'_>, cib: &[&str]) -> Result<Vec<String>, String> {
+fn actions(run: Run<'_>, cib: &[&str]) -> Result<Vec<String>, RemoteError> {
     let output = run(SIMULATE, &cib.join("\n"))?;
-    let (_, summary) = output.split_once(SUMMARY).ok_or("crm_simulate has printed no summary")?;
+    let (_, summary) = output
+        .split_once(SUMMARY)
+        .ok_or_else(|| RemoteError::other("crm_simulate has printed no summary"))?;
     let actions = summary.lines().filter_map(|line| line.trim().strip_prefix("* "));
     Ok(actions.map(|action| action.split_whitespace().collect::<Vec<_>>().join(" ")).collect())
 }

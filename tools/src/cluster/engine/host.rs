@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use client::{Connection, NodeState};
 
 use super::Engine;
+use super::error::EngineError;
 use crate::cluster::NAME;
 
 /// Corosync sends no event that a node has become a member: its tool is called at this interval.
@@ -24,16 +25,20 @@ pub(in crate::cluster) fn run(
     program: &str,
     words: &[&str],
     timeout: Duration,
-) -> Result<String, String> {
-    let seconds = timeout.as_secs().to_string();
+) -> Result<String, EngineError> {
+    let seconds = timeout.as_secs();
     let mut command = Command::new("timeout");
-    command.arg(&seconds).arg(program).args(words).stdin(Stdio::null());
-    let ran = command.output().map_err(|why| format!("{program}: {why}"))?;
+    command.arg(seconds.to_string()).arg(program).args(words).stdin(Stdio::null());
+    let ran = command
+        .output()
+        .map_err(|source| EngineError::NotStarted { program: program.to_owned(), source })?;
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).trim().to_owned();
     match ran.status.code() {
         Some(0) => Ok(text(&ran.stdout)),
-        Some(TIMED_OUT) => Err(format!("{program} timed out after {seconds} s")),
-        _ => Err([text(&ran.stdout), text(&ran.stderr)].join("\n").trim().to_owned()),
+        Some(TIMED_OUT) => Err(EngineError::TimedOut { program: program.to_owned(), seconds }),
+        _ => Err(EngineError::Failed(
+            [text(&ran.stdout), text(&ran.stderr)].join("\n").trim().to_owned(),
+        )),
     }
 }
 
@@ -76,7 +81,7 @@ pub(super) fn libraries() -> Option<Engine> {
 
 /// Stops units, and waits for sbd: it stops with the engine, in a job that `systemctl` does not
 /// wait for.
-pub(super) fn stop(units: &[&str], timeout: Duration) -> Result<(), String> {
+pub(super) fn stop(units: &[&str], timeout: Duration) -> Result<(), EngineError> {
     run("sh", &["-c", &stop_line(units)], timeout).map(drop)
 }
 
@@ -100,10 +105,10 @@ pub(super) struct Membership {
 }
 
 /// The membership that the running engine reports.
-pub(super) fn membership(engine: Engine, socket: &Path) -> Result<Membership, String> {
+pub(super) fn membership(engine: Engine, socket: &Path) -> Result<Membership, EngineError> {
     match engine {
         Engine::Clusterd => {
-            let mut daemon = Connection::open(socket, NAME).map_err(|why| why.to_string())?;
+            let mut daemon = Connection::open(socket, NAME)?;
             clusterd_membership(&mut daemon)
         }
         Engine::Corosync => {
@@ -114,8 +119,8 @@ pub(super) fn membership(engine: Engine, socket: &Path) -> Result<Membership, St
     }
 }
 
-fn clusterd_membership(daemon: &mut Connection) -> Result<Membership, String> {
-    let status = daemon.status().map_err(|why| why.to_string())?;
+fn clusterd_membership(daemon: &mut Connection) -> Result<Membership, EngineError> {
+    let status = daemon.status()?;
     let is_member = status.me.state == NodeState::Member;
     let members = if is_member { status.members } else { 0 };
     Ok(Membership { members, quorate: status.quorum.quorate, votes: status.quorum.present })
@@ -143,15 +148,15 @@ pub(super) fn wait(
     socket: &Path,
     members: u32,
     timeout: Duration,
-) -> Result<Membership, String> {
+) -> Result<Membership, EngineError> {
     let end = Instant::now() + timeout;
     let enough = |now: &Membership| now.members >= members && (members == 1 || now.quorate);
     let mut daemon = match engine {
-        Engine::Clusterd => Some(Connection::open(socket, NAME).map_err(|why| why.to_string())?),
+        Engine::Clusterd => Some(Connection::open(socket, NAME)?),
         Engine::Corosync => None,
     };
     if let Some(daemon) = &mut daemon {
-        daemon.watch(true).map_err(|why| why.to_string())?;
+        daemon.watch(true)?;
     }
     loop {
         let now = match &mut daemon {
@@ -162,15 +167,12 @@ pub(super) fn wait(
             return Ok(now.clone());
         }
         if Instant::now() >= end {
-            let now = now?;
-            let quorum = if now.quorate { "quorate" } else { "not quorate" };
-            let (here, seconds) = (now.members, timeout.as_secs());
-            return Err(format!(
-                "after {seconds} s, {here} of {members} nodes are members, {quorum}"
-            ));
+            let Membership { members: present, quorate, .. } = now?;
+            let seconds = timeout.as_secs();
+            return Err(EngineError::TooFewMembers { seconds, present, needed: members, quorate });
         }
         match &mut daemon {
-            Some(daemon) => drop(daemon.change(Some(end)).map_err(|why| why.to_string())?),
+            Some(daemon) => drop(daemon.change(Some(end))?),
             None => std::thread::park_timeout(POLL_INTERVAL),
         }
     }

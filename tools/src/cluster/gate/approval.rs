@@ -25,6 +25,11 @@ type Element = (String, BTreeSet<(String, String)>);
 #[derive(Clone)]
 pub(in crate::cluster) struct Approval(BTreeSet<Element>);
 
+/// The name of an element that the gate has not seen.
+#[derive(PartialEq, Eq, Debug, thiserror::Error)]
+#[error("internal error: a changed {0} was not checked")]
+pub(in crate::cluster) struct Unapproved(String);
+
 impl Approval {
     pub(super) fn of(tree: &Tree) -> Self {
         let sections = SECTIONS.into_iter().flat_map(|path| find(tree, path));
@@ -45,10 +50,10 @@ pub(in crate::cluster) fn require(
     old: &Tree,
     new: &Tree,
     approval: Option<&Approval>,
-) -> Result<(), String> {
+) -> Result<(), Unapproved> {
     let (Approval(old), Approval(new)) = (Approval::of(old), Approval::of(new));
     match new.difference(&old).find(|it| approval.is_none_or(|seen| !seen.0.contains(*it))) {
-        Some((name, _)) => Err(format!("internal error: a changed {name} was not checked")),
+        Some((name, _)) => Err(Unapproved(name.clone())),
         None => Ok(()),
     }
 }

@@ -211,7 +211,7 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
     ),
     (
         "one_command_replaces_corosync_and_another_brings_it_back",
-        &[("engine.rs", "to use cluster.conf instead: cluster engine clusterd")],
+        &[("engine/error.rs", "to use cluster.conf instead: cluster engine clusterd")],
     ),
     (
         "a_cluster_moves_to_clusterd_and_back_while_its_service_keeps_running",
