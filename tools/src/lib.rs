@@ -11,6 +11,7 @@
 pub mod ccs;
 pub mod cluster;
 pub mod cman;
+mod columns;
 pub mod dump;
 #[doc(hidden)]
 pub mod fuzz;

@@ -57,7 +57,7 @@ impl Token {
 
 impl fmt::Display for Token {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.iter().try_for_each(|byte| write!(f, "{byte:02x}"))
+        f.write_str(&const_hex::encode(self.0))
     }
 }
 
@@ -73,16 +73,7 @@ impl FromStr for Token {
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let wrong = "a token has 32 digits from 0 to f: copy it as cluster invite has printed it";
-        let text = text.trim();
-        let mut token = [0; TOKEN_LEN];
-        if text.len() != 2 * TOKEN_LEN || !text.bytes().all(|digit| digit.is_ascii_hexdigit()) {
-            return Err(wrong);
-        }
-        for (place, byte) in token.iter_mut().enumerate() {
-            let digits = text.get(2 * place..2 * place + 2).unwrap_or_default();
-            *byte = u8::from_str_radix(digits, 16).map_err(|_| wrong)?;
-        }
-        Ok(Self(token))
+        const_hex::decode_to_array(text.trim()).map(Self).map_err(|_| wrong)
     }
 }
 

@@ -238,7 +238,7 @@ impl ActionService {
             return Reply::Refused("wrong password".to_owned());
         }
         let token = match password::random::<32>() {
-            Ok(token) => token.iter().map(|byte| format!("{byte:02x}")).collect::<String>(),
+            Ok(token) => const_hex::encode(token),
             Err(why) => return Reply::Refused(why.to_string()),
         };
         info!(client = shown, "{shown}: logged in");

@@ -8,15 +8,15 @@ use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
-use http_body_util::{BodyExt, Full, Limited};
-use hyper::{Request, StatusCode, Uri};
+use http_body_util::{BodyExt, Limited};
+use hyper::{StatusCode, Uri};
+use reqwest::{Body, Client};
 use tokio::time::{sleep, timeout};
 
 pub use crate::summary::OtherCluster;
 use crate::summary::Summary;
 use crate::watcher::Watcher;
-use crate::webhook::{self, HttpClient};
+use crate::webhook::{self, HttpError};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -53,12 +53,12 @@ impl FromStr for Monitors {
 
 /// Queries a cluster until the program ends. `place` is its place on the page.
 pub async fn follow(watcher: Arc<Watcher>, place: usize, monitors: Monitors) {
-    let mut client = webhook::client_of_this_host();
+    let mut client = direct_client();
     loop {
         let seen = query(client.as_ref(), &monitors).await;
         if seen.summary.is_err() {
             // The host may trust more authorities now.
-            client = webhook::client_of_this_host();
+            client = direct_client();
         }
         watcher.state().set_other_cluster(place, seen);
         sleep(POLL_INTERVAL).await;
@@ -66,14 +66,14 @@ pub async fn follow(watcher: Arc<Watcher>, place: usize, monitors: Monitors) {
 }
 
 /// Asks the monitors in turn until one replies.
-async fn query(client: Result<&HttpClient, &String>, Monitors(all): &Monitors) -> OtherCluster {
+async fn query(client: Result<&Client, &HttpError>, Monitors(all): &Monitors) -> OtherCluster {
     let first = all.first().map_or_else(String::new, Uri::to_string);
     let mut failures = Vec::new();
     for address in all {
         let reply = match client {
             Ok(client) => match timeout(REPLY_TIMEOUT, get(client, address)).await {
                 Ok(reply) => reply,
-                Err(_elapsed) => Err(format!("no answer in {} s", REPLY_TIMEOUT.as_secs())),
+                Err(_elapsed) => Err(HttpError::TimedOut(REPLY_TIMEOUT)),
             },
             Err(why) => Err(why.clone()),
         };
@@ -87,17 +87,18 @@ async fn query(client: Result<&HttpClient, &String>, Monitors(all): &Monitors) -
     OtherCluster { address: first, summary: Err(failures.join("; ")) }
 }
 
-async fn get(client: &HttpClient, address: &Uri) -> Result<Summary, String> {
-    let path = format!("{address}status.json");
-    let request = Request::get(path).body(Full::new(Bytes::new())).map_err(|it| it.to_string())?;
-    let answer = client.request(request).await.map_err(|why| webhook::reason(&why))?;
-    match answer.status() {
-        StatusCode::OK => {}
-        status => return Err(format!("status {status}")),
+fn direct_client() -> Result<Client, HttpError> {
+    Ok(webhook::client_of_this_host()?.no_proxy().build()?)
+}
+
+async fn get(client: &Client, address: &Uri) -> Result<Summary, HttpError> {
+    let response = client.get(format!("{address}status.json")).send().await?;
+    if response.status() != StatusCode::OK {
+        return Err(HttpError::Status(response.status()));
     }
-    let body = Limited::new(answer.into_body(), MAX_REPLY).collect().await;
-    let body = body.map_err(|why| why.to_string())?.to_bytes();
-    serde_json::from_slice(&body).map_err(|why| format!("invalid answer: {why}"))
+    let body = Limited::new(Body::from(response), MAX_REPLY).collect().await;
+    let body = body.map_err(|why| HttpError::cause(&*why))?.to_bytes();
+    serde_json::from_slice(&body).map_err(|why| HttpError::Other(format!("invalid answer: {why}")))
 }
 
 #[cfg(test)]

@@ -21,7 +21,7 @@ use tracing::{info, warn};
 
 use crate::event::Event;
 use crate::problem_events::code_of;
-use crate::webhook::Webhook;
+use crate::webhook;
 
 /// Maximum number of events that wait for one hook. Further ones are dropped.
 const MAX_QUEUE: usize = 256;
@@ -169,8 +169,9 @@ async fn run_queue(
         let begun = Instant::now();
         let result = match &hook {
             Hook::Program { path, user } => run(path, user.as_deref(), &event, limit).await,
-            // The host may trust more authorities than at the last event.
-            Hook::Address(address) => Webhook::new(limit).post(address, &event.json).await,
+            Hook::Address(address) => {
+                webhook::post(address, &event.json, limit).await.map_err(|why| why.to_string())
+            }
         };
         let (kind, took) = (event.kind, begun.elapsed().as_secs_f64());
         match result {

@@ -337,7 +337,7 @@ pub(super) fn key_fingerprint(content: &[u8]) -> String {
 /// A truncated hash of a key.
 pub(super) fn fingerprint(key: &[u8]) -> String {
     let digest = Sha256::new_with_prefix("cluster key").chain_update(key).finalize();
-    digest.iter().take(FINGERPRINT_BYTES).map(|byte| format!("{byte:02x}")).collect()
+    const_hex::encode(&digest[..FINGERPRINT_BYTES])
 }
 
 #[cfg(test)]

@@ -24,6 +24,7 @@ use super::source::{no_cluster, uses_corosync_conf};
 use super::{EXIT_PROBLEM, NAME, adopt, engine};
 use crate::cman::cluster_view::{ClusterView, problem_lines};
 use crate::cman::{Environment, local_time, top};
+use crate::columns::align;
 use crate::loader;
 
 /// Problems below the first one.
@@ -178,16 +179,8 @@ fn rows(mut rows: Vec<(Severity, [String; 4])>, max: usize) -> Vec<String> {
     rows.sort_by_key(|(severity, _)| *severity);
     let hidden = rows.len().saturating_sub(max);
     let worst = rows.get(max).map_or(Severity::Good, |(severity, _)| *severity);
-    rows.truncate(max);
-    let width = |column: usize| {
-        rows.iter().map(|(_, cells)| cells[column].chars().count()).max().unwrap_or_default()
-    };
-    let widths: [usize; 4] = std::array::from_fn(width);
-    let line = |(_, cells): &(Severity, [String; 4])| {
-        let cells = cells.iter().zip(widths).map(|(cell, width)| format!("{cell:width$}  "));
-        cells.collect::<String>()
-    };
-    let mut lines: Vec<String> = rows.iter().map(line).collect();
+    let shown: Vec<_> = rows.into_iter().take(max).map(|(_, cells)| cells).collect();
+    let mut lines = align(&shown, [false; 4]);
     if hidden > 0 {
         let fine = if worst == Severity::Good { ", all fine" } else { "" };
         lines.push(format!("and {hidden} more{fine}"));

@@ -30,6 +30,7 @@ use super::failure::Failure;
 use super::line::Line;
 use super::nodes::local_time;
 use super::options::Options;
+use crate::columns::align;
 
 /// Interval between queries with `--watch`.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -172,19 +173,13 @@ impl Snapshot {
         let titles = COLUMNS.map(|(title, _)| title.to_owned());
         let rows = self.links.pairs.iter().map(|pair| self.row(pair, zone));
         let rows: Vec<Row> = [titles].into_iter().chain(rows).chain(self.unreported()).collect();
-        let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max();
-        let widths: [usize; COLUMNS.len()] =
-            std::array::from_fn(|column| width(column).unwrap_or_default());
-        let line = |row: &Row| {
-            let cells = row.iter().zip(widths).zip(COLUMNS).map(|((cell, width), (_, right))| {
-                if right { format!("{cell:>width$}  ") } else { format!("{cell:width$}  ") }
-            });
-            cells.collect::<String>()
-        };
         let absent = self.links.absent.iter();
         let absent = absent.map(|&id| format!("{} is down: no link reaches it", self.name(id)));
         let warnings = self.warnings.iter().map(|text| format!("Warning: {text}"));
-        let lines = rows.iter().map(line).chain(absent).chain(warnings);
+        let lines = align(&rows, COLUMNS.map(|(_, is_right)| is_right))
+            .into_iter()
+            .chain(absent)
+            .chain(warnings);
         lines.map(|line| format!("{}\n", Line::new(&line, false).text)).collect()
     }
 

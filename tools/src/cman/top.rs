@@ -22,6 +22,7 @@ use super::managers::FenceRecord;
 use super::options::Options;
 use super::status::condition;
 use super::{Context, find_program, nodes, print_json, status};
+use crate::columns::align;
 
 /// Program of the live display.
 const PROGRAM: &str = "cman_top";
@@ -154,16 +155,9 @@ fn table<const N: usize>(
     rows: impl Iterator<Item = ([String; N], bool)>,
 ) -> Vec<Line> {
     let titles = (titles.map(str::to_owned), false);
-    let rows: Vec<([String; N], bool)> = [titles].into_iter().chain(rows).collect();
-    let width = |text: &String| text.chars().count();
-    let widths: [usize; N] = std::array::from_fn(|column| {
-        rows.iter().map(|(cells, _)| width(&cells[column])).max().unwrap_or_default()
-    });
-    let line = |(cells, trouble): &([String; N], bool)| {
-        let padded = cells.iter().zip(widths).map(|(cell, width)| format!("{cell:width$}  "));
-        Line::new(&padded.collect::<String>(), *trouble)
-    };
-    rows.iter().map(line).collect()
+    let (rows, troubles): (Vec<_>, Vec<bool>) = [titles].into_iter().chain(rows).unzip();
+    let lines = align(&rows, [false; N]).into_iter().zip(troubles);
+    lines.map(|(text, trouble)| Line::new(&text, trouble)).collect()
 }
 
 fn row(node: &Node, picture: &Picture, zone: &TimeZone) -> [String; 7] {

@@ -1,23 +1,18 @@
 //! Wraps lines at the width of the terminal. Continuation lines are indented.
 
-const INDENT: usize = 4;
+use std::borrow::Cow;
 
-/// Breaks a line into pieces of at most `width` characters, between words if possible. The minimum
+use textwrap::{Options, WordSplitter};
+
+const INDENT: &str = "    ";
+
+/// Breaks a line into pieces of at most `width` columns, between words if possible. The minimum
 /// width is twice the indentation.
 pub(crate) fn wrap_line(text: &str, width: usize) -> Vec<String> {
-    let width = width.max(2 * INDENT);
-    let mut rest: Vec<char> = text.chars().collect();
-    let mut pieces = Vec::new();
-    while rest.len() > width {
-        let first = rest.iter().position(|letter| *letter != ' ').unwrap_or(0);
-        let blank = (first..=width).rev().find(|&at| rest[at] == ' ');
-        let tail = rest.split_off(blank.unwrap_or(width));
-        pieces.push(String::from_iter(rest).trim_end().to_owned());
-        let tail = tail.into_iter().skip_while(|letter| *letter == ' ');
-        rest = std::iter::repeat_n(' ', INDENT).chain(tail).collect();
-    }
-    pieces.push(rest.into_iter().collect());
-    pieces
+    let options = Options::new(width.max(2 * INDENT.len()))
+        .subsequent_indent(INDENT)
+        .word_splitter(WordSplitter::NoHyphenation);
+    textwrap::wrap(text, options).into_iter().map(Cow::into_owned).collect()
 }
 
 #[cfg(test)]
@@ -38,7 +33,7 @@ mod tests {
             assert_eq!(words(&pieces.concat()), words(line), "{width}");
             assert!(pieces.iter().all(|piece| piece.chars().count() <= width.max(8)), "{pieces:?}");
         }
-        assert_eq!(wrap_line(&"\u{fffd}".repeat(20), 12).len(), 2);
+        assert_eq!(wrap_line(&"\u{fffd}".repeat(8), 8).len(), 1, "bytes do not count");
         assert_eq!(wrap_line("", 0), [""]);
     }
 }

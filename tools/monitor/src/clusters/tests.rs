@@ -25,7 +25,7 @@ fn http(status: &str, body: &str) -> Option<String> {
 }
 
 async fn ask(addresses: &str) -> OtherCluster {
-    let client = webhook::client_of_this_host().expect("it needs no certificate");
+    let client = direct_client().expect("it needs no certificate");
     query(Ok(&client), &addresses.parse().expect("they are addresses")).await
 }
 

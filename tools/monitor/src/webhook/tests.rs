@@ -17,6 +17,16 @@ fn authority() -> CertifiedIssuer<'static, KeyPair> {
     CertifiedIssuer::self_signed(params, key).expect("it signs itself")
 }
 
+/// Posts a text without a proxy, and returns the message of a failure.
+async fn post_trusting(
+    authorities: Vec<CertificateDer<'_>>,
+    address: &Uri,
+    json: &str,
+) -> Result<(), String> {
+    let client = client_trusting(authorities).unwrap().no_proxy().build().unwrap();
+    post_with(&client, address, json, LIMIT).await.map_err(|why| why.to_string())
+}
+
 /// An HTTPS server for one request. Its certificate is for `name` and these years.
 async fn server(
     issuer: &CertifiedIssuer<'static, KeyPair>,
@@ -57,8 +67,10 @@ async fn server(
 async fn https_post_succeeds_with_a_valid_certificate() {
     let issuer = authority();
     let (address, serving) = server(&issuer, "localhost", [2020, 2060]).await;
-    let webhook = Webhook::with_authorities(vec![issuer.der().clone()], LIMIT);
-    assert_eq!(webhook.post(&address, "{\"kind\":\"x\"}").await, Ok(()));
+    assert_eq!(
+        post_trusting(vec![issuer.der().clone()], &address, "{\"kind\":\"x\"}").await,
+        Ok(())
+    );
     let request = serving.await.expect("it ends").expect("it was told");
     assert!(request.starts_with("POST /events HTTP/1.1\r\n"), "{request}");
     assert!(request.ends_with("{\"kind\":\"x\"}"), "{request}");
@@ -74,7 +86,7 @@ async fn invalid_certificate_is_reported_with_a_remedy_and_gets_no_event() {
         (ours, "localhost", [2000, 2001], ["expired", "valid certificate"]),
     ] {
         let (address, serving) = server(&issuer, name, years).await;
-        let why = Webhook::with_authorities(trusted, LIMIT).post(&address, "{}").await;
+        let why = post_trusting(trusted, &address, "{}").await;
         let why = why.expect_err("it is not who it should be");
         assert!(parts.iter().all(|part| why.contains(part)), "{why}");
         assert!(serving.await.expect("it ends").is_err(), "nothing was sent: {why}");
@@ -91,7 +103,7 @@ async fn https_to_a_plain_http_port_is_reported() {
         let _ = stream.read(&mut [0; 4096]).await;
     });
     let address = format!("https://localhost:{port}/").parse().expect("an address");
-    let why = Webhook::with_authorities(Vec::new(), LIMIT).post(&address, "{}").await;
+    let why = post_trusting(Vec::new(), &address, "{}").await;
     assert!(why.as_ref().is_err_and(|why| why.contains("http://")), "{why:?}");
     serving.await.expect("it ends");
 }
@@ -101,7 +113,7 @@ async fn credentials_are_sent_through_the_proxy() {
     let issuer = authority();
     let (direct, serving) = server(&issuer, "hooks.invalid", [2020, 2060]).await;
     let proxy = TcpListener::bind("127.0.0.1:0").await.expect("a port is free");
-    let proxies = Matcher::builder().https(format!("http://{}", proxy.local_addr().unwrap()));
+    let through = reqwest::Proxy::https(format!("http://{}", proxy.local_addr().unwrap())).unwrap();
     let forwarding = tokio::spawn(async move {
         let (mut client, _) = proxy.accept().await?;
         let mut head = Vec::new();
@@ -114,11 +126,11 @@ async fn credentials_are_sent_through_the_proxy() {
         let _ = tokio::io::copy_bidirectional(&mut client, &mut server).await;
         io::Result::Ok(String::from_utf8_lossy(&head).into_owned())
     });
-    let webhook = Webhook::with_authorities(vec![issuer.der().clone()], LIMIT);
-    let webhook = Webhook { proxies: proxies.build(), ..webhook };
+    let client =
+        client_trusting(vec![issuer.der().clone()]).unwrap().proxy(through).build().unwrap();
     // The example of RFC 7617.
     let address = "https://Aladdin:open%20sesame@hooks.invalid/events".parse().unwrap();
-    assert_eq!(webhook.post(&address, "{}").await, Ok(()));
+    assert_eq!(post_with(&client, &address, "{}", LIMIT).await, Ok(()));
     let request = serving.await.unwrap().unwrap();
     assert!(request.contains("authorization: Basic QWxhZGRpbjpvcGVuIHNlc2FtZQ=="), "{request}");
     let head = forwarding.await.unwrap().unwrap();
