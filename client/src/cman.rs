@@ -69,6 +69,27 @@ pub struct Status {
     pub releases: BTreeMap<u32, String>,
 }
 
+impl Status {
+    /// How the release of a Corosync daemon begins in [`Status::releases`].
+    pub const COROSYNC: &str = "corosync ";
+
+    /// The phase while this node's address is on no interface.
+    pub const OFFLINE: &str = "offline";
+
+    /// Whether this is the state of Corosync, not of `clusterd`.
+    #[must_use]
+    pub fn is_corosync(&self) -> bool {
+        self.releases.get(&self.me.id).is_some_and(|release| release.starts_with(Self::COROSYNC))
+    }
+
+    /// Whether this node has not joined yet since its daemon was started, because it waits for the
+    /// network. [`Status::waits`] has the reason.
+    #[must_use]
+    pub fn is_starting(&self) -> bool {
+        self.phase == Self::OFFLINE && self.generation == 0
+    }
+}
+
 /// State of the network path between this node and another one.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct PeerPath {

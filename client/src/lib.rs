@@ -40,8 +40,6 @@
 //! | [`map`] | flat key-value store with types: configuration, state, data of clients |
 //! | [`connection`] | the connection to the daemon |
 //! | [`manager`] | consistent views of the cluster, for cluster managers |
-//! | [`picture`] | status and recent events as text for people |
-//! | [`corosync`] | the state of a host that still runs Corosync |
 //! | [`events`] | a separate socket for notices |
 //! | `tasks`, with feature `tokio` | asynchronous requests and notices |
 //! | [`names`] | resolving host names |
@@ -62,8 +60,6 @@ pub mod configuration;
 #[cfg(feature = "connection")]
 pub mod connection;
 #[cfg(feature = "connection")]
-pub mod corosync;
-#[cfg(feature = "connection")]
 pub mod error;
 #[cfg(feature = "connection")]
 pub mod events;
@@ -81,8 +77,6 @@ pub mod links;
 pub mod manager;
 #[cfg(feature = "connection")]
 pub mod map;
-#[cfg(feature = "connection")]
-pub mod picture;
 #[cfg(feature = "connection")]
 pub mod ports;
 #[cfg(feature = "connection")]

@@ -1,7 +1,7 @@
 //! Problems of access to the cluster: it has no key, or a host takes part in the ring without being
 //! a member.
 
-use client::picture::Picture;
+use crate::picture::Picture;
 use client::{NodeState, Status};
 
 use crate::code::Code;
@@ -32,12 +32,6 @@ pub(crate) fn no_key(picture: &Picture) -> Option<Problem> {
 fn missing_key() -> Problem {
     let texts = [format!("{NO_KEY}: {DANGER}"), String::new(), REMEDY.to_owned()];
     Problem::new(Code::NoKey, Vec::new(), texts)
-}
-
-/// Whether this is the problem of a cluster without a key.
-#[must_use]
-pub fn is_no_key(problem: &Problem) -> bool {
-    *problem == missing_key().problem
 }
 
 /// Ids of the hosts in the ring that are not in the node table. They receive all

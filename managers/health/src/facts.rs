@@ -1,7 +1,7 @@
 //! The input of this crate.
 
+use crate::picture::Picture;
 use client::HistoryEvent;
-use client::picture::Picture;
 
 use crate::fencing::FencedNode;
 use crate::programs::MissingProgram;

@@ -2,8 +2,9 @@
 //! remedy.
 //!
 //! This is the only definition of a problem, and `code.rs` lists all. The crate `control` adds those
-//! that need the state of a manager, and passes one list to all tools and to the monitor. All
-//! functions are pure: callers collect the [`Facts`] and pass the time.
+//! that need the state of a manager, and passes one list to all tools and to the monitor. The
+//! judgement is pure: callers collect the [`Facts`] and pass the time. [`picture`] queries the
+//! daemon for that, and [`corosync`] a host that runs Corosync.
 //!
 //! | module | problems of |
 //! |---|---|
@@ -18,11 +19,13 @@
 
 pub mod access;
 mod code;
+pub mod corosync;
 mod duration;
 mod facts;
 pub mod fencing;
 pub mod modes;
 pub mod nodes;
+pub mod picture;
 mod problem;
 pub mod programs;
 pub mod remedy;

@@ -1,6 +1,6 @@
 //! Problems that the cluster daemon reports: quorum, nodes, links and configuration.
 
-use client::picture::{Condition, Picture, is_there};
+use crate::picture::{Condition, Picture, is_there};
 use client::proto::Departure;
 use client::{Link, Node, NodeState};
 use text::quote;

@@ -1,6 +1,6 @@
 //! A problem as tools display it, and how equal problems of several services or nodes become one.
 
-use client::picture::several;
+use crate::picture::several;
 use serde::Serialize;
 use text::{printable, quote};
 
@@ -70,7 +70,7 @@ fn visible(text: &str) -> String {
     printable(&text.replace(is_mark, "\u{fffd}")).into_owned()
 }
 
-pub(crate) fn merge(list: List) -> Vec<CodedProblem> {
+pub(crate) fn merge(list: List) -> Vec<Problem> {
     let mut merged: Vec<(Code, Found, Vec<String>)> = Vec::new();
     // Remedies that differ only in the name count as the same.
     let text = |it: &Found| {
@@ -101,7 +101,7 @@ pub(crate) fn merge(list: List) -> Vec<CodedProblem> {
         }
         Problem { since, ..Problem::new(code, names, [what, why, remedy]) }
     };
-    let mut problems: Vec<CodedProblem> = merged.into_iter().map(problem).collect();
+    let mut problems: Vec<Problem> = merged.into_iter().map(problem).collect();
     // The sort is stable: problems of the same kind keep their order.
     problems.sort_by_key(|problem| problem.kind);
     problems

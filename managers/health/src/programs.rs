@@ -1,6 +1,6 @@
 //! Members that do not run `fenced` or `rgmanager`, although the configuration has work for them.
 
-use client::picture::{Picture, is_there};
+use crate::picture::{Picture, is_there};
 use text::quote;
 
 use crate::code::Code;

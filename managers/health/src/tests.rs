@@ -1,4 +1,5 @@
-use client::picture::Picture;
+use crate::picture::Picture;
+use client::HistoryEvent;
 use client::proto::{self, NodeState};
 use client::{Node, Status};
 
@@ -251,12 +252,17 @@ fn an_operator_is_only_asked_to_confirm_a_loss_if_fencing_does_not_work() {
         next: "cluster fence confirm iscsi3".to_owned(),
         ..service("www", "recovering")
     };
+    let wait = Wait {
+        precondition: Some(Precondition::NodeIsOff),
+        ..Wait::new("proof", Some(Remedy::Confirm("iscsi3".to_owned())))
+    };
+    let waits = [(service.name.clone(), wait)];
     let shown = |node: FencedNode| {
         let (fencing, services) =
             ([FencedNode { name: "iscsi3".to_owned(), ..node }], [service.clone()]);
         let facts =
             Facts { fencing: Some(&fencing), services: Some(&services), ..Facts::default() };
-        let first = problems(&facts).remove(0);
+        let first = problems(&Facts { waits: &waits, ..facts }).remove(0);
         (first.why, first.remedy)
     };
     let lost = || FencedNode { lost: "fell silent".to_owned(), ..FencedNode::default() };

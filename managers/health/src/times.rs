@@ -5,8 +5,8 @@
 
 use std::collections::BTreeMap;
 
+use crate::picture::Picture;
 use client::HistoryEvent;
-use client::picture::Picture;
 
 /// When nodes and quorum were lost, as far as the history reaches. All times are Unix times.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -28,7 +28,7 @@ impl Times {
             left.retain(|node, _| !event.joined.contains(node));
         }
         let nodes = picture.map(|picture| &picture.nodes[..]).unwrap_or_default();
-        let named = nodes.iter().filter(|node| !client::picture::is_there(node));
+        let named = nodes.iter().filter(|node| !crate::picture::is_there(node));
         let left = named.filter_map(|node| Some((node.name.clone(), *left.get(&node.id)?)));
         Self { quorum, left: left.collect() }
     }

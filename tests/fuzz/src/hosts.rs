@@ -2,7 +2,7 @@
 
 use std::io::{self, Read, Write};
 
-use client::corosync::{CorosyncState, ToolOutput};
+use health::corosync::{CorosyncState, ToolOutput};
 use monitor::clusters::Monitors;
 use monitor::hooks::Hook;
 use monitor::password::HashedPassword;

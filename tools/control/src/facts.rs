@@ -6,10 +6,10 @@
 use std::thread::{self, ScopedJoinHandle};
 
 use client::map::{FENCE_DEVICES, SERVICES};
-use client::picture::Picture;
 use client::{Connection, Error, HistoryEvent};
 use confdb::cluster::modes::Modes;
 use confdb::witness::MAP_KEY;
+use health::picture::Picture;
 use health::{
     FencedNode, Headline, ManagerView, MissingProgram, Problem, Programs, Service, Times, Wait,
 };
@@ -241,7 +241,7 @@ fn fenced_nodes(view: &FenceView) -> Vec<String> {
 
 /// The services as [`health`] judges them, with commands of `cluster` as their remedies.
 #[must_use]
-pub fn services_of(view: &ServiceView) -> Vec<Service> {
+pub(crate) fn services_of(view: &ServiceView) -> Vec<Service> {
     let mut services = view.service_facts();
     // A frozen service keeps its phase, even after its node was fenced.
     for service in services.iter_mut().filter(|it| it.frozen && it.is_running()) {

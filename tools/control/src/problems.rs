@@ -1,8 +1,8 @@
 //! The problems that only the state of the managers shows, beside those that [`health`] finds.
 
 use client::Node;
-use client::picture::{Picture, is_there, several};
 use fence::domain::FenceReason;
+use health::picture::{Picture, is_there, several};
 use health::{Code, MissingProgram, Problem, Program, hang_remedy};
 use text::quote;
 

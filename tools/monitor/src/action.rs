@@ -16,7 +16,7 @@ use crate::state::ClusterState;
 const PROGRAM: &str = "cluster";
 
 /// Fields of a form or of a query.
-pub type Fields = BTreeMap<String, String>;
+pub(crate) type Fields = BTreeMap<String, String>;
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -183,7 +183,7 @@ impl Action {
     /// The action that makes sense for a node in its present state.
     #[must_use]
     pub fn for_node(state: &ClusterState, node: &client::Node) -> Option<Self> {
-        let (name, is_member) = (node.name.clone(), client::picture::is_there(node));
+        let (name, is_member) = (node.name.clone(), health::picture::is_there(node));
         if !is_member && let Some(confirmation) = Self::for_lost_node(state, node) {
             return Some(confirmation);
         }
@@ -241,7 +241,7 @@ fn capitalized(text: &str) -> String {
 
 /// Names of the other nodes that can run the service now.
 #[must_use]
-pub fn targets(view: &ServiceView, service: &Service) -> Vec<String> {
+pub(crate) fn targets(view: &ServiceView, service: &Service) -> Vec<String> {
     let nodes = view.explain(&service.name).nodes.into_iter();
     let others = nodes.filter(|(node, why)| why.is_empty() && service.owner.as_ref() != Some(node));
     others.map(|(node, _)| node).collect()

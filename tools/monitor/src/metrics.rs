@@ -8,11 +8,11 @@ mod exporter;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use client::picture::{Picture, is_there};
 use client::{Node, NodeState};
 use control::CheckOutcome;
 use fence::domain::Proof;
 use fence::shell::control::View;
+use health::picture::{Picture, is_there};
 use prometheus::TextEncoder;
 use prometheus::proto::{Counter, Gauge, LabelPair, Metric, MetricFamily, MetricType};
 use services::machine::{Goal, Phase};

@@ -9,27 +9,27 @@
 
 mod clusters;
 pub(crate) mod details;
-pub mod forms;
+pub(crate) mod forms;
 mod nodes;
 mod operator;
 mod services;
 
-use client::picture::{Kind, Picture};
 use fence::shell::control::View;
+use health::picture::{Kind, Picture};
 use health::{Headline, Problem, Severity, duration};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use maud::{DOCTYPE, Markup, html};
 
-pub use self::operator::Permission;
+pub(crate) use self::operator::Permission;
 use crate::fence_events;
 use crate::judgement::Judgement;
 use crate::state::{Away, ClusterState, Event};
 
-pub const STYLE: &str = include_str!("page/page.css");
+pub(crate) const STYLE: &str = include_str!("page/page.css");
 
 /// The script that refreshes the page.
-pub const SCRIPT: &str = include_str!("page/page.js");
+pub(crate) const SCRIPT: &str = include_str!("page/page.js");
 
 const SHOWN_EVENTS: usize = 50;
 
@@ -40,7 +40,7 @@ const SHOWN_FENCINGS: usize = 10;
 
 /// Layout of the page, from the query of its address.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub enum Layout {
+pub(crate) enum Layout {
     #[default]
     Desk,
     /// `?wall`: large letters, without details.
@@ -49,7 +49,7 @@ pub enum Layout {
 
 impl Layout {
     #[must_use]
-    pub fn of_query(query: Option<&str>) -> Self {
+    pub(crate) fn of_query(query: Option<&str>) -> Self {
         let words = query.unwrap_or_default().split('&');
         let is_wall = |word: &str| word == "wall" || word.starts_with("wall=");
         if words.into_iter().any(is_wall) { Self::Wall } else { Self::Desk }
@@ -78,7 +78,7 @@ impl LocalTime<'_> {
 
 /// Renders the page. `now` is the Unix time.
 #[must_use]
-pub fn render(
+pub(crate) fn render(
     state: &ClusterState,
     now: i64,
     zone: &TimeZone,

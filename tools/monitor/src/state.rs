@@ -7,9 +7,9 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use client::HistoryEvent;
-use client::picture::{News, Picture};
 use control::{Facts, Unknown, Witness};
 use fence::shell::control::View;
+use health::picture::{News, Picture};
 use health::{Code, Problem, Programs};
 use runtime::files::Summary;
 use services::shell::control::ServiceView;

@@ -14,10 +14,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use client::Error;
-use client::corosync::CorosyncState;
 use client::tasks::Daemon;
 use control::{Facts, FenceRequest, Managers, ServiceRequest};
 use health::Code;
+use health::corosync::CorosyncState;
 use runtime::control::Question;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::UnixStream;

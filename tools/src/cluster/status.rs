@@ -7,10 +7,10 @@
 
 use std::io::{self, Write};
 
-use client::picture::{is_there, several};
 use client::{Connection, Error, Link};
 use health::access::no_key_warning;
 use health::nodes::has_failed;
+use health::picture::{is_there, several};
 use health::{
     Code, Facts, FencedNode, Headline, Problem, Service, Severity, Times, duration, headline,
     node_state,

@@ -8,9 +8,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use client::NodeState;
-use client::picture::Picture;
 use control::forecast::{jobs, policy};
 use control::{Code, Facts, Operation, ServiceView, Unknown};
+use health::picture::Picture;
 use services::machine::{Command, Done, Job, Outcome, Request, Services, Ticket};
 
 use super::backend::{Backend, Inspect, Source};

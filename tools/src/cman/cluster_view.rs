@@ -3,9 +3,9 @@
 
 use std::path::Path;
 
-use client::corosync::CorosyncState;
-use client::picture::Picture;
 use client::{Connection, Error, HistoryEvent};
+use health::corosync::CorosyncState;
+use health::picture::Picture;
 use health::{Facts, Problem, Severity};
 use jiff::Timestamp;
 

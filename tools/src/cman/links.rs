@@ -19,8 +19,8 @@ use std::io::{self, IsTerminal, Write};
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
-use client::corosync::CorosyncState;
 use client::{Connection, Node};
+use health::corosync::CorosyncState;
 use jiff::tz::TimeZone;
 use serde_json::{Value, json};
 

@@ -4,15 +4,12 @@
 //! not reply, its part is `None`.
 
 use std::io::{self, Write};
-use std::path::Path;
 
 use client::Connection;
 use client::map::{Map, Value};
-use client::picture::Picture;
 use confdb::cluster::modes::Modes;
 use control::{Assessment, Facts};
 use health::{FencedNode, MissingProgram, Service};
-use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 

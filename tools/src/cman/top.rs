@@ -8,8 +8,8 @@ use std::io::{self, IsTerminal, Write};
 use std::os::unix::process::CommandExt;
 use std::process::Command;
 
-use client::picture::{Picture, is_there};
 use client::{Node, NodeState};
+use health::picture::{Picture, is_there};
 use health::{Problem, Service, Severity};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;

@@ -22,9 +22,9 @@ use std::fmt::Write as _;
 use std::io::Write;
 use std::path::Path;
 
-use client::picture::Picture;
 use client::{Connection, Node, Step, Trial, Verdict};
 use control::{Managers, Witness};
+use health::picture::Picture;
 use serde_json::{Value, json};
 
 use super::failure::Failure;

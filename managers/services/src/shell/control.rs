@@ -2,7 +2,7 @@
 //!
 //! Queries for the state are answered from memory, even without quorum.
 
-use client::picture::is_there;
+use health::picture::is_there;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 

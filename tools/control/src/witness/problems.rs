@@ -3,8 +3,8 @@
 //! A change of the ring causes some of them for a moment. The status shows that, and alerts wait
 //! until a problem lasts.
 
-use client::picture::{Picture, several};
 use client::{Node, NodeState};
+use health::picture::{Picture, several};
 use health::{Code, Problem, hang_remedy};
 use runtime::witness::{Health, Standing, VOTE, WitnessView};
 use text::quote;

@@ -1,5 +1,5 @@
-use client::picture::Picture;
 use client::{Node, Status, proto};
+use health::picture::Picture;
 use health::{Code, Problem};
 use runtime::witness::{Claim, ClaimState, Standing, VOTE};
 

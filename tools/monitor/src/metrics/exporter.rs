@@ -1,7 +1,7 @@
 //! Metrics with the names and labels of `ha_cluster_exporter`. Its dashboards select the node with
 //! status `dc`, so exactly one member must have it.
 
-use client::picture::{Picture, is_there};
+use health::picture::{Picture, is_there};
 use std::collections::BTreeSet;
 
 use client::{Link, Node, NodeState, PeerPath};

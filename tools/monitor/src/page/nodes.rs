@@ -2,8 +2,8 @@
 //! row becomes a card.
 
 use client::Node;
-use client::picture::{Picture, is_there};
 use fence::shell::control::View;
+use health::picture::{Picture, is_there};
 use health::{Problem, Service, Severity, node_state};
 use maud::{Markup, html};
 

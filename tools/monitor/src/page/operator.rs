@@ -1,9 +1,9 @@
 //! The operator's part of the page: log-in and log-out, recent actions with their results, and the
 //! buttons for actions. A button leads to a question, so nothing happens by one wrong touch.
 
-use client::picture::Picture;
 use form_urlencoded::Serializer;
 use health::Severity;
+use health::picture::Picture;
 use maud::{Markup, html};
 
 use super::{LocalTime, labelled};
@@ -17,7 +17,7 @@ const SHOWN_RECORDS: usize = 5;
 
 /// Permission of a visitor to run actions.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub enum Permission {
+pub(crate) enum Permission {
     /// Root has not enabled actions.
     #[default]
     Off,

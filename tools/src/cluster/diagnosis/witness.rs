@@ -6,8 +6,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use client::Connection;
-use client::picture::Picture;
 use control::{Managers, Witness};
+use health::picture::Picture;
 use health::{Problem, Severity};
 
 use crate::cluster::NAME;
@@ -30,7 +30,7 @@ pub(in crate::cluster) fn report(environment: &Environment, probe: bool) -> Opti
     if probe {
         witness.probe(&managers.with_timeout(PROBE_TIMEOUT));
     }
-    let problem = |Problem { problem, .. }: Problem| WitnessProblem {
+    let problem = |problem: Problem| WitnessProblem {
         is_critical: problem.severity == Severity::Critical,
         nodes: problem.names,
         what: format!("{}: {}", problem.what, problem.why),

@@ -1,9 +1,9 @@
 //! `cluster fence node`, `confirm`, `check` and `history`.
 
-use client::picture::is_there;
 use control::forecast::Change;
 use control::{Facts, FenceRecord};
 use health::Remedy;
+use health::picture::is_there;
 use serde_json::json;
 
 use crate::cluster::backend::Inspect;

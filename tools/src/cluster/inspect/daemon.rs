@@ -3,9 +3,9 @@
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
-use client::corosync::CorosyncState;
-use client::picture::Picture;
 use client::{Connection, Error, Link, Map, Node, NodeState};
+use health::corosync::CorosyncState;
+use health::picture::Picture;
 
 use crate::cluster::NAME;
 use crate::cluster::host_report::{Daemon, PeerPath};

@@ -1,12 +1,12 @@
 //! Condition of the cluster as text and JSON: missing quorum, missing nodes, and what the cluster
-//! waits for. The texts come from [`client::picture`], so that all tools print the same ones.
+//! waits for. The texts come from [`health::picture`], so that all tools print the same ones.
 
 use std::path::Path;
 
 use client::Connection;
-pub(in crate::cman) use client::picture::Condition;
-use client::picture::Picture;
 use control::{Managers, Witness};
+pub(in crate::cman) use health::picture::Condition;
+use health::picture::Picture;
 use health::{Code, Problem};
 use serde_json::{Value, json};
 

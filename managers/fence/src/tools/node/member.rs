@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use client::Connection;
 use client::map::{Map, Value};
-use client::picture::is_there;
+use health::picture::is_there;
 
 use super::NAME;
 use crate::tools::HostPaths;

@@ -6,8 +6,8 @@ use std::io::{self, Read};
 use std::process::{Command, Stdio};
 use std::time::Instant;
 
-use client::picture::Picture;
 use client::{Connection, GroupEvent, Guarantee};
+use health::picture::Picture;
 use lab::{TIMEOUT, programs};
 
 use super::Hosts;

@@ -190,7 +190,10 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
     ),
     (
         "adding_a_node_that_would_cost_quorum_needs_force",
-        &[("quorum_check.rs", "and force it: cman_tool version -r -f")],
+        &[
+            ("quorum_check.rs", "and force it: cman_tool version -r -f"),
+            ("picture/condition.rs", "cman_tool expected -e"),
+        ],
     ),
     (
         "runtime_votes_persist_until_a_version_changes_votes",
@@ -308,6 +311,7 @@ pub(super) const NO_REMEDIES: &[Row] = &[
     ("alert.rs", "[ ! -d /run/systemd/system ]"),
     ("drain.rs", "systemctl stop"),
     ("drain.rs", "systemctl is-active"),
+    ("health/src/corosync.rs", "corosync-quorumtool"),
     ("engine/host.rs", "systemctl stop {}"),
     ("engine/host.rs", "corosync-quorumtool -s ||"),
     ("execute.rs", "journalctl -q"),

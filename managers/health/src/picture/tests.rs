@@ -1,5 +1,5 @@
 use super::*;
-use crate::proto::{self, Departure};
+use client::proto::{self, Departure};
 
 /// A healthy cluster of three nodes, modified by `change`.
 fn picture(change: impl FnOnce(&mut proto::Status, &mut [proto::Node])) -> Picture {

@@ -9,9 +9,7 @@ mod condition;
 
 pub use self::changes::{Kind, News, several};
 pub use self::condition::Condition;
-use crate::cman::{Node, NodeState, PeerPath, Status};
-use crate::connection::Connection;
-use crate::error::Error;
+use client::{Connection, Error, Node, NodeState, PeerPath, Status};
 
 /// A snapshot of this node, the cluster and the node table.
 #[derive(Clone, PartialEq, Eq, Debug)]

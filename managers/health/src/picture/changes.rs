@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 
 use super::{Picture, is_there};
-use crate::cman::{Link, Node, NodeState, PeerPath};
-use crate::proto::Departure;
+use client::proto::Departure;
+use client::{Link, Node, NodeState, PeerPath};
 
 /// Maximum number of node names in one line.
 const MAX_NAMES: usize = 8;

@@ -4,16 +4,11 @@
 //! A healthy cluster has no [`Condition`], so the output of status commands stays as short as that
 //! of CMAN.
 
-use crate::cman::{Node, NodeState, Status};
-use crate::corosync::RELEASE;
-use crate::proto::Departure;
-use crate::quorum::Verdict;
+use client::proto::Departure;
+use client::{Node, NodeState, Status, Verdict};
 
 /// Phase of the ring while it delivers messages.
 const OPERATIONAL: &str = "operational";
-
-/// Phase of the ring while this node's address is on no interface.
-const OFFLINE: &str = "offline";
 
 /// The present problems.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -84,21 +79,6 @@ impl Condition {
     }
 }
 
-impl Status {
-    /// Whether this is the state of [Corosync](crate::corosync), not of `clusterd`.
-    #[must_use]
-    pub fn is_corosync(&self) -> bool {
-        self.releases.get(&self.me.id).is_some_and(|release| release.starts_with(RELEASE))
-    }
-
-    /// Whether this node has not joined yet since its daemon was started, because it waits for the
-    /// network. [`Status::waits`] has the reason.
-    #[must_use]
-    pub fn is_starting(&self) -> bool {
-        self.phase == OFFLINE && self.generation == 0
-    }
-}
-
 /// Returns the command that lowers the expected votes, if necessary, until the votes that are here
 /// are more than half. This also ends the waiting for all nodes.
 fn remedy(status: &Status) -> Option<String> {
@@ -135,7 +115,7 @@ fn isolated(status: &Status, node: &Node) -> Option<String> {
 }
 
 fn waits(status: &Status, nodes: &[Node]) -> Vec<String> {
-    if status.phase == OFFLINE {
+    if status.phase == Status::OFFLINE {
         // Without a local address, the state of the other nodes and of the network is unknown.
         return status.waits.clone();
     }

@@ -1,4 +1,4 @@
-//! State of a node that runs Corosync, in the types of this library. Status commands and the
+//! State of a node that runs Corosync, in the types of `client`. Status commands and the
 //! monitor use it on hosts that do not run `clusterd` yet.
 //!
 //! | source | data |
@@ -15,10 +15,8 @@ use std::net::IpAddr;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use crate::cman::{Link, Node, NodeState, PeerPath, Status};
-use crate::links::NodeLinks;
 use crate::picture::Picture;
-use crate::quorum::Verdict;
+use client::{Link, Node, NodeLinks, NodeState, PeerPath, Status, Verdict};
 
 /// Timeout for each tool, in seconds.
 const TOOL_TIMEOUT: &str = "5";
@@ -28,9 +26,6 @@ const NOT_QUORATE: i32 = 2;
 
 /// Maximum number of links of a node.
 const MAX_LINKS: u32 = 8;
-
-/// How the release of a Corosync daemon begins in [`Status::releases`].
-pub(crate) const RELEASE: &str = "corosync ";
 
 /// Why the state of Corosync is unknown.
 #[derive(Debug, thiserror::Error)]
@@ -100,7 +95,7 @@ impl CorosyncState {
         let paths = nodes.iter().filter_map(path).collect();
         let members: Vec<u32> = present(&nodes).map(|node| node.id).collect();
         let release = output.version.split('\'').nth(1).unwrap_or_default();
-        let release = format!("{RELEASE}{release}").trim_end().to_owned();
+        let release = format!("{}{release}", Status::COROSYNC).trim_end().to_owned();
         let status = Status {
             cluster: map.text("totem.cluster_name").unwrap_or_default().to_owned(),
             cluster_id: 0,
