@@ -32,6 +32,7 @@ mod doubt;
 mod draft;
 mod drain;
 mod edit;
+mod elements;
 mod engine;
 mod execute;
 mod external;

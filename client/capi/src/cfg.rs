@@ -7,11 +7,11 @@ use std::ffi::{c_char, c_int, c_uint, c_void};
 
 use client::proto::{self, Reason, notice};
 
-use crate::dispatch::{self, Instance};
+use crate::dispatch::{self};
 use crate::entry::entry;
 use crate::error::Cs;
 use crate::handles::Handles;
-use crate::instance::{self, Base};
+use crate::instance::{self, Base, Instance};
 use crate::pointer::{put, read};
 use crate::session::Session;
 

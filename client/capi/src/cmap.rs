@@ -13,11 +13,11 @@ use client::map::{KeyChange, Track};
 use client::proto::notice;
 
 use self::value::CValue;
-use crate::dispatch::{self, Instance};
+use crate::dispatch::{self};
 use crate::entry::entry;
 use crate::error::Cs;
 use crate::handles::{self, Handles};
-use crate::instance::{self, Base};
+use crate::instance::{self, Base, Instance};
 use crate::pointer::{put, text};
 use crate::session::Session;
 

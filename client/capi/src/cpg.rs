@@ -16,11 +16,11 @@ use client::groups::{Assembly, MAX_PART_SIZE, Member, Why};
 use client::proto::{self, notice, reply, request};
 use client::{Connection, Error, GroupEvent};
 
-use crate::dispatch::{self, Instance};
+use crate::dispatch::{self};
 use crate::entry::entry;
 use crate::error::Cs;
 use crate::handles::Handles;
-use crate::instance::{self, Base};
+use crate::instance::{self, Base, Instance};
 use crate::pointer::{Aligned, array, put, read};
 use crate::quorum::RingId;
 use crate::session::Session;

@@ -7,32 +7,12 @@ use std::ffi::c_int;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use client::proto::notice;
-
 use crate::callback::CallbackGuard;
 use crate::cancel::wait_readable;
 use crate::entry::{code, guard};
 use crate::error::Cs;
 use crate::handles::Handles;
-use crate::instance::Base;
-
-/// A handle that receives notices.
-pub(crate) trait Instance {
-    /// A callback of the program with its arguments.
-    type Call;
-
-    /// The connection of the handle.
-    fn base(&self) -> &Base;
-
-    /// Converts a notice to calls, in order.
-    ///
-    /// # Errors
-    /// The notice is invalid.
-    fn calls(&self, what: notice::What) -> Result<Vec<Self::Call>, Cs>;
-
-    /// Calls the callback of the program.
-    fn call(&self, handle: u64, call: &mut Self::Call);
-}
+use crate::instance::Instance;
 
 /// Dispatch mode, as in `corotypes.h`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

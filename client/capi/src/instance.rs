@@ -8,7 +8,8 @@ use std::ptr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicPtr, Ordering};
 
-use crate::dispatch::Instance;
+use client::proto::notice;
+
 use crate::error::Cs;
 use crate::handles::Handles;
 use crate::pointer::put;
@@ -39,6 +40,24 @@ impl Base {
     pub(crate) fn context(&self) -> *mut c_void {
         self.context.load(Ordering::Acquire)
     }
+}
+
+/// A handle that receives notices.
+pub(crate) trait Instance {
+    /// A callback of the program with its arguments.
+    type Call;
+
+    /// The connection of the handle.
+    fn base(&self) -> &Base;
+
+    /// Converts a notice to calls, in order.
+    ///
+    /// # Errors
+    /// The notice is invalid.
+    fn calls(&self, what: notice::What) -> Result<Vec<Self::Call>, Cs>;
+
+    /// Calls the callback of the program.
+    fn call(&self, handle: u64, call: &mut Self::Call);
 }
 
 /// Creates an object and returns its handle to the program.

@@ -12,11 +12,11 @@ use client::ClusterView;
 use client::manager::{ViewPart, ViewParts};
 use client::proto::notice;
 
-use crate::dispatch::{self, Instance};
+use crate::dispatch::{self};
 use crate::entry::entry;
 use crate::error::Cs;
 use crate::handles::Handles;
-use crate::instance::{self, Base};
+use crate::instance::{self, Base, Instance};
 use crate::pointer::{put, put_optional, read};
 use crate::session::Session;
 

@@ -11,11 +11,11 @@ use client::manager::{ViewPart, ViewParts};
 use client::proto::notice;
 use client::{ClusterView, Map, NodeState, StateChange, Value};
 
-use crate::dispatch::{self, Instance};
+use crate::dispatch::{self};
 use crate::entry::entry;
 use crate::error::Cs;
 use crate::handles::Handles;
-use crate::instance::{self, Base};
+use crate::instance::{self, Base, Instance};
 use crate::pointer::{put, read, text};
 use crate::quorum::{RingId, track, untrack};
 use crate::session::Session;

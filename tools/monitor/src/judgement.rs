@@ -1,14 +1,14 @@
 //! Evaluates the health of the cluster with [`health`]. The status page displays the result, and
 //! the monitors of other clusters query its summary.
 
-use control::{Assessment, Sources};
+use control::Assessment;
 use health::{Code, Headline, Problem, Service, Severity, Times};
 
 use crate::state::ClusterState;
-pub use crate::summary::Summary;
+pub(crate) use crate::summary::Summary;
 
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Judgement {
+pub(crate) struct Judgement {
     pub headline: Headline,
     /// All problems, the most serious first.
     pub problems: Vec<Problem>,
@@ -19,30 +19,11 @@ pub struct Judgement {
     pub times: Times,
 }
 
-/// Evaluates the state at the Unix time `now`.
-pub(crate) fn assess(state: &ClusterState, now: i64) -> Assessment {
-    let modes = state.services().map(control::facts::modes).unwrap_or_default();
-    let [no_fencing, no_services] = state.unknown();
-    let sources = Sources {
-        away: state.away().map(|away| (away.why.as_str(), Some(away.since))),
-        picture: state.picture(),
-        history: state.history(),
-        required: state.required(),
-        modes: &modes,
-        fencing: state.fencing().ok_or(no_fencing),
-        services: state.services().ok_or(no_services),
-        files: state.file_problems(),
-        pacemaker: state.pacemaker_nodes(),
-        witness: state.witness(),
-    };
-    Assessment::of(&sources, now)
-}
-
 impl Judgement {
     /// Evaluates the state at the Unix time `now`.
     #[must_use]
-    pub fn of(state: &ClusterState, now: i64) -> Self {
-        let Assessment { headline, problems, services, times, .. } = assess(state, now);
+    pub(crate) fn of(state: &ClusterState, now: i64) -> Self {
+        let Assessment { headline, problems, services, times, .. } = state.assess(now);
         let mut services = services.unwrap_or_default();
         services.sort_by_key(Service::severity);
         Self { headline, problems, services, times }
@@ -57,7 +38,7 @@ impl Summary {
 
     /// Also returns the code of the problem in the headline.
     pub(crate) fn with_code(state: &ClusterState, now: i64) -> (Self, Option<Code>) {
-        let assessment = assess(state, now);
+        let assessment = state.assess(now);
         let Headline { severity, text, since } = assessment.headline.clone();
         let first = assessment.problems.first().filter(|it| it.severity < Severity::Note);
         let summary = Self {

@@ -18,12 +18,11 @@ use prometheus::proto::{Counter, Gauge, LabelPair, Metric, MetricFamily, MetricT
 use services::machine::{Goal, Phase};
 use services::shell::control::ServiceView;
 
-use crate::judgement;
 use crate::metric_table::{self, Kind};
 use crate::state::ClusterState;
 
 /// Content-Type of the response.
-pub const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
+pub(crate) const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 
 /// Samples by metric name: label values and value.
 #[derive(Default)]
@@ -44,7 +43,7 @@ impl Values {
 /// Renders all metrics. `took` is the time that the daemon needed to reply, `hooks` the number of
 /// hook calls by result.
 #[must_use]
-pub fn text(state: &ClusterState, took: Duration, hooks: [(&str, u64); 3]) -> String {
+pub(crate) fn text(state: &ClusterState, took: Duration, hooks: [(&str, u64); 3]) -> String {
     let mut values = Values::default();
     let picture = state.picture().filter(|_| state.away().is_none());
     values.flag("clusterd_up", &[], picture.is_some());
@@ -94,7 +93,7 @@ pub fn text(state: &ClusterState, took: Duration, hooks: [(&str, u64); 3]) -> St
 
 /// One sample for each problem and each of its services or nodes.
 fn problems(values: &mut Values, state: &ClusterState) {
-    let assessment = judgement::assess(state, jiff::Timestamp::now().as_second());
+    let assessment = state.assess(jiff::Timestamp::now().as_second());
     let mut samples = BTreeSet::new();
     for problem in &assessment.problems {
         let names = problem.names.iter().map(String::as_str);

@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use client::HistoryEvent;
+use control::{Assessment, Sources};
 use control::{Facts, Unknown, Witness};
 use fence::shell::control::View;
 use health::picture::{News, Picture};
@@ -17,7 +18,7 @@ use services::shell::control::ServiceView;
 pub use crate::event::{Event, KINDS};
 use crate::problem_events::OpenProblems;
 use crate::summary::OtherCluster;
-use crate::{fence_events, judgement, service_events};
+use crate::{fence_events, service_events};
 
 const MAX_EVENTS: usize = 200;
 
@@ -66,6 +67,25 @@ pub struct ClusterState {
 }
 
 impl ClusterState {
+    /// Evaluates the state at the Unix time `now`.
+    pub(crate) fn assess(&self, now: i64) -> Assessment {
+        let modes = self.services().map(control::facts::modes).unwrap_or_default();
+        let [no_fencing, no_services] = self.unknown();
+        let sources = Sources {
+            away: self.away().map(|away| (away.why.as_str(), Some(away.since))),
+            picture: self.picture(),
+            history: self.history(),
+            required: self.required(),
+            modes: &modes,
+            fencing: self.fencing().ok_or(no_fencing),
+            services: self.services().ok_or(no_services),
+            files: self.file_problems(),
+            pacemaker: self.pacemaker_nodes(),
+            witness: self.witness(),
+        };
+        Assessment::of(&sources, now)
+    }
+
     /// The state of the cluster at the last reply of the daemon.
     #[must_use]
     pub const fn picture(&self) -> Option<&Picture> {
@@ -130,7 +150,7 @@ impl ClusterState {
 
     /// Returns the events for problems that have begun or ended, with their codes.
     pub(crate) fn update_problems(&mut self, at: i64) -> Vec<(Event, Code)> {
-        let assessment = judgement::assess(self, at);
+        let assessment = self.assess(at);
         let new = self.open_problems.update(at, &assessment.problems);
         self.record(new.iter().map(|(event, _)| event.clone()).collect());
         new

@@ -20,6 +20,7 @@ pub(super) mod watch;
 pub(super) mod witness;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 use std::net::IpAddr;
 use std::path::Path;
 
@@ -31,7 +32,8 @@ use serde::{Deserialize, Serialize};
 use self::ssh::Survey;
 use super::backend::{Backend, Inspect, RealCluster, Source};
 use super::draft::written_file;
-use super::edit::{Editor, find, find_named, value};
+use super::edit::Editor;
+use super::elements::{find, find_named, value};
 use super::finding::Finding;
 use super::host_report::Daemon;
 use super::plan::join::key_and_witness;
@@ -292,21 +294,23 @@ impl AccessList {
     }
 
     /// Activates this list on all nodes, unless the configuration has changed since it was read.
-    pub(super) fn activate(&self) -> Result<(), String> {
+    pub(super) fn activate(&self) -> io::Result<()> {
         // The daemon must not write the version in use over the new one.
         written_file(Environment::from_env().file(), self.version);
         let cluster = RealCluster::new(Remote::local(&super::remote::hostname()));
-        let (version, text) = match cluster.configuration().map_err(|why| why.what)? {
+        let refused = |why: Finding| io::Error::other(why.what);
+        let (version, text) = match cluster.configuration().map_err(refused)? {
             Source::File(version, text) if version == self.version => (version, text),
             Source::File(..) | Source::Directory | Source::Corosync => {
-                return Err("another command has changed the configuration".to_owned());
+                return Err(io::Error::other("another command has changed the configuration"));
             }
         };
-        let mut document = Document::parse(CONF, &text).map_err(|_| "invalid XML")?;
-        self.write(&mut document).map_err(|why| why.to_string())?;
-        let mut editor = Editor::new(version, &text).map_err(|why| why.what)?;
-        editor.replace(CONF, document.text().as_bytes(), "").map_err(|why| why.what)?;
-        cluster.activate(&editor).map(drop)
+        let mut document =
+            Document::parse(CONF, &text).map_err(|_| io::Error::other("invalid XML"))?;
+        self.write(&mut document).map_err(io::Error::other)?;
+        let mut editor = Editor::new(version, &text).map_err(refused)?;
+        editor.replace(CONF, document.text().as_bytes(), "").map_err(refused)?;
+        cluster.activate(&editor).map(drop).map_err(io::Error::other)
     }
 }
 

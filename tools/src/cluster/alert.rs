@@ -18,13 +18,14 @@ use text::quote;
 use super::Session;
 use super::command::{Checked, Plan, Status, Step};
 use super::draft::Draft;
-use super::edit::{self, Editor, value};
+use super::edit::Editor;
+use super::elements::{self, value};
 use super::finding::{Finding, list};
 use super::flags::EditOptions;
-use super::gate::{self, config::Testers, config::Words};
+use super::gate::{self, config::Words};
 use super::host_report::Host;
 use super::plan::shell_quote;
-use super::remote::{Remote, RemoteError, in_parallel};
+use super::remote::{Remote, RemoteError, Testers, in_parallel};
 
 const ALERTS: &str = "cluster.alerts";
 
@@ -163,7 +164,7 @@ fn put(editor: &mut Editor, alert: &Alert) -> Result<(), Finding> {
 
 /// The element with this path or web address.
 fn find(tree: &Tree, receiver: &str) -> Option<Handle> {
-    let mut elements = edit::find(tree, &format!("{ALERTS}.alert")).into_iter();
+    let mut elements = elements::find(tree, &format!("{ALERTS}.alert")).into_iter();
     elements.find(|it| ["path", "url"].iter().any(|key| value(tree, *it, key) == receiver))
 }
 

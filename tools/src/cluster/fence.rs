@@ -28,10 +28,10 @@ use self::terminal::Terminal;
 use super::Session;
 use super::command::{Checked, Plan, Step};
 use super::draft::Draft;
-use super::edit::{find, value};
+use super::elements::{find, value};
 use super::finding::{Finding, list};
-use super::gate::config::{Testers, Words, check};
-use super::remote::Remote;
+use super::gate::config::{Words, check};
+use super::remote::{Remote, Testers};
 use super::service::resource::assignment;
 
 /// Questions to the user before the command gives up.

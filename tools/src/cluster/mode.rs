@@ -10,11 +10,9 @@ use confdb::boolean::parse_bool;
 use confdb::cluster::modes::{MAINTENANCE, STANDBY};
 use confdb::{Handle, Tree};
 
-use super::edit::{Editor, NODES, find, find_named, value};
+use super::edit::{Editor, NODES};
+use super::elements::{AUTOSTART, find, find_named, value};
 use super::finding::Finding;
-
-/// The attribute that lets a service start without an operator.
-pub(super) const AUTOSTART: &str = "autostart";
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum Mode {

@@ -7,12 +7,12 @@ use control::Facts;
 use text::quote;
 
 use super::backend::Inspect;
-use super::edit::{descendants, value};
+use super::elements::{descendants, value};
 use super::finding::Finding;
 
 /// An objection to a standby, unless Pacemaker has no resources on the node, and starts none.
 pub(super) fn standby(cluster: &dyn Inspect, facts: &Facts, node: &Node) -> Option<Finding> {
-    let hosts = facts.pacemaker;
+    let hosts = &facts.pacemaker;
     let host = hosts.iter().find(|it| *it == facts.here()).or(hosts.first())?;
     let reply = cluster.query(std::slice::from_ref(host), "crm_mon --output-as=xml").pop();
     let state = reply.and_then(Result::ok).and_then(|xml| is_vacated(&xml, node.id));
@@ -47,7 +47,7 @@ pub(super) fn stop(facts: &Facts, nodes: &[String]) -> Option<Finding> {
 
 /// A warning that the maintenance mode does not apply to Pacemaker.
 pub(super) fn maintenance(facts: &Facts) -> Option<Finding> {
-    let hosts = facts.pacemaker;
+    let hosts = &facts.pacemaker;
     let what = "Pacemaker runs there, and has a maintenance mode of its own";
     let remedy = "to turn it on: crm_attribute -n maintenance-mode -v true";
     (!hosts.is_empty()).then(|| Finding::warning(hosts, what, remedy))

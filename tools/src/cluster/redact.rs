@@ -5,7 +5,7 @@ use confdb::edit::Document;
 use text::secrets::{HIDDEN, Secrets, has_secret, hide_entities, inside, is_secret_name, redact};
 
 use super::CONF;
-use super::edit::{descendants, value};
+use super::elements::{descendants, value};
 
 /// Replaces a secret that the previous version does not have.
 const HIDDEN_NEW: &str = "(hidden, new)";

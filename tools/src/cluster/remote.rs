@@ -22,9 +22,11 @@ use confdb::cluster::nodes::ClusterNode;
 
 pub(super) use self::conversation::Conversation;
 use self::guest::Guest;
-use super::access::ssh::IDENTITY;
 use super::finding::Finding;
 use crate::loader::interfaces;
+
+/// The private key of this node. It never leaves the host.
+pub(super) const IDENTITY: &str = "/etc/cluster/ssh_key";
 
 /// Adds the directories of administration tools, which `PATH` of an ordinary user may lack.
 const PATH_PREFIX: &str = "PATH=/usr/local/sbin:/usr/sbin:/sbin:$PATH";
@@ -94,6 +96,15 @@ enum Login {
     /// The same, but a forced command does not count.
     Shell,
     Administrator,
+}
+
+/// The hosts on which fence devices and alerts are tested.
+#[derive(Clone, Copy)]
+pub(super) struct Testers<'a> {
+    pub(super) remote: &'a Remote,
+    pub(super) here: &'a String,
+    /// The nodes that are known to run.
+    pub(super) members: &'a [String],
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -21,7 +21,7 @@ use self::verbs::Verb;
 use super::command::{Checked, Plan, Status, Step};
 use super::condition::Condition;
 use super::draft::Draft;
-use super::edit::{descendants, value};
+use super::elements::{descendants, value};
 use super::finding::Finding;
 use super::gate::config::Words;
 use super::gate::handover::{check_stoppable, refuse_new_failures};

@@ -102,3 +102,9 @@ impl Session<'_, '_, '_> {
         self.change_nodes(NodeChange { plan, remote, conf, hosts }, options.dry_run)
     }
 }
+
+/// The steps that activate a configuration with another witness, and those that return from it.
+pub(super) struct Switch {
+    pub(super) forth: Vec<Step>,
+    pub(super) back: Vec<Step>,
+}

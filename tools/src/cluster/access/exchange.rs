@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::ssh::{self, IDENTITY, Survey, TIMEOUT};
+use super::ssh::{self, Survey, TIMEOUT};
 use super::witness::Witness;
 use super::{AccessList, Entry, State};
 use crate::cluster::backend::RealCluster;
@@ -15,7 +15,7 @@ use crate::cluster::execute::run_tasks;
 use crate::cluster::finding::{Finding, list};
 use crate::cluster::flags::StepOptions;
 use crate::cluster::plan::{Action, HostTask, shell_quote};
-use crate::cluster::remote::{KEEP_HOST_KEYS, Remote, in_parallel};
+use crate::cluster::remote::{IDENTITY, KEEP_HOST_KEYS, Remote, in_parallel};
 use crate::cluster::{AGAIN, DEFAULT_SSH, Session, live, node_names};
 
 /// The remedy for a host that has missed an exchange.

@@ -13,7 +13,7 @@ use super::witness::{self, Witness};
 use super::{AccessList, State, inventory, ring};
 use crate::cluster::backend::RealCluster;
 use crate::cluster::command::{Checked, Plan, Status, Step};
-use crate::cluster::edit::{descendants, value};
+use crate::cluster::elements::{descendants, value};
 use crate::cluster::finding::{Finding, list};
 use crate::cluster::flags::StepOptions;
 use crate::cluster::host_report::Host;

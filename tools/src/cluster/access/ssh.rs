@@ -14,9 +14,6 @@ use crate::cluster::host_report::fingerprint;
 use crate::cluster::plan::{Action, HostTask, shell_quote};
 use crate::cluster::remote::{KEY_SUSPENDED, Remote, RemoteError, SSH_FAILED, in_parallel};
 
-/// The private key of this node. It never leaves the host.
-pub(in crate::cluster) const IDENTITY: &str = "/etc/cluster/ssh_key";
-
 /// The access list from which the lines of this host were written.
 pub(super) const APPLIED: &str = "/etc/cluster/ssh_list";
 

@@ -9,7 +9,8 @@ use health::Program;
 use health::fencing::command_to_add_device;
 
 use super::{has_known_cause, names_of, short_list};
-use crate::cluster::edit::{NODES, find, value};
+use crate::cluster::edit::NODES;
+use crate::cluster::elements::{find, value};
 use crate::cluster::finding::{Finding, Level};
 use crate::cluster::host_report::{Host, HostReport};
 

@@ -2,7 +2,8 @@
 
 use confdb::{Handle, Tree};
 
-use crate::cluster::edit::{Editor, NODES, find, find_named, names, value};
+use crate::cluster::edit::{Editor, NODES};
+use crate::cluster::elements::{find, find_named, names, value};
 use crate::cluster::finding::Finding;
 
 const DEVICES: &str = "cluster.fencedevices";

@@ -8,11 +8,10 @@ use confdb::cluster::fencing::watchdog;
 
 use super::agent::{Agent, Status};
 use super::plan::{DEVICE, arguments, uses};
-use crate::cluster::edit::{find, value};
+use crate::cluster::elements::{find, value};
 use crate::cluster::finding::Finding;
-use crate::cluster::gate::config::Testers;
 use crate::cluster::plan::shell_quote;
-use crate::cluster::remote::{RemoteError, in_parallel};
+use crate::cluster::remote::{RemoteError, Testers, in_parallel};
 
 /// Seconds to find out whether a host runs, or has an agent.
 const LOOK_TIMEOUT: u32 = 30;

@@ -7,8 +7,7 @@ use std::collections::BTreeSet;
 
 use confdb::{Handle, Tree};
 
-use crate::cluster::edit::{descendants, find};
-use crate::cluster::mode::AUTOSTART;
+use crate::cluster::elements::{AUTOSTART, descendants, find};
 
 /// The sections whose elements the gate tests on the nodes.
 const SECTIONS: [&str; 4] = [

@@ -27,7 +27,8 @@ use crate::cluster::condition::Condition;
 use crate::cluster::diagnosis::safety::unfenced;
 use crate::cluster::doubt::warn_of_parts_and_copies;
 use crate::cluster::draft::Draft;
-use crate::cluster::edit::{descendants, find, finding_of, findings};
+use crate::cluster::edit::{finding_of, findings};
+use crate::cluster::elements::{descendants, find};
 use crate::cluster::fence::probe;
 use crate::cluster::finding::{Finding, Level, any_problem, suggest};
 use crate::cluster::flags::EditOptions;
@@ -35,7 +36,7 @@ use crate::cluster::outcome::Outcome;
 use crate::cluster::plan::join::key_and_witness;
 use crate::cluster::question::Question;
 use crate::cluster::redact::is_hidden;
-use crate::cluster::remote::{Remote, hostname};
+use crate::cluster::remote::{Testers, hostname};
 use crate::cluster::service::hosts::{self, Definition, definitions};
 use crate::cluster::service::promote::announce_new_clones;
 use crate::cluster::witness::store;
@@ -53,15 +54,6 @@ pub(in crate::cluster) enum Words {
     New,
     /// A removal, or an earlier version. A typo that was in use has done no harm.
     Known,
-}
-
-/// The hosts on which fence devices and alerts are tested.
-#[derive(Clone, Copy)]
-pub(in crate::cluster) struct Testers<'a> {
-    pub(in crate::cluster) remote: &'a Remote,
-    pub(in crate::cluster) here: &'a String,
-    /// The nodes that are known to run.
-    pub(in crate::cluster) members: &'a [String],
 }
 
 impl Session<'_, '_, '_> {

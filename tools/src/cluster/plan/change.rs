@@ -12,11 +12,11 @@ use super::config::TWO_NODE_KEYS;
 use super::join::{self, Admission, key_and_witness};
 use super::{HostTask, shell_quote, wait_for_members, witness};
 use crate::cluster::command::{Checked, Step};
-use crate::cluster::edit::{CMAN, Editor, NODES, find, find_named, finding_of, value};
+use crate::cluster::edit::{CMAN, Editor, NODES, finding_of};
+use crate::cluster::elements::{find, find_named, value};
 use crate::cluster::finding::{Finding, list};
 use crate::cluster::host_report::Host;
-use crate::cluster::witness::change::Switch;
-use crate::cluster::witness::{store, vote};
+use crate::cluster::witness::{Switch, store, vote};
 use crate::cluster::{CONF, node_names};
 
 /// Entries of nodes in failover domains.

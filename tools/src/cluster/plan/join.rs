@@ -7,7 +7,7 @@ use confdb::edit::own_file::{self, Separated};
 
 use super::{Action, CONF_MODE, HostTask, KEY_MODE, Stages, wait_for_members, witness};
 use crate::cluster::CONF;
-use crate::cluster::edit::find;
+use crate::cluster::elements::find;
 use crate::cluster::finding::Finding;
 use crate::cluster::host_report::{Daemon, Host, QdeviceState};
 

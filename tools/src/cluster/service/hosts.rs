@@ -12,7 +12,7 @@ use health::Program;
 
 use super::plan::{self, Service};
 use super::resource::parse_address;
-use crate::cluster::edit::{descendants, find, value};
+use crate::cluster::elements::{descendants, find, value};
 use crate::cluster::finding::Finding;
 use crate::cluster::host_report::Host;
 use crate::cluster::question;

@@ -9,7 +9,8 @@ use text::quote;
 
 use super::options::Parts;
 use super::resource::{self, Resource, assignment};
-use crate::cluster::edit::{Editor, NODES, descendants, find, find_named, names, value};
+use crate::cluster::edit::{Editor, NODES};
+use crate::cluster::elements::{descendants, find, find_named, names, value};
 use crate::cluster::finding::{Finding, list};
 
 const RM: &str = "cluster.rm";

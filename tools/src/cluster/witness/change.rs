@@ -7,6 +7,7 @@ use confdb::Configuration;
 use confdb::load::configuration;
 use confdb::witness::{Address, Kind};
 
+use super::Switch;
 use super::record::Voters;
 use super::store::{self, Store};
 use super::{corosync, vote};
@@ -22,12 +23,6 @@ use crate::cluster::plan::{self, wait_for_members};
 use crate::cluster::remote::Remote;
 use crate::cluster::{Session, collect, node_names, source};
 use crate::loader::{Environment, kept_versions, read_file};
-
-/// The steps that activate a configuration with another witness, and those that return from it.
-pub(in crate::cluster) struct Switch {
-    pub(in crate::cluster) forth: Vec<Step>,
-    pub(in crate::cluster) back: Vec<Step>,
-}
 
 fn switch(here: &Host, conf: &Configuration, new: Option<&Address>) -> Checked<Switch> {
     match &here.report.corosync_conf {

@@ -7,7 +7,7 @@ use confdb::Configuration;
 use confdb::load::configuration;
 use confdb::witness::Address;
 
-use super::change::Switch;
+use super::Switch;
 use super::store::attributes;
 use crate::cluster::command::{Checked, Step};
 use crate::cluster::edit::finding_of;
