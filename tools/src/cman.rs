@@ -41,7 +41,7 @@ mod kill;
 mod leave;
 mod line;
 mod links;
-pub mod managers;
+pub(crate) mod managers;
 mod nodes;
 mod options;
 mod qdevice;

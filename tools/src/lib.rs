@@ -29,5 +29,3 @@ mod retry;
 mod scratch;
 pub mod terminal;
 pub mod validate;
-
-pub use os::channel;

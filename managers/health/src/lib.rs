@@ -1,8 +1,8 @@
 //! Health of a cluster: a list of its problems, each with its severity, start time, cause and
 //! remedy.
 //!
-//! This is the only definition of a problem, and `code.rs` lists all. The crate `control` adds those
-//! that need the state of a manager, and passes one list to all tools and to the monitor. The
+//! This is the only definition of a problem, and `code.rs` lists all. The crate `control` adds
+//! those that need the state of a manager, and passes one list to all tools and to the monitor. The
 //! judgement is pure: callers collect the [`Facts`] and pass the time. [`picture`] queries the
 //! daemon for that, and [`corosync`] a host that runs Corosync.
 //!
@@ -11,11 +11,11 @@
 //! | [`nodes`] | quorum, nodes, links and configuration, from the cluster daemon |
 //! | [`access`] | a missing key, and non-members in the ring |
 //! | [`fencing`] | the fence domain |
-//! | [`programs`] | members without `fenced` or `rgmanager` |
+//! | `programs` | members without `fenced` or `rgmanager` |
 //! | [`modes`] | modes that an operator has turned on |
 //! | [`services`] | services |
-//! | [`remedy`] | the commands that resolve them |
-//! | [`times`] | when nodes and quorum were lost |
+//! | `remedy` | the commands that resolve them |
+//! | `times` | when nodes and quorum were lost |
 
 pub mod access;
 mod code;
@@ -27,11 +27,11 @@ pub mod modes;
 pub mod nodes;
 pub mod picture;
 mod problem;
-pub mod programs;
-pub mod remedy;
+mod programs;
+mod remedy;
 pub mod services;
 mod severity;
-pub mod times;
+mod times;
 mod wait;
 
 use text::quote;

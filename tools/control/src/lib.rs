@@ -2,19 +2,19 @@
 //!
 //! | module | purpose |
 //! |---|---|
-//! | [`managers`] | requests to `fenced` and `rgmanager` of this node |
-//! | [`facts`] | the state of the daemon and the managers, and its problems |
-//! | [`files`] | the state of `cluster-files`, and its problems |
+//! | `managers` | requests to `fenced` and `rgmanager` of this node |
+//! | `facts` | the state of the daemon and the managers, and its problems |
+//! | `files` | the state of `cluster-files`, and its problems |
 //! | [`questions`] | tests of the fence devices, the resources and the root in memory of this host |
 //! | [`forecast`] | the effects of a change on each service, before it is made |
 //!
 //! A manager that does not reply yields [`Unknown`], never an empty state. Its reply is a copy of
 //! its replicated state machine, so that callers apply the same rules as the manager itself.
 
-pub mod facts;
+mod facts;
 mod failures;
-pub mod files;
-pub mod managers;
+mod files;
+mod managers;
 mod power;
 mod problems;
 pub mod questions;
@@ -33,7 +33,7 @@ pub use services::shell::control::{
     Answer as ServiceReply, ControlRequest as ServiceRequest, ServiceView,
 };
 
-pub use self::facts::{Assessment, Facts, Sources};
+pub use self::facts::{Assessment, Facts, Sources, modes};
 pub use self::failures::{checks_text, missing_part_problem, restarts_text, stray_problem};
 pub use self::managers::{Managers, Unknown};
 pub use self::power::ignored_trust;

@@ -50,12 +50,6 @@ async fn read_plan(text: &[u8]) -> (Plan, Vec<String>) {
     (Plan::read(&tree, &types), faults)
 }
 
-/// The resources of a service in a `cluster.conf`, each as `type:name`, in their start order.
-#[must_use]
-pub fn resources_of(text: &[u8], service: &str) -> Vec<String> {
-    crate::resource_lists::resource_lists(text).remove(service).unwrap_or_default()
-}
-
 /// Tests whether these services of a `cluster.conf` could start on this host, and starts nothing.
 /// Returns those that could not, each with its reasons.
 ///

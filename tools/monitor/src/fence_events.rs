@@ -8,7 +8,7 @@ use crate::event::Event;
 
 /// Events between two views of the fence domain. For the first view, `before` is empty.
 #[must_use]
-pub fn news(at: i64, before: &View, now: &View) -> Vec<Event> {
+pub(crate) fn news(at: i64, before: &View, now: &View) -> Vec<Event> {
     let event = |kind, trouble, name: &str, text| Event {
         at,
         kind,
@@ -51,7 +51,7 @@ pub fn news(at: i64, before: &View, now: &View) -> Vec<Event> {
 
 /// The result of a fencing as one line.
 #[must_use]
-pub fn done(record: &FenceRecord, view: &View) -> String {
+pub(crate) fn done(record: &FenceRecord, view: &View) -> String {
     let FenceRecord { name, by, method, millis, stopped, .. } = record;
     let by = view.domain.nodes().get(by).map_or("?", |node| node.name.as_str());
     let (seconds, tenths) = (millis / 1000, millis / 100 % 10);

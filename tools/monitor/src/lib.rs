@@ -9,42 +9,42 @@
 //! | module | purpose |
 //! |---|---|
 //! | [`watcher`] | connections to the daemon, `fenced` and `rgmanager` |
-//! | [`state`] | latest state of the cluster, and recent events |
-//! | [`fence_events`] | events of the fence domain |
-//! | [`service_events`] | events of services |
-//! | [`judgement`] | problems of the cluster, for the page and for other monitors |
+//! | `state` | latest state of the cluster, and recent events |
+//! | `fence_events` | events of the fence domain |
+//! | `service_events` | events of services |
+//! | `judgement` | problems of the cluster, for the page and for other monitors |
 //! | [`clusters`] | the health of other clusters, from their monitors |
 //! | [`metric_table`] | names, types and descriptions of all metrics |
-//! | [`metrics`] | the text that Prometheus scrapes |
-//! | [`page`] | the status page |
+//! | `metrics` | the text that Prometheus scrapes |
+//! | `page` | the status page |
 //! | [`http_server`] | HTTP server for both |
-//! | [`action`] | the actions of operators, and when each of them makes sense |
+//! | `action` | the actions of operators, and when each of them makes sense |
 //! | [`action_service`] | the process that runs actions as root |
-//! | [`operators`] | sessions, and the limit for wrong passwords |
+//! | `operators` | sessions, and the limit for wrong passwords |
 //! | [`password`] | the hashed password |
 //! | [`hooks`] | programs and webhooks that receive events |
 //! | [`alerts`] | the process that sends events to the receivers in `cluster.conf` |
 
-pub mod action;
+mod action;
 pub mod action_service;
 pub mod alerts;
 pub mod clusters;
 mod event;
-pub mod fence_events;
+mod fence_events;
 #[doc(hidden)]
 pub mod fuzz;
 pub mod hooks;
 pub mod http_server;
-pub mod judgement;
+mod judgement;
 pub mod metric_table;
-pub mod metrics;
-pub mod operators;
+mod metrics;
+mod operators;
 pub mod options;
-pub mod page;
+mod page;
 pub mod password;
 mod problem_events;
-pub mod service_events;
-pub mod state;
+mod service_events;
+mod state;
 mod summary;
 pub mod watcher;
 mod webhook;

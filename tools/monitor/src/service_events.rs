@@ -10,14 +10,14 @@ use crate::event::Event;
 
 /// Number of the last state change.
 #[must_use]
-pub fn newest(view: &ServiceView) -> u64 {
+pub(crate) fn newest(view: &ServiceView) -> u64 {
     view.services.events().back().map_or(0, |step| step.number)
 }
 
 /// Events after the state change with number `seen`. Lower numbers mean that all managers have
 /// restarted and count from the beginning.
 #[must_use]
-pub fn news(at: i64, seen: u64, view: &ServiceView) -> Vec<Event> {
+pub(crate) fn news(at: i64, seen: u64, view: &ServiceView) -> Vec<Event> {
     let seen = if newest(view) < seen { 0 } else { seen };
     let steps = view.services.events().iter().filter(|step| step.number > seen);
     steps

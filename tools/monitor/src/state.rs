@@ -15,7 +15,7 @@ use health::{Code, Problem, Programs};
 use runtime::files::Summary;
 use services::shell::control::ServiceView;
 
-pub use crate::event::{Event, KINDS};
+pub(crate) use crate::event::Event;
 use crate::problem_events::OpenProblems;
 use crate::summary::OtherCluster;
 use crate::{fence_events, service_events};
@@ -69,7 +69,7 @@ pub struct ClusterState {
 impl ClusterState {
     /// Evaluates the state at the Unix time `now`.
     pub(crate) fn assess(&self, now: i64) -> Assessment {
-        let modes = self.services().map(control::facts::modes).unwrap_or_default();
+        let modes = self.services().map(control::modes).unwrap_or_default();
         let [no_fencing, no_services] = self.unknown();
         let sources = Sources {
             away: self.away().map(|away| (away.why.as_str(), Some(away.since))),
@@ -124,8 +124,8 @@ impl ClusterState {
     /// Stores the result of a query, and returns the new events. The views of the managers come
     /// from their subscriptions, which miss no change.
     pub(crate) fn update_facts(&mut self, at: i64, facts: Facts, first: bool) -> Vec<Event> {
-        self.pacemaker_nodes = facts.pacemaker.to_vec();
-        self.set_witness(facts.witness.as_ref().cloned());
+        self.pacemaker_nodes = facts.pacemaker.clone();
+        self.set_witness(facts.witness.clone());
         self.has_other_managers |= !self.pacemaker_nodes.is_empty();
         let Facts { picture, history, required, fencing, services, files, .. } = facts;
         let runs = |why: &Unknown| *why != Unknown::NotRunning;

@@ -32,8 +32,8 @@ use super::host_report::Host;
 use super::remote::guest::{Guest, Mirror};
 use super::remote::link::Kind;
 use super::{EXIT_PROBLEM, EXIT_REFUSED, NAME, Session};
-use crate::channel::Token;
 use crate::terminal::Streams;
+use os::channel::Token;
 
 /// Maximum number of wrong tokens that are printed.
 const MAX_REPORTED: usize = 10;

@@ -4,6 +4,20 @@ use fence::domain::{Command, Domain, Host, Report, Seen};
 
 use super::*;
 
+/// Kinds of events, in addition to those of [`health::picture::Kind`].
+const KINDS: [&str; 10] = [
+    "daemon_answers",
+    "daemon_gone",
+    "fence_wanted",
+    "fence_done",
+    "fence_failed",
+    "fence_trouble",
+    "service_started",
+    "service_stopped",
+    "service_recovering",
+    "service_failed",
+];
+
 pub(crate) mod scenes;
 
 /// A node name that breaks HTML, JSON and metrics unless it is escaped.

@@ -32,5 +32,5 @@ pub(in crate::cluster) fn parse(status: &str) -> State {
 /// Whether this host may be reset if it is not quorate for a minute.
 pub(super) fn may_reset() -> bool {
     let state = || run("ha-manager", &["status"], QUERY_TIMEOUT).map(|status| parse(&status));
-    runs_proxmox_ha() && state() != Ok(State::Released)
+    runs_proxmox_ha() && !matches!(state(), Ok(State::Released))
 }

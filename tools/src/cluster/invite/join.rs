@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 
 use super::listener::Timed;
 use super::options::{JoinOptions, PORT};
-use crate::channel::{self, Token};
+use os::channel::{self, Token};
 
 use crate::cluster::command::Status;
 use crate::cluster::finding::Finding;

@@ -11,8 +11,8 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::channel::{self, Token};
 use crate::cluster::remote::link::{Admission, Hello, Link};
+use os::channel::{self, Token};
 
 /// Time for the key exchange and the first message.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);

@@ -2,8 +2,8 @@
 
 use clap::{Args, Subcommand};
 
-use crate::channel::Token;
 use crate::cluster::flags::ChangeOptions;
+use os::channel::Token;
 
 /// TCP port of invitations. On RHEL 6, `ricci` used it for the same task, so firewalls may have it
 /// open already.

@@ -11,7 +11,7 @@ use std::time::Duration;
 use rustix::net::sockopt;
 use serde::{Deserialize, Serialize};
 
-use crate::channel::{Direction, Keys, MAX_MESSAGE};
+use os::channel::{Direction, Keys, MAX_MESSAGE};
 
 /// Time to send a message. The buffers of the kernel are larger than most of them.
 const SEND_TIMEOUT: Duration = Duration::from_secs(30);

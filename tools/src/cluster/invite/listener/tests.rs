@@ -1,7 +1,7 @@
 use std::net::Shutdown;
 
 use super::*;
-use crate::channel::Keys;
+use os::channel::Keys;
 
 /// An open invitation on the loopback interface, and its address.
 fn open(token: &Token) -> (OpenInvitation, std::net::SocketAddr) {
