@@ -18,7 +18,7 @@ use aes_gcm::{Aes256Gcm, KeyInit, Nonce};
 use bytes::Bytes;
 use rustix::rand::{GetRandomFlags, getrandom};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::mpsc;
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{sleep, timeout};
@@ -95,11 +95,21 @@ impl Courier {
         Ok(Ticket { address: self.listen()?.to_string(), id, key, ..Ticket::default() })
     }
 
+    /// Connects from the address of this node, which a firewall may require.
+    async fn connect(&self, to: SocketAddr) -> io::Result<TcpStream> {
+        let socket = if to.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+        let own = self.address().map(|node| self.port.local(node).ip());
+        if let Some(own) = own.filter(|it| it.is_ipv4() == to.is_ipv4()) {
+            socket.bind((own, 0).into())?;
+        }
+        timeout(CONNECT_TIMEOUT, socket.connect(to)).await?
+    }
+
     /// Opens a direct connection, or waits for it.
     pub(super) async fn open_pipe(&self, ends: &Ends) -> io::Result<Pipe> {
         if ends.dials {
             let address: SocketAddr = ends.peer.address.parse().map_err(io::Error::other)?;
-            let mut stream = timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await??;
+            let mut stream = self.connect(address).await?;
             stream.write_all(&ends.id()).await?;
             return timeout(CONNECT_TIMEOUT, sealed::open(stream, ends)).await?;
         }
@@ -157,7 +167,7 @@ impl Courier {
         let stream = match idle {
             Some(stream) => stream,
             None => {
-                let mut stream = timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await??;
+                let mut stream = self.connect(address).await?;
                 request(&mut stream, &ticket.id, &mut sealed).await?;
                 stream
             }

@@ -36,3 +36,12 @@ async fn idle_connections_do_not_keep_a_receiver_out() {
     assert_eq!(idle[0].read(&mut [0]).await.unwrap(), 0);
     assert_eq!(receiver.collect(&ticket).await.unwrap(), "part");
 }
+
+#[tokio::test]
+async fn a_connection_has_the_address_of_its_node() {
+    let (courier, own) = (Courier::new(0), IpAddr::from([127, 0, 0, 9]));
+    courier.set_address(Some(own));
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let _stream = courier.connect(listener.local_addr().unwrap()).await.unwrap();
+    assert_eq!(listener.accept().await.unwrap().1.ip(), own);
+}
