@@ -85,14 +85,20 @@ async fn serve(role: &str, id: u32, network: &str, dir: &Path) {
         "daemon" => builder.port(5425).failure_timeout(DAEMON_TIMEOUT).run_dir(dir),
         _ => builder.state_dir(dir),
     };
-    std::fs::create_dir_all(dir).expect("the directory is writable");
+    // A restarted node finds its directory, and founds nothing.
+    let state_dir = if role == "daemon" { dir.join("program") } else { dir.to_owned() };
+    let is_founder = id == 1 && !state_dir.join("replicas.redb").exists();
+    std::fs::create_dir_all(&state_dir).expect("the directory is writable");
+    if is_founder {
+        std::fs::write(state_dir.join("new-cluster"), "").expect("the directory is writable");
+    }
     let node = builder.voters(IDS.map(|id| (id, format!("{network}.{id}")))).start(id).await;
     let node = node.expect("the node starts");
     match role {
         "speed" => Client::library(&node).await.serve().await,
         "daemon" => {
             // The embedded node is the code of the daemon, and needs no root.
-            let program = Node::connect("program").run_dir(dir).state_dir(dir.join("program"));
+            let program = Node::connect("program").run_dir(dir).state_dir(state_dir);
             let program = program.start().await.expect("the daemon runs");
             Client::library(&program).await.serve().await;
         }

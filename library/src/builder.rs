@@ -92,13 +92,11 @@ impl Builder {
         self
     }
 
-    /// Forbids this node to found a cluster: without a state, it waits with
-    /// [`Wait::NoCluster`](crate::Wait::NoCluster) until it reaches voters that have one. After
-    /// that, it takes part in the first start of new maps and machines.
+    /// Keeps a node in memory from starting empty: it waits with
+    /// [`Wait::NoCluster`](crate::Wait::NoCluster) until it reaches voters with a state. So after a
+    /// restart of all nodes, the cluster needs [`Node::accept_loss`].
     ///
-    /// Set this for every start except the first one of the cluster. Otherwise, nodes that have
-    /// lost their state and cannot reach the others found a second cluster, if their list of voters
-    /// has only themselves.
+    /// This has no effect with [`Builder::state_dir`], where no start founds a cluster.
     pub const fn join_only(mut self) -> Self {
         self.options.is_join_only = true;
         self
@@ -107,6 +105,10 @@ impl Builder {
     /// Keeps all replicas in this directory, so that acknowledged writes survive a power failure of
     /// all nodes. Without it they are kept in memory. The directory may be deleted while the node
     /// is stopped, but never copied to another node or reset to an earlier state.
+    ///
+    /// Empty directories found no cluster. To found one, create the file `new-cluster` in the
+    /// directory of one voter, before or after its start. The node removes it when the cluster
+    /// works.
     pub fn state_dir(mut self, dir: impl Into<PathBuf>) -> Self {
         self.local.state_dir = Some(dir.into());
         self

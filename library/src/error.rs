@@ -34,6 +34,13 @@ pub enum Error {
     /// The node has left the cluster, or the state machine has panicked.
     #[error("the node or the replica has stopped")]
     Stopped,
+    /// This replica has applied writes that the cluster lacks, although nobody has accepted a loss.
+    /// It has stopped, and keeps its state.
+    #[error(
+        "the cluster lacks writes that this node has applied, so another voter has started from an \
+         old copy of its state_dir. To give up those writes, move the state_dir of this node aside"
+    )]
+    RolledBack,
 }
 
 impl Error {
@@ -89,12 +96,12 @@ pub enum Wait {
     /// voter must have started, and have opened all maps and machines.
     #[error("the voters or the members are changing: a new voter must be ready first")]
     Change,
-    /// No reachable replica has a state, and this node must not found a cluster
-    /// ([`Builder::join_only`](crate::Builder::join_only)), has found damaged files, or has a
-    /// record of an earlier state under this name.
+    /// No reachable replica has a state, and nobody has asked for a new cluster. For a map or
+    /// machine, it can also mean that the cluster has a record of an earlier state under this name.
     #[error(
-        "no voter with a state responds, and this node must not found a cluster: start the \
-         others. If all state is gone for good, call accept_loss"
+        "no voter with a state responds: start the others. To found a cluster, create the file \
+         new-cluster in the state_dir of one voter. If only this name is lost for good, call \
+         accept_loss"
     )]
     NoCluster,
     /// A majority of the voters does not list this node, so it cannot read, write or lead.
@@ -143,8 +150,8 @@ pub enum Wait {
     NoVoter,
     /// The voter that this guest has reached may belong to a second cluster.
     #[error(
-        "the cluster of this voter lacks most of the voters that the guest expects: start the \
-         others, or restart the guest with the current list"
+        "this voter belongs to another cluster than the guest has followed or expects: start the \
+         other voters, or restart the guest with the current list"
     )]
     OtherVoters,
     /// [`Node::try_lead`](crate::Node::try_lead) with [`Safety::Fenced`](crate::Safety::Fenced)
@@ -152,4 +159,9 @@ pub enum Wait {
     /// also lack quorum, or be outside of the fence domain. The log has the reason.
     #[error("fenced grants no lock now: a node is not fenced yet, or this one cannot take part")]
     Fencing,
+    /// The cluster has never had this map or machine, and no majority of the voters has opened it.
+    /// That is normal during the update of a program, so it does not count for
+    /// [`Node::ready`](crate::Node::ready).
+    #[error("this name is new, and begins when a majority of the voters has opened it")]
+    NewName,
 }

@@ -1,22 +1,27 @@
 //! Decides whether an empty replica may take part in a first start (bootstrap) without consent.
 //!
-//! That all voters are empty does not prove that a map is new: they may have lost their state, or
-//! have replaced the voters that had it. So the lease table records each map and machine that has
-//! been ready. A first start needs all voters, so one node with the record prevents it.
+//! Empty directories do not prove that there is no cluster. So nodes with a disk found one only at
+//! the request of the operator: a file in the state directory, which is removed afterwards.
 //!
-//! Release 0.4 wrote no records, so a node also records the groups that it finds on its disk.
+//! A map or machine is new if the lease table has no [record](crate::catalog) of it. A majority
+//! then begins it, unless one of the voters that take part has the record.
 
-use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use crate::leader::table::Table;
-use crate::overview::Overview;
-use crate::{Replica, lock};
+use tokio::time::{sleep_until, timeout_at};
+use tracing::warn;
 
-/// Recorded like a group after a program has accepted a loss of the lease table, and with it of
-/// records. The name of a real group has slashes.
-const CONSENT: &str = "consent";
+use crate::Replica;
+use crate::catalog::Catalog;
+use crate::leader::table::Table;
+use crate::replication::{FirstStart, Rule};
+
+/// Interval at which a node without a cluster looks for the request.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+/// Delay after the request could not be removed.
+const RETRY_DELAY: Duration = Duration::from_secs(10);
 
 /// The facts about an empty replica that the decision needs.
 pub(crate) struct Founder<'a> {
@@ -25,6 +30,7 @@ pub(crate) struct Founder<'a> {
     pub(crate) is_durable: bool,
     /// Whether the directory has damaged files, which may contain a state.
     pub(crate) is_damaged: bool,
+    pub(crate) has_daemons: bool,
 }
 
 #[derive(Debug)]
@@ -32,91 +38,49 @@ pub(crate) struct Founding {
     /// Until this time, a running cluster may still find this node.
     pub(crate) listens_until: Duration,
     is_join_only: bool,
-    facts: Mutex<Facts>,
-}
-
-#[derive(Debug, Default)]
-struct Facts {
-    /// The groups that have been ready on this node, or have a state on its disk.
-    started: BTreeSet<String>,
-    /// The groups in the local lease table, whether it has been ready, and whether it had a loss.
-    recorded: BTreeSet<String>,
-    is_current: bool,
-    has_had_loss: bool,
+    is_requested: AtomicBool,
 }
 
 impl Founding {
-    pub(crate) fn new(listens_until: Duration, is_join_only: bool) -> Self {
-        Self { listens_until, is_join_only, facts: Mutex::default() }
+    pub(crate) const fn new(listens_until: Duration, is_join_only: bool) -> Self {
+        Self { listens_until, is_join_only, is_requested: AtomicBool::new(false) }
     }
 
-    /// The earliest time for a first start; `None` if it needs consent.
-    pub(crate) fn first_start(&self, founder: &Founder<'_>) -> Option<Duration> {
-        let facts = lock(&self.facts);
-        let is_recorded = facts.recorded.contains(founder.group);
-        let is_allowed = if !self.is_join_only && !founder.is_damaged {
-            !is_recorded || !founder.is_durable
+    pub(crate) fn first_start(
+        &self,
+        founder: &Founder<'_>,
+        catalog: &Catalog,
+    ) -> Option<FirstStart> {
+        let after_listening = |rule| FirstStart { at: self.listens_until, rule };
+        let is_new = !founder.is_lease_table && catalog.is_new(founder.group, founder.is_damaged);
+        if is_new {
+            // Among daemons, a lease table in memory can lose its records without all voters.
+            let is_certain = founder.is_durable || !founder.has_daemons;
+            let rule = if is_certain { Rule::Majority } else { Rule::Unanimous };
+            Some(FirstStart { at: Duration::ZERO, rule })
+        } else if founder.is_durable {
+            let is_founder = founder.is_lease_table && self.is_requested.load(Ordering::Relaxed);
+            is_founder.then(|| after_listening(Rule::Founder))
         } else {
-            let has_consented = facts.started.contains(CONSENT) || facts.recorded.contains(CONSENT);
-            let may_lack_record = facts.has_had_loss && (founder.is_damaged || has_consented);
-            !founder.is_lease_table && facts.is_current && !is_recorded && !may_lack_record
-        };
-        is_allowed.then_some(self.listens_until)
-    }
-
-    /// The maps and machines that have had a first start.
-    pub(crate) fn recorded_groups(&self) -> Vec<String> {
-        lock(&self.facts).recorded.iter().filter(|it| *it != CONSENT).cloned().collect()
-    }
-
-    /// The groups that this node has had, also if their records are still to be written.
-    pub(crate) fn started_groups(&self) -> Vec<String> {
-        lock(&self.facts).started.iter().filter(|it| *it != CONSENT).cloned().collect()
-    }
-
-    /// Notes the groups on the disk that belong to the same application as `lease_group`.
-    pub(crate) fn on_stored(&self, mut groups: Vec<String>, lease_group: &str) {
-        let application = lease_group.rsplitn(3, '/').last();
-        groups.retain(|group| group.rsplitn(3, '/').last() == application);
-        lock(&self.facts).started.extend(groups);
-    }
-
-    pub(crate) fn on_ready(&self, group: &str) {
-        lock(&self.facts).started.insert(group.to_owned());
-    }
-
-    pub(crate) fn on_consent(&self) {
-        self.on_ready(CONSENT);
-    }
-}
-
-/// Reads the records of the lease table, whose group is `own`, and adds those that it lacks.
-pub(crate) async fn record(table: Replica<Table>, own: String, overview: Arc<Overview>) {
-    let mut summaries = overview.subscribe();
-    loop {
-        let changed = table.changed();
-        if table.check().is_err() {
-            return;
+            (!self.is_join_only).then(|| after_listening(Rule::Unanimous))
         }
-        let ready = summaries.borrow_and_update().get(&own).filter(|it| it.is_ready).cloned();
-        let recorded = table.read_local(Table::recorded_groups);
-        let missing = {
-            let facts = &mut *lock(&overview.founding.facts);
-            facts.recorded = recorded;
-            facts.is_current |= ready.is_some();
-            facts.has_had_loss |= ready.as_ref().is_some_and(|it| it.has_had_loss);
-            facts.started.difference(&facts.recorded).find(|group| **group != own).cloned()
-        };
-        if let Some(group) = missing.filter(|_| ready.is_some()) {
-            let command = table.read_local(|it| it.record_group(&group, table.node));
-            // The next round repeats a command that has failed.
-            let _ = table.submit(command).await;
-            continue;
+    }
+
+    /// Follows the request of the operator until the lease table is ready, and then removes it.
+    pub(crate) async fn follow_request(&self, table: &Replica<Table>) {
+        let host = &table.host;
+        loop {
+            // The replicas report a directory that cannot be read.
+            self.is_requested.store(host.is_founder().await == Ok(true), Ordering::Relaxed);
+            match timeout_at(host.instant(host.now() + POLL_INTERVAL), table.ready()).await {
+                Ok(Ok(())) => break,
+                Ok(Err(_)) => return,
+                Err(_) => {}
+            }
         }
-        tokio::select! {
-            biased;
-            () = changed => {}
-            _ = summaries.changed() => {}
+        while let Err(why) = host.end_founding().await {
+            warn!("this node would found a second cluster if it lost its state: {why}");
+            sleep_until(host.instant(host.now() + RETRY_DELAY)).await;
         }
     }
 }

@@ -30,6 +30,7 @@ pub(crate) mod system;
 mod voters;
 
 use std::io;
+use std::path::PathBuf;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -82,6 +83,10 @@ pub(crate) trait Host: Send + Sync {
     fn storage(&self, group: &str) -> Option<Arc<dyn Storage>>;
     /// The groups that have a snapshot or a log on the disk. Call it before the first write.
     fn stored_groups(&self) -> Task<'_, Result<Vec<String>, Error>>;
+    /// Whether the operator has asked this node to found a cluster.
+    fn is_founder(&self) -> Task<'_, Result<bool, Error>>;
+    /// Removes that request, if there is one.
+    fn end_founding(&self) -> Task<'_, Result<(), Error>>;
     fn configuration(&self) -> Task<'_, Result<InUse, Error>>;
     /// Makes all nodes use another version of the configuration.
     fn reconfigure(&self, proposal: Proposal) -> Task<'_, Result<(), Error>>;
@@ -120,6 +125,8 @@ pub(crate) trait Storage: Send + Sync {
     /// Writes a large state ahead, beside other writes, and returns the snapshot for a [`Write`].
     /// The write of any other snapshot makes the result invalid.
     fn stage(&self, snapshot: Snapshot) -> Task<'static, Result<Snapshot, Error>>;
+    /// Copies the stored state to a place that no write changes, and returns that for the log.
+    fn set_aside(&self) -> Task<'static, Result<PathBuf, Error>>;
     /// Completes when the changes, and the voters in use, would survive a power failure.
     fn write(&self, write: Write) -> Task<'static, Result<(), Error>>;
 }

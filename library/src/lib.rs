@@ -31,6 +31,7 @@ mod backup;
 mod builder;
 #[cfg(test)]
 mod captured;
+mod catalog;
 mod checksum;
 mod configuration;
 mod error;

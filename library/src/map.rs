@@ -273,8 +273,8 @@ impl<K: Data + Clone + Ord, V: Data + Clone> Map<K, V> {
     }
 
     /// Like [`Replica::accept_loss`]. Revisions of lost writes may be used again.
-    pub async fn accept_loss(&self) {
-        self.0.accept_loss().await;
+    pub async fn accept_loss(&self) -> Result<(), Error> {
+        self.0.accept_loss().await
     }
 }
 

@@ -1,7 +1,9 @@
 //! The handle of a node.
 
 mod backup;
+mod names;
 mod subscriptions;
+mod voters;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -10,22 +12,22 @@ use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 use tokio::sync::oneshot;
-use tokio::time::{sleep_until, timeout};
+use tokio::time::timeout;
 use tracing::warn;
 
-use crate::configuration::{DEFAULT_FAILURE_TIMEOUT, InUse};
-use crate::founding::{self, Founding};
-use crate::group::{LEASES, MAP, group};
+use crate::configuration::DEFAULT_FAILURE_TIMEOUT;
+use crate::founding::Founding;
+use crate::group::{LEASES, MACHINE, MAP, are_related, group};
 use crate::host::Host;
 use crate::leader::table::Table;
 use crate::leader::{Leases, Patience};
-use crate::overview::{Overview, Summary};
+use crate::overview::Overview;
 use crate::replica::{LeaseHooks, Place};
-use crate::replication::{REQUEST_TIMEOUT, Seating};
+use crate::replication::REQUEST_TIMEOUT;
 use crate::witness::Access;
 use crate::{
-    Builder, Connector, Data, Error, Holder, Leader, Machine, Map, Replica, Safety, View, Views,
-    Wait, configuration, guest, leader, lock, presence,
+    Builder, Connector, Data, Error, Holder, Leader, Machine, Map, Replica, Safety, Views, Wait,
+    guest, leader, lock,
 };
 
 /// A node makes no first start until twice the failure timeout and this time have passed. By then a
@@ -76,7 +78,7 @@ struct Registry {
 }
 
 impl Registry {
-    async fn reserve(&self, kind: &str, name: &str) -> Result<Place, Error> {
+    async fn reserve(&self, kind: &str, name: &str, owner: Option<&Node>) -> Result<Place, Error> {
         let group = group(&self.application, kind, name)?;
         let mutex = {
             let mut groups = lock(&self.groups);
@@ -95,6 +97,7 @@ impl Registry {
             guest_timeout: self.guest_timeout,
             group,
             guard: guard.map_err(is_open)?,
+            _owner: owner.map(|node| -> Arc<dyn Send + Sync> { node.0.clone() }),
         })
     }
 }
@@ -127,20 +130,25 @@ impl Node {
         let (witness, groups) = (options.witness.clone(), Mutex::default());
         let guest_timeout = options.is_guest.then_some(failure_timeout);
         let registry = Registry { host, id, application, overview, witness, guest_timeout, groups };
-        let place = registry.reserve(LEASES, "all").await?;
+        let place = registry.reserve(LEASES, "all", None).await?;
         let hooks = LeaseHooks { on_loss: Table::after_loss, on_applied: Table::stamp };
         let (lease_group, overview) = (place.group.clone(), Arc::clone(&place.overview));
-        overview.founding.on_stored(registry.host.stored_groups().await?, &lease_group);
+        let stored = registry.host.stored_groups().await?.into_iter();
+        overview
+            .catalog
+            .on_started(stored.filter(|it| *it != lease_group && are_related(it, &lease_group)));
         let leases = Leases::new(Replica::open(place, Some(hooks)).await?);
         if !options.is_guest {
             leases.spawn(guest::admit(Arc::clone(&registry.host), Arc::clone(&overview)));
-            leases.spawn(founding::record(leases.table().clone(), lease_group.clone(), overview));
+            leases.spawn(names::record(leases.table().clone(), Arc::clone(&overview)));
         }
         if !options.is_guest && registry.host.storage(&lease_group).is_some() {
             let name = group(&registry.application, "programs", "all")?;
-            let (host, overview) = (Arc::clone(&registry.host), Arc::clone(&registry.overview));
-            let task = presence::announce(host, name, overview, leases.closed());
-            registry.host.spawn(Box::pin(task));
+            let table = leases.table().clone();
+            leases.spawn(async move {
+                let founding = overview.founding.follow_request(&table);
+                tokio::join!(founding, overview.presence.follow(&*table.host, &name));
+            });
         }
         if let Some(witness) = options.witness.clone() {
             let (table, overview) = (leases.table().clone(), Arc::clone(&registry.overview));
@@ -170,22 +178,23 @@ impl Node {
     }
 
     /// Waits until the lease table and all open maps and machines of this node are up to date, and
-    /// have its vote. In a rolling restart, wait for this before the next node stops. Cancel safe.
+    /// have its vote. In a rolling restart, wait for this before the next node stops. A name
+    /// that waits with [`Wait::NewName`] does not count. Cancel safe.
     ///
     /// # Errors
     /// The error that has stopped the node, or an open map or machine.
     pub async fn ready(&self) -> Result<(), Error> {
         self.0.leases.table().ready().await?;
-        self.0.registry.overview.until_all(|replica| replica.is_ready).await
+        self.0.registry.overview.until_all(|replica| replica.is_ready || replica.is_new).await
     }
 
     /// Like [`Replica::accept_loss`], for the lease table. The absent voters must be gone for good:
-    /// otherwise there can be two leaders. Maps and machines need their own consent. The table
-    /// records which of them exist, so with `join_only`, new ones need it from then on, too.
-    /// Cancel safe: a cancelled call may have given the consent, and can be repeated.
-    pub async fn accept_loss(&self) {
-        self.0.registry.overview.founding.on_consent();
-        self.0.leases.table().accept_loss().await;
+    /// otherwise there can be two leaders. Maps and machines need their own consent.
+    ///
+    /// # Errors
+    /// As [`Replica::accept_loss`].
+    pub async fn accept_loss(&self) -> Result<(), Error> {
+        self.0.leases.table().accept_loss().await
     }
 
     /// Waits until the caller is the only leader under this name, which has 1 to 255 bytes. This is
@@ -287,258 +296,25 @@ impl Node {
         K: Data + Clone + Ord,
         V: Data + Clone,
     {
-        let place = self.0.registry.reserve(MAP, name).await?;
+        let place = self.0.registry.reserve(MAP, name, Some(self)).await?;
         Map::open(place).await
     }
 
     /// Opens the replica of a state machine on this node, and loads its stored state. All voters
-    /// should open the same names and keep them open: the first start needs all of them, and
-    /// commands need a majority. Cancel safe.
+    /// should open the same names and keep them open: the first start and each command need a
+    /// majority. Cancel safe.
     ///
     /// # Errors
     /// [`Error::Invalid`] if the name is open in this process, has more than 48 bytes or contains a
     /// `/`. [`Error::Io`] or [`Error::Encoding`] if the stored state cannot be read.
     /// [`Error::Stopped`] if the machine panics on it.
     pub async fn replicate<M: Machine>(&self, name: &str) -> Result<Replica<M>, Error> {
-        Replica::open(self.0.registry.reserve("machine", name).await?, None).await
-    }
-
-    /// Adds a voter to the running cluster. Start the new node afterwards. The next change waits
-    /// for up to 5 seconds until that node has a vote in all replicas that are open here. Nodes
-    /// with a state directory store the new list, and a majority has done so when the call
-    /// succeeds. Add the voter to the settings for later starts, too. A map or machine that is
-    /// closed does not move to the new voter.
-    ///
-    /// Cancel safe: the change takes effect completely or not at all, and can be repeated.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`] without quorum or during another change. [`Error::Invalid`] if the
-    /// cluster refuses the change for another reason, or has daemons as members.
-    /// [`Error::OutcomeUnknown`] if no majority confirms the change; the call can be repeated.
-    /// [`Error::Io`] if the change is in force, and this node cannot store it. The error that has
-    /// stopped an open map or machine.
-    pub async fn add_voter(&self, id: u32, host: &str) -> Result<(), Error> {
-        self.check_is_voter()?;
-        self.set_voter(id, Some(host)).await
-    }
-
-    /// Removes a voter that has stopped, or undoes the addition of one that has never started.
-    /// Waits and can be cancelled like [`Node::add_voter`]. During [`Wait::FirstStart`], success
-    /// only means that this node has stored the list. The first start stores it on the others.
-    /// **That is a consent to start empty:** remove only a voter that has never had a state.
-    ///
-    /// One of two voters is no majority. To remove the other one after it has had a vote, call
-    /// [`Node::accept_loss`] before, and `accept_loss` of each map and machine afterwards. A node
-    /// that continues alone with a witness needs no consent if all its maps and machines do so.
-    /// The call waits for up to 5 seconds until the witness has stored the removal. After that,
-    /// keep the node stopped until [`crate::NodeStatus::risk`] is `None` or
-    /// [`crate::Risk::Unused`].
-    ///
-    /// # Errors
-    /// As [`Node::add_voter`].
-    pub async fn remove_voter(&self, id: u32) -> Result<(), Error> {
-        self.check_is_voter()?;
-        self.set_voter(id, None).await?;
-        if let Registry { witness: Some(witness), host, .. } = &self.0.registry {
-            // The removal is in force without the witness. The status reports the risk.
-            let _ = timeout(REQUEST_TIMEOUT, witness.until_evicted(id, host.views())).await;
-        }
-        Ok(())
+        Replica::open(self.0.registry.reserve(MACHINE, name, Some(self)).await?, None).await
     }
 
     fn check_is_voter(&self) -> Result<(), Error> {
         let refusal = || Error::Invalid("a guest cannot make this call: use a voter".to_owned());
         if self.0.options.is_guest { Err(refusal()) } else { Ok(()) }
-    }
-
-    async fn set_voter(&self, id: u32, name: Option<&str>) -> Result<(), Error> {
-        let host = Arc::clone(&self.0.registry.host);
-        let changing = Arc::clone(&self.0.changing).lock_owned().await;
-        let (mut in_use, is_removal) = (host.configuration().await?, name.is_none());
-        if configuration::with_voter(&in_use, id, name)?.is_none() && self.may_be_outdated() {
-            self.confirm_voters(is_removal).await?;
-            in_use = host.configuration().await?;
-        }
-        let Some(mut proposal) = configuration::with_voter(&in_use, id, name)? else {
-            if is_removal {
-                self.check_has_no_vote(id)?;
-            }
-            return host.store_voters().await.map_err(Error::after_voter_change);
-        };
-        if is_removal && proposal.before.len() == 2 {
-            self.wait_until_sufficient(id).await?;
-            proposal.force = true;
-        } else {
-            // Otherwise two unconfirmed versions on one disk could outrank a later confirmed one.
-            self.confirm_voters(is_removal).await?;
-            self.wait_for_seats(&proposal.before, id).await?;
-            if is_removal {
-                self.wait_until_gone(id, &in_use).await;
-            }
-        }
-        self.warn_of_closed_groups();
-        let needs_quorum = !proposal.force;
-        let change = self.detach(async move {
-            let _changing = changing;
-            host.reconfigure(proposal).await
-        });
-        let result = change.await.unwrap_or(Err(Error::OutcomeUnknown));
-        if result.is_ok() {
-            self.0.registry.host.store_voters().await.map_err(Error::after_voter_change)?;
-            if needs_quorum {
-                self.confirm_voters(is_removal).await.map_err(|_| Error::OutcomeUnknown)?;
-            }
-            return Ok(());
-        } else if !matches!(result, Err(Error::Invalid(_))) {
-            return result;
-        } else if self.0.registry.host.configuration().await? != in_use {
-            return Err(Error::Unavailable(Wait::Change));
-        }
-        let view = self.view().await;
-        let (running, voters) = (view.members.len(), view.voters.len() + 1);
-        if needs_quorum && !view.quorate {
-            Err(Error::Unavailable(Wait::Majority))
-        } else if is_removal {
-            self.check_stopped(id).await.and(result)
-        } else if needs_quorum && 2 * running <= voters {
-            Err(Error::Invalid(format!(
-                "only {running} of the {voters} voters would be running: first start the others, \
-                 or remove those that are gone"
-            )))
-        } else {
-            result
-        }
-    }
-
-    /// Fails if a node may keep its vote, because only the list of the program lacks it.
-    fn check_has_no_vote(&self, id: u32) -> Result<(), Error> {
-        let Registry { host, overview, witness, .. } = &self.0.registry;
-        if witness.is_none() || host.views().proves_removals(&host.views().voters()) {
-            return Ok(());
-        }
-        match overview.get(&self.0.lease_group).map(|it| it.seating) {
-            Some(Seating::Changing) => Err(Error::Unavailable(Wait::Change)),
-            Some(Seating::Stable(seats)) if seats.contains(&id) => Err(Error::Invalid(format!(
-                "node {id} has a vote, but this node has lost its list of voters: first start \
-                 that node, or call add_voter for it"
-            ))),
-            Some(Seating::Stable(_) | Seating::Empty) | None => Ok(()),
-        }
-    }
-
-    /// Waits until a majority has stored the voters in use. Each replica stores them before it
-    /// acknowledges an entry.
-    ///
-    /// A removal does not wait for a first start, which may need that removal. An addition does,
-    /// or the first start would wait for the new node.
-    async fn confirm_voters(&self, is_removal: bool) -> Result<(), Error> {
-        let (Registry { host, overview, .. }, table) = (&self.0.registry, self.0.leases.table());
-        let is_empty = |table: Summary| table.seating == Seating::Empty;
-        if !is_removal || !overview.get(&self.0.lease_group).is_none_or(is_empty) {
-            return table.store().await;
-        }
-        // Until then, a running cluster with another list may still find this node.
-        sleep_until(host.instant(overview.founding.listens_until)).await;
-        let mut store = std::pin::pin!(table.store());
-        loop {
-            let changed = table.changed();
-            if table.status().waiting == Some(Wait::FirstStart) {
-                return table.check();
-            }
-            tokio::select! {
-                biased;
-                result = &mut store => return result,
-                () = changed => {}
-            }
-        }
-    }
-
-    /// A closed name does not delay a change, because the program may never use it again.
-    fn warn_of_closed_groups(&self) {
-        let mut groups = self.0.registry.overview.founding.recorded_groups();
-        groups.retain(|group| self.0.registry.overview.get(group).is_none());
-        if !groups.is_empty() {
-            warn!(?groups, "changing the voters without these groups, which are not open here");
-        }
-    }
-
-    /// Whether the voters may have changed without this node.
-    fn may_be_outdated(&self) -> bool {
-        let table = self.0.registry.overview.get(&self.0.lease_group);
-        table.is_none_or(|table| !table.is_only_voter)
-    }
-
-    async fn view(&self) -> View {
-        self.views().next().await.unwrap_or_default()
-    }
-
-    /// Gives the ring the time to notice that a node has just stopped. Writes do not wait for that.
-    async fn wait_until_gone(&self, id: u32, in_use: &InUse) {
-        let limit = 2 * in_use.failure_timeout().unwrap_or(DEFAULT_FAILURE_TIMEOUT);
-        let (mut views, has_node) =
-            (self.views(), |it: View| it.members.iter().any(|it| it.id == id));
-        let _ = timeout(limit, async { while views.next().await.is_some_and(has_node) {} }).await;
-    }
-
-    async fn check_stopped(&self, id: u32) -> Result<(), Error> {
-        if self.view().await.members.iter().any(|member| member.id == id) {
-            return Err(Error::Invalid(format!(
-                "node {id} is running: stop it before you remove it"
-            )));
-        }
-        Ok(())
-    }
-
-    /// Waits until this node may continue without the only other voter. There is no majority for
-    /// that, and node `id` could decide the same, so it needs consent unless that node has no seat
-    /// or this node continues alone with the leases and with each map and machine. The record does
-    /// not prove that: an eviction can leave an outdated copy as the only one of a topic.
-    async fn wait_until_sufficient(&self, id: u32) -> Result<(), Error> {
-        let Registry { overview, witness, .. } = &self.0.registry;
-        let until = overview.until(|replicas| {
-            let is_current = |group: &String| {
-                replicas.get(group).is_some_and(|it| it.is_alone || it.is_only_voter)
-            };
-            let has_all = |witness: &Access| {
-                let groups = overview.founding.recorded_groups();
-                groups.iter().all(is_current) && witness.lists_only(self.id(), &groups)
-            };
-            replicas.get(&self.0.lease_group).is_some_and(|table| {
-                table.accepts_loss
-                    || table.is_only_voter
-                    || (table.is_alone && witness.as_ref().is_some_and(has_all))
-            })
-        });
-        if timeout(REQUEST_TIMEOUT, until).await.is_ok() {
-            return Ok(());
-        }
-        self.check_stopped(id).await?;
-        warn!("one of two voters is no majority: if node {id} is gone for good, call accept_loss");
-        Err(Error::Unavailable(Wait::Majority))
-    }
-
-    /// Waits until the previous change is complete in all replicas, unless that of node `id` undoes
-    /// it. So the seats and the configuration differ by one node at most, and their majorities
-    /// overlap.
-    async fn wait_for_seats(&self, voters: &[u32], id: u32) -> Result<(), Error> {
-        let overview = &self.0.registry.overview;
-        let is_settled = |replica: &Summary| match &replica.seating {
-            Seating::Empty => true,
-            Seating::Changing => false,
-            Seating::Stable(nodes) => {
-                nodes == voters || nodes.contains(&id) != voters.contains(&id)
-            }
-        };
-        if let Ok(result) = timeout(REQUEST_TIMEOUT, overview.until_all(is_settled)).await {
-            return result;
-        }
-        let groups = overview.exceptions(is_settled);
-        warn!(?groups, "the voters stay unchanged: not all of them have a vote in these groups");
-        Err(Error::Unavailable(if self.view().await.quorate {
-            Wait::Change
-        } else {
-            Wait::Majority
-        }))
     }
 
     /// Runs work to its end, also if the caller is cancelled. Returns `None` if the runtime ends.

@@ -7,11 +7,13 @@ use std::sync::{Mutex, Weak};
 use witness::watch;
 
 use crate::backup::capture::Sources;
+use crate::catalog::Catalog;
 use crate::founding::Founding;
+use crate::group::{LEASES, short_name};
 use crate::guest::Relays;
 use crate::presence::Presence;
 use crate::replication::Seating;
-use crate::replication::wire::Ballot;
+use crate::replication::wire::{Ballot, Seats};
 use crate::status::listing::Rows;
 use crate::{Error, Status, lock};
 
@@ -21,7 +23,9 @@ pub(crate) struct Summary {
     pub(crate) is_ready: bool,
     pub(crate) has_had_loss: bool,
     pub(crate) has_had_consent: bool,
-    pub(crate) accepts_loss: bool,
+    /// Whether the replica waits with [`Wait::NewName`](crate::Wait::NewName).
+    pub(crate) is_new: bool,
+    pub(crate) seats: Seats,
     pub(crate) seating: Seating,
     pub(crate) is_only_voter: bool,
     /// Whether the replica commits without its peer, with the grant of the witness.
@@ -33,6 +37,7 @@ pub(crate) struct Summary {
 #[derive(Debug)]
 pub(crate) struct Overview {
     pub(crate) founding: Founding,
+    pub(crate) catalog: Catalog,
     pub(crate) presence: Presence,
     /// The open replicas, for the status of the node.
     pub(crate) rows: watch::Sender<Rows>,
@@ -49,8 +54,9 @@ pub(crate) struct Overview {
 
 impl Overview {
     pub(crate) fn new(founding: Founding) -> Self {
-        let (presence, rows, relays, sources, unsettled, replicas, stopped) = Default::default();
-        Self { founding, presence, rows, relays, sources, unsettled, replicas, stopped }
+        let (catalog, presence, rows, relays, sources, unsettled, replicas, stopped) =
+            Default::default();
+        Self { founding, catalog, presence, rows, relays, sources, unsettled, replicas, stopped }
     }
 
     pub(crate) fn subscribe(&self) -> watch::Receiver<BTreeMap<String, Summary>> {
@@ -62,8 +68,8 @@ impl Overview {
             return;
         }
         lock(&self.stopped).remove(group);
-        if summary.is_ready {
-            self.founding.on_ready(group);
+        if summary.is_ready && !short_name(group).starts_with(LEASES) {
+            self.catalog.on_started([group.to_owned()]);
         }
         self.replicas.send_modify(|all| drop(all.insert(group.to_owned(), summary)));
     }

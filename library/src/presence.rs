@@ -5,14 +5,13 @@
 //! state.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Mutex;
 use std::time::Duration;
 
 use tokio::time::sleep_until;
 
 use crate::host::{Event, Host};
 use crate::lock;
-use crate::overview::Overview;
 
 /// Delay before the next attempt to join the group.
 const RETRY_DELAY: Duration = Duration::from_millis(200);
@@ -58,7 +57,8 @@ impl Presence {
         former.extend(old.into_iter().flatten().map(|node| (node, now + GRACE_TIME)));
     }
 
-    async fn follow(&self, host: &dyn Host, group: &str) {
+    /// Keeps this node in the group.
+    pub(crate) async fn follow(&self, host: &dyn Host, group: &str) {
         loop {
             // An embedded node can receive the configuration of daemons at any time.
             if host.has_daemons() {
@@ -73,26 +73,6 @@ impl Presence {
             sleep_until(host.instant(host.now() + RETRY_DELAY)).await;
         }
     }
-}
-
-/// Keeps this node in the group until `closed` has completed and its last replica has ended. A map
-/// can outlast its `Node`.
-pub(crate) async fn announce(
-    host: Arc<dyn Host>,
-    group: String,
-    overview: Arc<Overview>,
-    closed: impl Future<Output = ()>,
-) {
-    let ended = async {
-        closed.await;
-        overview.until(BTreeMap::is_empty).await;
-    };
-    tokio::select! {
-        biased;
-        () = ended => {}
-        () = overview.presence.follow(&*host, &group) => {}
-    }
-    overview.presence.set(None, host.now());
 }
 
 #[cfg(test)]

@@ -127,6 +127,8 @@ pub(crate) struct Place {
     pub(crate) guest_timeout: Option<Duration>,
     #[expect(dead_code, reason = "a lock is there to be held")]
     pub(crate) guard: OwnedMutexGuard<()>,
+    /// Keeps the node of a map or machine running. Its lease table has the records of the group.
+    pub(crate) _owner: Option<Arc<dyn Send + Sync>>,
 }
 
 /// The events that only the lease table receives. In memory, it accepts every loss.
@@ -277,22 +279,25 @@ impl<M: Machine> Replica<M> {
         }
     }
 
-    /// Consents to continue with the most recent state among a majority of the voters, even if it
-    /// is empty or lacks acknowledged commands. It then replaces the state of all other replicas.
-    /// This ends [`Wait::FirstStart`], [`Wait::NoCluster`] and [`Wait::StateLost`]. With
-    /// [`Wait::OtherHistory`], it gives up the state of this replica. The consent lasts until this
-    /// replica is ready or closed, so during [`Wait::Majority`] it covers a loss that happens
-    /// later. Call it only when the status names a loss. Cancel safe.
+    /// Accepts the loss that the status shows, and waits until this replica is ready. The cluster
+    /// continues with the most recent state among a majority of the voters, even if that is empty
+    /// or lacks acknowledged commands. A voter that returns with more sets its state aside.
     ///
-    /// With `state_dir`, each running voter may have the last writes. The others wait with
-    /// [`Wait::Majority`] until it has opened this name, or has stopped. A daemon without this
-    /// program counts only if another replica has a record of its vote.
+    /// A loss is [`Wait::StateLost`], [`Wait::FirstStart`], [`Wait::Outdated`], [`Wait::Witness`]
+    /// if the record or the other voter's state is lost, or [`Wait::NoCluster`] for a name in a
+    /// cluster that works. With a witness, this replica then continues alone, so the other voter
+    /// must have stopped. The call has no effect on a replica that is ready.
     ///
-    /// With a witness, it also ends [`Wait::Outdated`], and [`Wait::Witness`] if the record is
-    /// lost. This replica then continues alone, so the other voter must have stopped.
-    pub async fn accept_loss(&self) {
-        // Fails if the replica has stopped, which the next call reports.
-        let _ = self.requests.send(Request::AcceptLoss).await;
+    /// The consent ends with the call. Cancel safe: a cancelled call may have taken effect.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`] if the replica waits for another reason. With `state_dir`, that is
+    /// [`Wait::Majority`] until each running voter has opened this name. [`Error::OutcomeUnknown`]
+    /// if a replica comes or goes during the call, or after 30 seconds. [`Error::Invalid`] on a
+    /// guest.
+    pub async fn accept_loss(&self) -> Result<(), Error> {
+        self.check()?;
+        self.request(false, Request::AcceptLoss).await.map(drop)
     }
 
     pub(crate) fn group(&self) -> &str {

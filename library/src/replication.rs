@@ -40,15 +40,15 @@
 //! votes belong to random replica ids, not to nodes, and the voters are part of the log. An empty
 //! replica has a new id. It gets the vote of its node after it has caught up, by joint consensus
 //! (section 6 of the paper). Nodes are added and removed in the same way ([`seats`]). A disk that
-//! is reset to an earlier state breaks this argument.
+//! is reset to an earlier state breaks this argument ([`erasure`]).
 //!
-//! **Forced epochs.** Without a majority of the seats, an epoch starts in three cases only: all
-//! voting nodes are present and empty, the application accepts the loss, or all replicas are
-//! volatile (the lease table without a disk). Its first entry tells the state machine that entries
-//! may be missing. So does the first entry of an epoch that joins replicas from different forced
-//! epochs. A command from before such an entry has an unknown outcome, because it was computed
-//! from an incomplete state. A replica with a state never follows a history that began empty,
-//! unless an application has consented after the history of that replica began.
+//! **Forced epochs.** Without a majority of the seats, an epoch starts in three cases only: a first
+//! start is allowed ([`bootstrap`]), the application accepts the loss, or all replicas are volatile
+//! (the lease table without a disk). Its first entry tells the state machine that entries may be
+//! missing. So does the first entry of an epoch that joins replicas from different forced epochs. A
+//! command from before such an entry has an unknown outcome, because it was computed from an
+//! incomplete state. A replica with a state never follows a history that began empty, unless an
+//! application has consented after the history of that replica began.
 //!
 //! **Two voters.** With a witness, one of two seats can continue without the other ([`alone`]).
 //!
@@ -56,13 +56,16 @@
 //! the applied position can be behind the committed one. The replicas take [`turns`].
 
 mod alone;
+mod bootstrap;
 mod catch_up;
 mod comparison;
 mod direct;
 mod durability;
 mod election;
 mod epoch;
+mod erasure;
 mod feed;
+mod invariants;
 mod jobs;
 mod log;
 mod progress;
@@ -87,6 +90,8 @@ use prost::Message;
 
 pub(crate) use self::alone::PEER_TIMEOUT;
 use self::alone::Witnessed;
+use self::bootstrap::Bootstrap;
+pub(crate) use self::bootstrap::{FirstStart, Rule};
 use self::catch_up::{CatchUp, Download, Offer, Part, Waiting};
 use self::comparison::Comparison;
 use self::direct::Direct;
@@ -220,8 +225,7 @@ pub(crate) struct Core<S: State> {
     last_prepared: u64,
     acknowledged: u64,
     requested_seat: bool,
-    /// The earliest time for a first start; `None` if this replica must not take part in one.
-    first_start: Option<Duration>,
+    bootstrap: Bootstrap,
     accepts_loss: bool,
     /// Whether the state machine can continue after a loss without consent.
     tolerates_loss: bool,
@@ -238,6 +242,8 @@ pub(crate) struct Core<S: State> {
 
     is_durable: bool,
     unsaved: Option<Snapshot>,
+    /// Whether the next write erases entries that may have been acknowledged.
+    must_set_aside: bool,
     writing: Option<Receipt>,
     written: Receipt,
     compaction: Compaction,
@@ -275,7 +281,7 @@ impl<S: State> Core<S> {
             last_prepared: 0,
             acknowledged: 0,
             requested_seat: false,
-            first_start: None,
+            bootstrap: Bootstrap::default(),
             accepts_loss: false,
             tolerates_loss: false,
             was_disconnected: false,
@@ -289,6 +295,7 @@ impl<S: State> Core<S> {
             waiting: Waiting::new(),
             is_durable: false,
             unsaved: None,
+            must_set_aside: false,
             writing: None,
             written: Receipt::default(),
             compaction: Compaction::default(),
@@ -300,11 +307,6 @@ impl<S: State> Core<S> {
 
     pub(crate) const fn set_time(&mut self, now: Duration, wall: Duration) {
         (self.now, self.wall) = (now, wall);
-    }
-
-    /// Sets the earliest time for a first start, or forbids it.
-    pub(crate) const fn set_first_start(&mut self, at: Option<Duration>) {
-        self.first_start = at;
     }
 
     /// Lets the replica continue after a loss without consent, unless it has a disk.
@@ -328,17 +330,20 @@ impl<S: State> Core<S> {
 
     /// Gives or withdraws the consent to continue without the state of a majority.
     pub(crate) fn accept_loss(&mut self, accepts: bool) {
-        self.must_report |= accepts && !self.accepts_loss;
-        self.accepts_loss = accepts;
-        if accepts && matches!(self.role, Role::Excluded) {
-            self.interrupt();
+        if std::mem::replace(&mut self.accepts_loss, accepts) == accepts {
+            return;
+        }
+        self.must_report |= accepts || self.epoch.is_none();
+        if !accepts && self.epoch.is_none() {
+            self.withdraw_overwrite();
         }
     }
 
     /// Submits a command, or an entry without one. One [`Output::Done`] has the returned id.
     pub(crate) fn submit(&mut self, command: Option<Bytes>) -> u64 {
         // The wait before a first start does not count.
-        let start = self.first_start.filter(|_| self.is_empty()).unwrap_or_default().max(self.now);
+        let start =
+            if self.is_empty() { self.bootstrap.listens_until.max(self.now) } else { self.now };
         self.requests.push(command, start + REQUEST_TIMEOUT)
     }
 
@@ -415,6 +420,7 @@ impl<S: State> Core<S> {
         while self.deliver_ordered()? {
             self.step(&is_cancelled)?;
         }
+        self.check_invariants();
         Ok(())
     }
 
@@ -561,8 +567,12 @@ impl<S: State> Core<S> {
     }
 
     fn send_requests(&mut self, is_cancelled: impl Fn(u64) -> bool) {
-        let Some(&Epoch { ballot, base, head, commit, .. }) = self.epoch.as_ref() else { return };
-        if head - commit.max(base.index) >= MAX_UNCOMMITTED || !self.requests.can_send() {
+        let Some(&Epoch { ballot, base, head, commit, ref voters, .. }) = self.epoch.as_ref()
+        else {
+            return;
+        };
+        let is_full = head - commit.max(base.index) >= MAX_UNCOMMITTED;
+        if is_full || !self.requests.can_send() || self.awaits_record(voters) {
             return;
         }
         for id in self.requests.withdraw(is_cancelled) {

@@ -59,7 +59,7 @@ pub struct ReplicaStatus {
 #[non_exhaustive]
 pub struct Problem {
     pub node: u32,
-    /// A key of [`NodeStatus::replicas`].
+    /// A name like the keys of [`NodeStatus::replicas`].
     pub replica: String,
     pub condition: Condition,
 }
@@ -91,6 +91,10 @@ pub enum Condition {
     /// The replica has another state: see [`Status::differing`].
     #[error("its state differs from that of other replicas")]
     Differs,
+    /// The map or machine is not open on this node, and that voter has no copy on its disk. It gets
+    /// one only while the name is open. [`Node::retire`](crate::Node::retire) gives up a name.
+    #[error("it is closed, and that node has no copy: open it on all voters, or retire the name")]
+    Closed,
 }
 
 impl fmt::Display for Problem {
@@ -103,7 +107,8 @@ impl NodeStatus {
     pub(crate) fn of(rows: &Rows) -> Self {
         let statuses = || rows.values().map(|row| &row.replica.status);
         let leases = rows.get(LEASES).map(|row| &row.replica.status);
-        let works = |it: &Status| it.waiting.is_none() && it.stopped.is_none();
+        let works =
+            |it: &Status| matches!(it.waiting, None | Some(Wait::NewName)) && it.stopped.is_none();
         Self {
             is_ready: leases.is_some() && statuses().all(works),
             waiting: leases.and_then(|it| it.waiting),

@@ -119,7 +119,8 @@ impl Simulation {
         self
     }
 
-    /// Starts all voters, and runs the test on its own runtime. Call it from a plain `#[test]`.
+    /// Starts all voters as a new cluster, and runs the test on its own runtime. Call it from a
+    /// plain `#[test]`.
     ///
     /// # Panics
     /// The test panics, a task of a node panics, or the time limit has passed.
@@ -128,6 +129,7 @@ impl Simulation {
         let runtime = runtime.enable_time().start_paused(true).build();
         runtime.expect("a runtime without I/O needs no resources").block_on(async {
             let cluster = Cluster { shared: World::create(&self), nodes: Mutex::default() };
+            cluster.found(1);
             let test = async {
                 for id in 1..=self.voters {
                     cluster.start(id).await;
@@ -350,9 +352,15 @@ impl Cluster {
         self.shared.peek().disk(id).replicas[group].entries.len()
     }
 
-    /// Like [`Builder::restore`](crate::Builder::restore), on an empty disk.
-    #[cfg(test)]
-    pub(crate) async fn restore(&self, id: u32, backup: &[u8]) -> Result<Node, crate::Error> {
+    /// Like [`Builder::restore`](crate::Builder::restore), on an empty disk. A running node crashes
+    /// first. This needs [`Simulation::durable`].
+    ///
+    /// # Errors
+    /// As that call.
+    pub async fn restore(&self, id: u32, backup: &[u8]) -> Result<Node, crate::Error> {
+        if !self.shared.peek().settings.is_durable {
+            return Err(crate::Error::Invalid("restore needs Simulation::durable".into()));
+        }
         self.wipe(id);
         let (wall, random) = {
             let mut world = self.shared.peek();
@@ -442,6 +450,45 @@ impl Cluster {
     /// Cuts the power of a node and replaces its disk by an empty one.
     pub fn wipe(&self, id: u32) {
         self.restore_disk(id, &DiskCopy(Disk::default()));
+    }
+
+    /// Creates the file `new-cluster` on the disk of a node, which then founds a cluster if all its
+    /// voters are empty.
+    pub fn found(&self, id: u32) {
+        self.shared.world().disk(id).is_founder = true;
+    }
+
+    /// Cuts the power of a node, and returns to the states that it has set aside. Returns their
+    /// number.
+    #[cfg(test)]
+    pub(crate) fn use_set_aside(&self, id: u32) -> usize {
+        self.crash(id);
+        let mut world = self.shared.world();
+        let disk = world.disk(id);
+        disk.replicas = std::mem::take(&mut disk.set_aside);
+        disk.replicas.len()
+    }
+
+    /// Cuts the power of a node, and deletes only the files of its replicas.
+    #[cfg(test)]
+    pub(crate) fn lose_state(&self, id: u32) {
+        self.crash(id);
+        self.shared.world().disk(id).replicas.clear();
+    }
+
+    /// Leaves a damaged file from an earlier start on the disk of a node.
+    #[cfg(test)]
+    pub(crate) fn mark_as_damaged(&self, id: u32) {
+        self.shared.world().disk(id).is_damaged = true;
+    }
+
+    /// Cuts the power of a node. Its replicas lose their votes, and keep their logs.
+    #[cfg(test)]
+    pub(crate) fn lose_votes(&self, id: u32) {
+        self.crash(id);
+        let mut world = self.shared.world();
+        let replicas = world.disk(id).replicas.values_mut();
+        replicas.filter_map(|it| it.meta.as_mut()).for_each(|meta| meta.id = !meta.id);
     }
 
     /// Starts a node after a crash, or a new one after [`Node::add_voter`]. A running node crashes

@@ -8,12 +8,15 @@ mod consent;
 mod damage;
 mod direct;
 mod discovery;
+mod erasure;
 mod founding;
 mod guests;
 mod history;
 mod kit;
 mod leaders;
 mod limits;
+mod memory;
+mod names;
 mod planted;
 mod reads;
 mod replicas;
@@ -25,10 +28,19 @@ mod voters;
 mod watches;
 mod witness;
 
-use crate::Map;
-use crate::testing::Cluster;
+use std::time::Duration;
+
+use crate::testing::{Cluster, Simulation};
+use crate::{Error, Map};
 
 type Numbers = Map<u32, u64>;
+
+/// A cluster in which a lease table in memory starts again with a majority.
+fn among_daemons(voters: u32) -> Simulation {
+    let mut simulation = Simulation::new(voters);
+    simulation.has_daemons = true;
+    simulation
+}
 
 async fn open(cluster: &Cluster, id: u32) -> Numbers {
     cluster.node(id).map("numbers").await.unwrap()
@@ -46,6 +58,14 @@ async fn open_all(cluster: &Cluster) -> [Numbers; 3] {
         map.ready().await.unwrap();
     }
     maps
+}
+
+/// Repeats a consent until the status shows the loss.
+async fn when_shown(accept_loss: impl AsyncFn() -> Result<(), Error>) {
+    while let Err(why) = accept_loss().await {
+        assert!(matches!(why, Error::Unavailable(_)), "{why}");
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
 }
 
 async fn value(map: &Numbers, key: u32) -> Option<u64> {

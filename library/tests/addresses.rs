@@ -5,10 +5,14 @@
 #[path = "namespace/thread.rs"]
 mod namespace;
 
+#[path = "founding/file.rs"]
+mod founding;
+
 use std::net::{Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;
 use std::time::Duration;
 
+use self::founding::found;
 use clusterd::{Builder, Error, Map, Node, Wait};
 use lab::{Lab, Setup, TIMEOUT};
 use tokio::sync::oneshot;
@@ -81,6 +85,7 @@ async fn voters_share_one_address_and_log_no_word_of_cman() {
     let subscriber = tracing_subscriber::fmt().with_writer(Arc::new(log.reopen().unwrap()));
     let _guard = tracing::subscriber::set_default(subscriber.finish());
     let voters = [7001, 7003, 7005, 7007].map(|port| format!("{}:{port}", loopback(1)));
+    found(&dir.path().join("1"));
     let durable = |id: u32| builder(&voters[..3]).state_dir(dir.path().join(id.to_string()));
     let (first, second) = (start(durable(1), 1).await, start(durable(2), 2).await);
     let third = start(builder(&voters[..3]), 3).await;

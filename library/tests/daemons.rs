@@ -80,7 +80,14 @@ async fn a_consent_does_not_wait_for_a_daemon_without_the_program() {
         started.push((node.map::<u32, u32>("numbers").await.unwrap(), node));
     }
     let (map, node) = &started[0];
-    tokio::join!(node.accept_loss(), map.accept_loss());
+    std::fs::write(dir.path().join("0/new-cluster"), "").unwrap();
+    let consent = async {
+        while node.accept_loss().await.is_err() {
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+        map.ready().await
+    };
+    timeout(TIMEOUT, consent).await.unwrap().unwrap();
     timeout(TIMEOUT, node.ready()).await.unwrap().unwrap();
 }
 

@@ -1,6 +1,9 @@
 //! Real nodes on sockets and disks: embedded in this process, behind a daemon's socket, and as
 //! unprivileged processes. Each test has loopback addresses of its own.
 
+#[path = "founding/file.rs"]
+mod founding;
+
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Stdio;
@@ -8,6 +11,7 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
+use self::founding::found;
 use clusterd::{Builder, Error, Map, Node, Views, Wait};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::{Child, Command};
@@ -60,6 +64,7 @@ async fn until_members(views: &mut Views, count: usize) {
 #[tokio::test]
 async fn three_nodes_in_one_process_keep_their_state_across_a_restart() {
     let dir = tempfile::tempdir().unwrap();
+    found(&dir.path().join("1"));
     for is_restart in [false, true] {
         let (mut nodes, mut maps) = (Vec::new(), Vec::new());
         for id in 1..=3 {
@@ -71,6 +76,12 @@ async fn three_nodes_in_one_process_keep_their_state_across_a_restart() {
             put(&maps[0], 1, "tea").await;
         }
         assert_eq!(get(&maps[1], 1).await.as_deref(), Some("tea"));
+        limited(async {
+            while dir.path().join("1/new-cluster").exists() {
+                tokio::task::yield_now().await;
+            }
+        })
+        .await;
         for node in nodes {
             limited(node.leave()).await;
         }
@@ -101,6 +112,7 @@ async fn a_voter_is_added_and_removed_at_run_time() {
 #[tokio::test]
 async fn all_nodes_store_a_change_of_the_voters() {
     let dir = tempfile::tempdir().unwrap();
+    found(&dir.path().join("1"));
     let state = |id: u32| dir.path().join(id.to_string());
     let start = async |id| builder(6, 2).state_dir(state(id)).start(id).await;
     let voters = async |node: &Node| {
@@ -148,6 +160,7 @@ async fn add_voter(node: &Node, id: u32, host: &str) -> Result<(), Error> {
 #[tokio::test]
 async fn a_node_that_cannot_store_the_voters_confirms_no_change_until_it_can() {
     let dir = tempfile::tempdir().unwrap();
+    found(&dir.path().join("1"));
     let state = |id: u32| dir.path().join(id.to_string());
     let start = async |id| builder(13, 2).state_dir(state(id)).start(id).await.unwrap();
     let (first, second) = (start(1).await, start(2).await);
@@ -163,6 +176,7 @@ async fn a_node_that_cannot_store_the_voters_confirms_no_change_until_it_can() {
 #[tokio::test]
 async fn the_only_voter_fails_each_repetition_of_a_change_that_it_cannot_store() {
     let dir = tempfile::tempdir().unwrap();
+    found(dir.path());
     let node = builder(14, 1).state_dir(dir.path()).start(1).await.unwrap();
     limited(node.ready()).await.unwrap();
     block_voters(dir.path());
@@ -274,16 +288,24 @@ async fn three_unprivileged_processes_replace_a_killed_leader() {
     let (sender, mut leaders) = mpsc::unbounded_channel();
     let mut processes: Vec<_> = (1..=3).map(|id| (id, candidate(&program, id, &sender))).collect();
     let (mut leader, mut token) = limited(leaders.recv()).await.unwrap();
-    for _ in 0..2 {
-        let (_, process) = processes.iter_mut().find(|(id, _)| *id == leader).unwrap();
+    // The second failure comes before the first process has its vote again, so it needs all three.
+    for is_restarted_at_once in [false, true] {
+        let (killed, process) = processes.iter_mut().find(|(id, _)| *id == leader).unwrap();
         process.kill().await.unwrap();
-        let killed = leader;
-        while leader == killed {
+        if is_restarted_at_once {
+            *process = candidate(&program, *killed, &sender);
+        }
+        loop {
             let (id, next) = limited(leaders.recv()).await.unwrap();
             assert!(next > token, "token {next} after {token}");
             (leader, token) = (id, next);
+            if is_restarted_at_once || leader != *killed {
+                break;
+            }
         }
-        *process = candidate(&program, killed, &sender);
+        if !is_restarted_at_once {
+            *process = candidate(&program, *killed, &sender);
+        }
     }
 }
 
@@ -296,6 +318,7 @@ fn the_readme_shows_the_example() {
 #[tokio::test]
 async fn a_new_voter_stores_the_version_of_a_list_that_its_program_has_already() {
     let dir = tempfile::tempdir().unwrap();
+    found(&dir.path().join("1"));
     let start = |id: u32| builder(12, id).state_dir(dir.path().join(id.to_string())).start(id);
     let first = start(1).await.unwrap();
     limited(first.ready()).await.unwrap();
@@ -343,6 +366,7 @@ async fn a_voter_that_restarts_with_another_failure_timeout_is_refused_and_logs_
     let subscriber = tracing_subscriber::fmt().with_writer(Arc::new(log.reopen().unwrap()));
     let _guard = tracing::subscriber::set_default(subscriber.finish());
     let logged = || std::fs::read_to_string(log.path()).unwrap();
+    found(&dir.path().join("1"));
     let settings = |id: u32| builder(15, 3).state_dir(dir.path().join(id.to_string()));
     let (mut nodes, mut maps) = (Vec::new(), Vec::new());
     for id in 1..=3 {

@@ -1,6 +1,9 @@
 //! The part "Operation" of the guide with real nodes: backups, a lost majority, a full disk, slow
 //! snapshots, and a panic in `apply`.
 
+#[path = "founding/file.rs"]
+mod founding;
+
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -8,6 +11,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, RwLock};
 use std::time::Duration;
 
+use self::founding::found;
 use clusterd::{Builder, Error, Machine, Map, Node, Replica, Wait};
 use serde::{Deserialize, Serialize, Serializer};
 use tokio::fs::File;
@@ -71,6 +75,7 @@ fn snapshots(dir: &Path) -> Vec<u32> {
 #[tokio::test]
 async fn a_backup_in_a_file_starts_a_cluster_with_another_name_and_other_voters() {
     let (dir, large) = (tempfile::tempdir().unwrap(), "x".repeat(400_000));
+    found(&dir.path().join("1"));
     let old = start(0, &[1], dir.path(), 1).await;
     let (map, path) = (open(&old).await, dir.path().join("backup"));
     for key in 0..3 {
@@ -105,6 +110,7 @@ async fn a_program_behind_a_daemon_is_restored_under_another_name() {
     let daemon = builder(1, "tests", &[1], &dir.path().join("daemon")).run_dir(dir.path());
     let _daemon = daemon.start(1).await.unwrap();
     let connect = |name| Node::connect(name).run_dir(dir.path()).state_dir(dir.path().join(name));
+    found(&dir.path().join("old"));
     let (old, mut bytes) = (connect("old").start().await.unwrap(), Vec::new());
     let map = open(&old).await;
     put(&map, 1, "tea").await;
@@ -157,6 +163,7 @@ impl Machine for Archive {
 #[tokio::test]
 async fn local_reads_of_a_map_continue_while_it_is_encoded() {
     let (dir, gate) = (tempfile::tempdir().unwrap(), &GATES[1]);
+    found(&dir.path().join("1"));
     IS_RUNTIME.set(true);
     let node = start(2, &[1], dir.path(), 1).await;
     let map: Map<u32, Slow<1>> = node.map("slow").await.unwrap();
@@ -188,6 +195,7 @@ impl<const IS_CORRECTED: bool> Machine for Quotient<IS_CORRECTED> {
 #[tokio::test]
 async fn a_corrected_program_continues_after_a_panic_in_apply() {
     let (dir, log) = (tempfile::tempdir().unwrap(), tempfile::NamedTempFile::new().unwrap());
+    found(&dir.path().join("1"));
     // With a single subscriber, `tracing` disables a line that another thread reaches first.
     let _second = tracing::Dispatch::new(tracing::subscriber::NoSubscriber::new());
     let subscriber = tracing_subscriber::fmt().with_writer(Arc::new(log.reopen().unwrap()));
@@ -219,6 +227,7 @@ mod long {
     #[ignore = "slow"]
     async fn a_survivor_continues_with_new_voters() {
         let dir = tempfile::tempdir().unwrap();
+        found(&dir.path().join("1"));
         let first = start(4, &[1], dir.path(), 1).await;
         let map = open(&first).await;
         put(&map, 1, "tea").await;
@@ -230,7 +239,7 @@ mod long {
         std::fs::remove_file(dir.path().join("1/voters.json")).unwrap();
         let mut nodes = Vec::new();
         for id in [1, 3, 4] {
-            let builder = Node::builder("tests", "the new key of the cluster").join_only();
+            let builder = Node::builder("tests", "the new key of the cluster");
             let builder = builder.voters([1, 3, 4].map(|id| (id, host(4, id))));
             let builder = builder.failure_timeout(Duration::from_secs(3));
             let node = builder.state_dir(dir.path().join(id.to_string())).start(id).await.unwrap();
@@ -239,7 +248,7 @@ mod long {
         let (map, node) = &nodes[0];
         let waiting = || [node.status().waiting, map.status().waiting];
         until(async || (waiting() == [Some(Wait::StateLost); 2]).then_some(())).await;
-        tokio::join!(node.accept_loss(), map.accept_loss());
+        tokio::try_join!(node.accept_loss(), map.accept_loss()).unwrap();
         for (map, node) in &nodes {
             timeout(TIMEOUT, node.ready()).await.unwrap().unwrap();
             assert_eq!(get(map, 1).await.as_deref(), Some("tea"));
@@ -250,6 +259,7 @@ mod long {
     #[ignore = "slow"]
     async fn a_snapshot_that_takes_any_time_stops_one_replica_and_no_lease_table() {
         let (dir, gate) = (tempfile::tempdir().unwrap(), &GATES[0]);
+        found(&dir.path().join("1"));
         IS_RUNTIME.set(true);
         let (closed, mut nodes) = (gate.closed.write(), Vec::<(Replica<Archive>, Node)>::new());
         for id in 1..=3 {
@@ -300,7 +310,9 @@ mod long {
     #[ignore = "root"]
     async fn a_full_file_system_heals_without_a_restart() {
         let (dir, large) = (tempfile::tempdir().unwrap(), "x".repeat(400_000));
+        found(&dir.path().join("1"));
         let (_mount, disk) = kit::need_ok(small_disk(dir.path()).await);
+        found(&disk);
         let start = async || builder(6, "tests", &[1], &disk).start(1).await.unwrap();
         let node = start().await;
         let (map, mut key) = (open(&node).await, 0);

@@ -1,9 +1,13 @@
 //! Two real nodes on loopback addresses, and `cluster-witness serve` behind a delay.
 
+#[path = "founding/file.rs"]
+mod founding;
+
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use self::founding::found;
 use clusterd::{Builder, Error, Map, Node, Risk, Wait, Witness};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -124,6 +128,7 @@ async fn writes_resume_after_either_host_crashes() {
     let url = format!("http://{}/shop", listener.local_addr().unwrap());
     tokio::spawn(delay(listener, server));
 
+    found(&dir.path().join("1"));
     let start = async |id| Host::start(id, dir.path(), &url).await;
     let (mut survivor, mut victim) = (start(1).await, start(2).await);
     let mut pauses = Vec::new();

@@ -66,7 +66,7 @@ fn seed(state: Bytes, now: u64, random: &mut fastrand::Rng) -> Write {
     let voters = Voters { lineage: nonce, origin: nonce, founded, ..Voters::default() };
     // Each real epoch is later.
     let position = Position { epoch: Ballot { number: 0, nonce }, index: 1 };
-    let snapshot = Some(Snapshot { position, voters, state, file: None });
+    let snapshot = Some(Snapshot { position, voters, state, ..Snapshot::default() });
     let meta = Meta { id: random.u64(1..), committed: 1, ..Meta::default() };
     Write { meta, snapshot, from: 2, entries: Vec::new() }
 }

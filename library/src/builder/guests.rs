@@ -9,8 +9,7 @@ use crate::{Error, Node};
 impl Builder {
     /// Lets this voter serve [guests](Builder::start_guest). It then listens on the TCP port with
     /// the number of its UDP port. **Any program with the key can be a guest**, and can read, write
-    /// and lead. Set this on all voters, so that a guest survives the loss of one. The voter admits
-    /// no guest after the [`Node`] is dropped, even if a map is still open.
+    /// and lead. Set this on all voters, so that a guest survives the loss of one.
     pub const fn admit_guests(mut self) -> Self {
         self.local.admits_guests = true;
         self
@@ -22,8 +21,7 @@ impl Builder {
     ///
     /// The id is only a label, for example in [`LeaderInfo`](crate::LeaderInfo). Guests can share
     /// one, and still exclude each other as leaders. The call does not wait for a voter:
-    /// [`Node::ready`] does. Keep the [`Node`]: without it, a map learns no further change of
-    /// the voters. Cancel safe.
+    /// [`Node::ready`] does. Cancel safe.
     ///
     /// # Errors
     /// [`Error::Invalid`] for a setting, and if the id is 0 or that of a voter. [`Error::Io`] if

@@ -20,6 +20,7 @@
 //! redb has a checksum for each page, and the rows of a group have their own. Release 0.4 had
 //! another type of key in `journal`, so it refuses these files and cannot overlook their records.
 
+mod aside;
 mod freeing;
 mod recovery;
 mod snapshots;
@@ -50,6 +51,9 @@ use crate::{Error, checksum, lock};
 const FILE: &str = "replicas.redb";
 const JOURNAL_FILE: &str = "replicas.journal";
 const LOCK_FILE: &str = "replicas.lock";
+
+/// The operator creates this file to found a cluster.
+const FOUNDING_FILE: &str = "new-cluster";
 
 const GENERATION: TableDefinition<'_, u8, u64> = TableDefinition::new("journal");
 const OWNER: TableDefinition<'_, &str, &str> = TableDefinition::new("owner");
@@ -94,6 +98,8 @@ struct Recent {
     file: Option<redb::Database>,
     journal: Journal,
     writes: Writes,
+    /// The groups that the next checkpoint removes, with their records.
+    discarded: Vec<String>,
 }
 
 /// One write for each group, with the effect of all its records.
@@ -133,6 +139,8 @@ pub(super) struct Database<D = StateDir> {
     path: PathBuf,
     recent: Mutex<Recent>,
     snapshots: Snapshots,
+    /// Held while a state is set aside.
+    aside: Mutex<()>,
     /// The lock of redb would not do: its file can be closed or replaced.
     _lock: Option<std::fs::File>,
 }
@@ -162,9 +170,11 @@ impl Database {
 impl<D: Directory> Database<D> {
     /// The journal has `capacity` bytes.
     fn open_in(dir: D, capacity: usize) -> Result<Self, Failure> {
-        let Opened { file, journal, writes, snapshots } = recovery::open(&dir, capacity)?;
-        let recent = Mutex::new(Recent { file: Some(file), journal, writes });
-        let database = Self { path: dir.path().join(FILE), dir, recent, snapshots, _lock: None };
+        let Opened { file, journal, writes, snapshots, discarded } =
+            recovery::open(&dir, capacity)?;
+        let recent = Mutex::new(Recent { file: Some(file), journal, writes, discarded });
+        let (path, aside) = (dir.path().join(FILE), Mutex::default());
+        let database = Self { path, dir, recent, snapshots, aside, _lock: None };
         database.checkpoint(&mut lock(&database.recent))?;
         Ok(database)
     }
@@ -195,6 +205,20 @@ impl<D: Directory> Database<D> {
             Ok(Stored { is_damaged, ..self.try_load(group)? })
         };
         load().map_err(|why| failed("read", &self.path, &why))
+    }
+
+    /// Whether the operator has asked this node to found a cluster. Blocks.
+    pub(super) fn is_founder(&self) -> Result<bool, Error> {
+        self.dir.contains(FOUNDING_FILE).map_err(|why| failed("read", self.dir.path(), &why.into()))
+    }
+
+    /// Removes that request. Blocks.
+    pub(super) fn end_founding(&self) -> Result<(), Error> {
+        if !self.is_founder()? {
+            return Ok(());
+        }
+        let removed = self.dir.remove(FOUNDING_FILE).and_then(|()| self.dir.sync());
+        removed.map_err(|why| failed("remove", &self.dir.path().join(FOUNDING_FILE), &why.into()))
     }
 
     /// The groups that had a snapshot or a log at the last checkpoint. Blocks.
@@ -301,9 +325,13 @@ impl<D: Directory> Database<D> {
         for (group, write) in &recent.writes.0 {
             store(&transaction, group, write)?;
         }
+        for group in &recent.discarded {
+            discard(&transaction, group)?;
+        }
         transaction.open_table(GENERATION)?.insert(0, generation)?;
         transaction.commit()?;
         recent.writes.0.clear();
+        recent.discarded.clear();
         Ok(recent.journal.restart(generation).map_err(in_journal)?)
     }
 }
@@ -384,6 +412,14 @@ fn store(transaction: &WriteTransaction, group: &str, write: &Write) -> Result<(
     for (entry, index) in write.entries.iter().zip(write.from..) {
         log.insert(index, checksum::encode(entry).as_slice())?;
     }
+    Ok(())
+}
+
+fn discard(transaction: &WriteTransaction, group: &str) -> Result<(), Failure> {
+    for table in ["state", "log"] {
+        transaction.delete_table(Table::new(&format!("{group}#{table}")))?;
+    }
+    transaction.open_table(OBSOLETE)?.remove(group)?;
     Ok(())
 }
 

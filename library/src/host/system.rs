@@ -410,6 +410,16 @@ impl Host for System {
         Box::pin(blocking(move || database.map_or(Ok(Vec::new()), |it| it.stored_groups())))
     }
 
+    fn is_founder(&self) -> Task<'_, Result<bool, Error>> {
+        let database = lock(&self.database).clone();
+        Box::pin(blocking(move || database.map_or(Ok(false), |it| it.is_founder())))
+    }
+
+    fn end_founding(&self) -> Task<'_, Result<(), Error>> {
+        let database = lock(&self.database).clone();
+        Box::pin(blocking(move || database.map_or(Ok(()), |it| it.end_founding())))
+    }
+
     fn configuration(&self) -> Task<'_, Result<InUse, Error>> {
         Box::pin(self.endpoint.configuration())
     }
@@ -480,6 +490,11 @@ impl Storage for Tables {
         Box::pin(blocking(move || {
             database.upgrade().ok_or(Error::Stopped)?.stage(&group, snapshot)
         }))
+    }
+
+    fn set_aside(&self) -> Task<'static, Result<PathBuf, Error>> {
+        let Self { database, group, .. } = self.clone();
+        Box::pin(blocking(move || database.upgrade().ok_or(Error::Stopped)?.set_aside(&group)))
     }
 
     fn write(&self, write: Write) -> Task<'static, Result<(), Error>> {

@@ -65,12 +65,6 @@ impl Leases {
         &self.shared.table
     }
 
-    /// Completes when the node leaves or is dropped.
-    pub(crate) fn closed(&self) -> impl Future<Output = ()> + Send + use<> {
-        let mut is_leaving = self.is_leaving.subscribe();
-        async move { is_leaving.wait_for(|it| *it).await.unwrap_or_default() }
-    }
-
     /// Runs a task until the node leaves or is dropped.
     pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
         let mut is_leaving = self.is_leaving.subscribe();

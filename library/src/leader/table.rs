@@ -32,8 +32,12 @@ use serde::{Deserialize, Serialize};
 use crate::replication::wire::Ballot;
 use crate::{Holder, Machine};
 
-/// The record of a group is a lease under its name, padded beyond the limit for applications.
+/// A record is a lease under its text, padded beyond the limit for applications.
 const RECORD_WIDTH: usize = super::MAX_NAME + 1;
+
+fn padded(record: &str) -> String {
+    "/".repeat(RECORD_WIDTH - record.len()) + record
+}
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Table {
@@ -151,17 +155,22 @@ impl Table {
         self.loss != 0
     }
 
-    /// The groups of the maps and machines that have had their first start.
-    pub(crate) fn recorded_groups(&self) -> BTreeSet<String> {
+    /// The records of the [catalog](crate::catalog).
+    pub(crate) fn records(&self) -> BTreeSet<String> {
         let names = self.leases.range("/".to_owned().."0".to_owned()).map(|(name, _)| name);
         let records = names.filter(|name| name.len() == RECORD_WIDTH);
         records.map(|name| name.trim_start_matches('/').to_owned()).collect()
     }
 
-    pub(crate) fn record_group(&self, group: &str, node: u32) -> Command {
-        let name = "/".repeat(RECORD_WIDTH - group.len()) + group;
+    pub(crate) fn add_record(&self, record: &str, node: u32) -> Command {
+        let name = padded(record);
         let seen = Version { loss: self.loss, lease: None };
         Command::Acquire { name, node, duration: Duration::ZERO, seen, claim: 0 }
+    }
+
+    pub(crate) fn remove_record(&self, record: &str) -> Option<Command> {
+        let name = padded(record);
+        Some(Command::Release { token: self.leases.get(&name)?.token, name })
     }
 
     pub(crate) const fn last_token(&self) -> u64 {
@@ -172,7 +181,7 @@ impl Table {
     pub(crate) fn restored(last_token: u64, groups: &[String]) -> Self {
         let mut table = Self::default();
         for group in groups {
-            table.apply(table.record_group(group, 0));
+            table.apply(table.add_record(group, 0));
         }
         Self { last_token, ..table }
     }

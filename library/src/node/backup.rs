@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use tokio::io::AsyncWrite;
 
 use super::{Node, Registry};
-use crate::Error;
 use crate::backup::seed::micros;
 use crate::backup::{Backup, Header, Section, capture};
 use crate::leader::table::Table;
+use crate::{Error, catalog};
 
 /// Number of times that a backup begins, if the program opens new names during it.
 const ATTEMPTS: usize = 3;
@@ -58,11 +58,15 @@ impl Node {
         Err(Error::Invalid(text.to_owned()))
     }
 
-    /// The maps and machines that have had a first start, or are open or stored on this node.
+    /// The maps and machines that are open on this node, or have had a first start and are not
+    /// retired.
     async fn groups(&self) -> Result<BTreeSet<String>, Error> {
-        let mut groups = self.0.leases.table().read(Table::recorded_groups).await?;
-        groups.extend(self.0.registry.overview.sources.running().into_keys());
-        groups.extend(self.0.registry.overview.founding.started_groups());
+        let overview = &self.0.registry.overview;
+        let records = self.0.leases.table().read(Table::records).await?;
+        let mut groups = overview.catalog.started_groups();
+        groups.extend(catalog::groups(&records).cloned());
+        groups.retain(|group| !records.contains(&catalog::retirement(group)));
+        groups.extend(overview.sources.running().into_keys());
         groups.remove(&self.0.lease_group);
         Ok(groups)
     }
@@ -88,7 +92,6 @@ impl Node {
     }
 }
 
-/// Returns `None` for a record of the lease table that is not a group.
 fn section(group: &str) -> Option<Section> {
     let mut parts = group.rsplit('/').map(str::to_owned);
     Some(Section { name: parts.next()?, kind: parts.next()?, size: 0 })
@@ -96,8 +99,8 @@ fn section(group: &str) -> Option<Section> {
 
 fn not_open(Section { kind, name, .. }: &Section) -> Error {
     Error::Invalid(format!(
-        "the {kind} {name:?} is not open on this node, or has stopped: open it, or leave it out \
-         with backup_without"
+        "the {kind} {name:?} is not open on this node, or has stopped: open it, retire it, or \
+         leave it out with backup_without"
     ))
 }
 

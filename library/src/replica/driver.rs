@@ -2,6 +2,7 @@
 //! callers. It decides nothing. All events that are ready are handled together, so that one write
 //! and one acknowledgement cover many commands.
 
+mod consent;
 mod monitor;
 
 use std::collections::BTreeMap;
@@ -16,6 +17,7 @@ use tokio::time::sleep_until;
 use tracing::{error, info, warn};
 use witness::watch;
 
+use self::consent::Consent;
 use self::monitor::Monitor;
 use super::background::Background;
 use super::mesh::Mesh;
@@ -25,8 +27,8 @@ use super::{Machine, Place, Replica, Shared, Status};
 use crate::founding::Founder;
 use crate::host::{Event, Link, Task, compute};
 use crate::overview::Summary;
-use crate::replication::wire::{Claim, Position};
-use crate::replication::{Action, Core, Outcome, Output};
+use crate::replication::wire::{Claim, Position, Seats};
+use crate::replication::{Action, Core, FirstStart, Outcome, Output, Rule};
 use crate::witness::Risks;
 use crate::{Error, Member, Risk, View, Views, Wait, lock};
 
@@ -42,6 +44,9 @@ pub(super) const MAX_PENDING: usize = 16 << 10;
 /// A reason to wait is logged after this time.
 pub(super) const LOG_DELAY: Duration = Duration::from_secs(3);
 
+/// Time that a new name delays the readiness of its node. The others may be about to open it.
+const NEW_NAME_DELAY: Duration = Duration::from_secs(2);
+
 /// Time that a replica is not ready while the witness records both voters.
 const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -52,7 +57,7 @@ pub(super) enum Request<R> {
     Submit(Option<Bytes>, Caller<R>),
     /// An entry without a command.
     Store(Caller<R>),
-    AcceptLoss,
+    AcceptLoss(Caller<R>),
 }
 
 pub(super) struct Driver<M: Machine> {
@@ -86,9 +91,8 @@ pub(super) struct Driver<M: Machine> {
     claim: Option<Claim>,
     witness_changes: Option<watch::Receiver<()>>,
     witness_risks: Risks,
-    /// The program has called `accept_loss`. Unlike the consent of the core, this lasts while the
-    /// replica is alone, and then only allows the removal of the other voter.
-    has_consent: bool,
+    consent: Consent<M::Reply>,
+    opened_at: Duration,
     /// The end of the wait for the witness to record both voters. It begins in each epoch.
     confirm_until: Option<Duration>,
 }
@@ -102,6 +106,7 @@ impl<M: Machine> Driver<M> {
         let host = &place.host;
         let mut core = Core::new(place.node, Arc::clone(&shared), host.random()?, host.limits());
         core.enable_direct();
+        core.set_listening(place.overview.founding.listens_until);
         if shared.hooks.is_some() {
             core.tolerate_loss();
         }
@@ -116,6 +121,7 @@ impl<M: Machine> Driver<M> {
         }
         if shared.hooks.is_none() {
             core.use_external_jobs();
+            core.set_recorded(false);
         }
         let mut driver = Self {
             background: Background::new(&place, &shared, storage.clone()),
@@ -142,13 +148,14 @@ impl<M: Machine> Driver<M> {
             claim: None,
             witness_changes: place.witness.as_ref().map(|it| it.session.subscribe()),
             witness_risks: Risks::default(),
-            has_consent: false,
+            consent: Consent::default(),
+            opened_at: host.now(),
             confirm_until: None,
             place,
         };
         let status = lock(&driver.shared.status).clone();
         driver.sample(&status);
-        driver.summarize(false);
+        driver.summarize(status.waiting);
         Ok(driver)
     }
 
@@ -199,6 +206,9 @@ impl<M: Machine> Driver<M> {
             if self.core.is_empty() {
                 self.core.set_first_start(self.first_start());
             }
+            if !self.core.is_recorded() {
+                self.core.set_recorded(self.place.overview.catalog.is_recorded(&self.place.group));
+            }
             if let Some(step) = step {
                 self.background.handle(step, &mut self.core)?;
             }
@@ -248,18 +258,29 @@ impl<M: Machine> Driver<M> {
         self.close_link(Wait::Disk, why);
     }
 
-    fn first_start(&self) -> Option<Duration> {
-        self.place.overview.founding.first_start(&Founder {
-            group: &self.place.group,
+    fn first_start(&self) -> Option<FirstStart> {
+        let Place { overview, group, host, .. } = &self.place;
+        let founder = Founder {
+            group,
             is_lease_table: self.shared.hooks.is_some(),
             is_durable: self.storage.is_some(),
             is_damaged: self.is_damaged,
-        })
+            has_daemons: host.has_daemons(),
+        };
+        overview.founding.first_start(&founder, &overview.catalog)
+    }
+
+    /// Whether only a majority is missing for the first start of a map or machine.
+    fn is_new_name(&self, waiting: Option<Wait>) -> bool {
+        waiting == Some(Wait::Majority)
+            && self.core.first_start().is_some_and(|it| it.rule == Rule::Majority)
+            && self.place.host.now() >= self.opened_at + NEW_NAME_DELAY
     }
 
     fn on_event(&mut self, event: Event) -> Result<(), Error> {
         match event {
             Event::Members(members) => {
+                self.withdraw_consent();
                 self.outside = None;
                 self.members.clone_from(&members);
                 self.core.set_members(members);
@@ -298,17 +319,7 @@ impl<M: Machine> Driver<M> {
                 self.callers.insert(self.core.submit(command), caller);
             }
             Request::Store(caller) => drop(self.callers.insert(self.core.submit(None), caller)),
-            Request::AcceptLoss => {
-                if self.core.wait() == Some(Wait::Majority) {
-                    let group = &self.place.group;
-                    warn!(
-                        group,
-                        "accept_loss without a majority: it stays valid until one is back"
-                    );
-                }
-                self.core.accept_loss(true);
-                self.has_consent = true;
-            }
+            Request::AcceptLoss(caller) => self.on_consent(caller),
         }
     }
 
@@ -316,6 +327,7 @@ impl<M: Machine> Driver<M> {
         (self.link, self.outside) = (None, Some((wait, why)));
         // The replica would miss a new configuration.
         self.mesh.forget_ticket();
+        self.withdraw_consent();
         self.core.disconnect();
     }
 
@@ -335,7 +347,7 @@ impl<M: Machine> Driver<M> {
         if let Some(storage) = &self.storage
             && let Some(write) = self.core.next_write()
         {
-            self.write = Some(storage.write(write));
+            self.write = Some(storage.write(write, self.core.take_set_aside()));
         }
         while let Some(output) = self.core.next_output() {
             match output {
@@ -396,9 +408,8 @@ impl<M: Machine> Driver<M> {
     /// Updates the status, and wakes the tasks that wait for a change.
     fn publish(&mut self) {
         let waiting = self.outside.as_ref().map(|(wait, _)| *wait).or_else(|| self.core.wait());
-        if waiting.is_none() {
-            self.core.accept_loss(false);
-        }
+        let waiting = if self.is_new_name(waiting) { Some(Wait::NewName) } else { waiting };
+        self.update_consent(waiting);
         if let Some(hooks) = &self.shared.hooks {
             (hooks.on_applied)(&mut lock(&self.shared.machine), self.place.host.now());
         }
@@ -406,7 +417,7 @@ impl<M: Machine> Driver<M> {
         let is_unconfirmed = self.awaits_witness(waiting.is_none());
         let waiting = waiting.or(is_unconfirmed.then_some(Wait::CatchUp));
         // A stall is only reported. It must not prolong a consent, or delay a change of the voters.
-        let is_ready = waiting.is_none();
+        let obstacle = waiting;
         let waiting = waiting.or(self.core.is_stalled().then_some(Wait::Majority));
         let (unresponsive, differing) = (self.core.unresponsive(), self.core.differing());
         let (unresponsive, differing) = (unresponsive.to_vec(), differing.to_vec());
@@ -414,7 +425,7 @@ impl<M: Machine> Driver<M> {
         let (sequencer, stopped) = (self.core.sequencer(), None);
         let new = Status { waiting, unresponsive, differing, risk, ahead, sequencer, stopped };
         self.sample(&new);
-        self.summarize(is_ready);
+        self.summarize(obstacle);
         let old = std::mem::replace(&mut *lock(&self.shared.status), new.clone());
         self.log(&old, &new);
         let applied = self.core.applied();
@@ -448,25 +459,22 @@ impl<M: Machine> Driver<M> {
     }
 
     /// Passes the condition of this replica to its node.
-    fn summarize(&mut self, is_ready: bool) {
+    fn summarize(&mut self, waiting: Option<Wait>) {
         let Self { core, place, .. } = self;
         let claim = self.shared.hooks.is_some().then(|| core.claim());
         if let Some(claim) = claim.filter(|claim| self.claim.as_ref() != Some(claim)) {
             place.host.claim(self.claim.insert(claim).clone());
         }
-        let (seating, is_only_voter) = (core.seating(), core.is_only_voter());
-        let (has_had_loss, accepts_loss) = (core.has_had_loss(), core.accepts_loss());
-        let is_alone = core.is_alone();
-        self.has_consent &= is_alone || !is_ready;
-        let accepts_loss = accepts_loss || (is_alone && self.has_consent);
         let summary = Summary {
-            is_ready,
-            has_had_loss,
+            is_ready: waiting.is_none(),
+            is_new: waiting == Some(Wait::NewName),
+            has_had_loss: core.has_had_loss(),
             has_had_consent: core.has_had_consent(),
-            accepts_loss,
-            seating,
-            is_only_voter,
-            is_alone,
+            // Only the seats of the lease table are used.
+            seats: if self.shared.hooks.is_some() { core.seats().clone() } else { Seats::new() },
+            seating: core.seating(),
+            is_only_voter: core.is_only_voter(),
+            is_alone: core.is_alone(),
             unseated: core.unseated().to_vec(),
         };
         place.overview.publish(&place.group, summary);
@@ -506,7 +514,7 @@ impl<M: Machine> Driver<M> {
         if old.waiting != new.waiting {
             // The wait for a running cluster is normal.
             let listens_until = self.first_start().filter(|_| wait == Wait::FirstStart);
-            self.waiting_since = now.max(listens_until.unwrap_or_default());
+            self.waiting_since = listens_until.map_or(now, |it| it.at.max(now));
         }
         if now >= self.waiting_since + LOG_DELAY && self.logged.replace(wait) != Some(wait) {
             let missing = || missing(self.view.as_ref()?, &self.members);

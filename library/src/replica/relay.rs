@@ -17,7 +17,7 @@ use crate::planted::{Bug, planted};
 use crate::replication::wire::{Ballot, Position};
 use crate::replication::{Core, Outcome, State};
 use crate::status::listing::Listing;
-use crate::{Error, Member, View, Wait, checksum};
+use crate::{Condition, Error, Member, View, Wait, checksum};
 
 /// Minimum time between two heartbeats. It is below the tick of the replica.
 const HEARTBEAT: Duration = Duration::from_millis(80);
@@ -298,7 +298,8 @@ impl Guest {
 
 /// The part of the status of a voter that its guests show.
 pub(super) fn health(view: &View, listing: &Listing) -> Option<Health> {
-    let (replica, problems) = listing.row()?;
+    let (replica, mut problems) = listing.row()?;
+    problems.retain(|it| it.condition != Condition::Closed);
     let names = |nodes: &[Member]| nodes.iter().map(|it| (it.id, it.name.clone())).collect();
     Some(Health {
         members: names(&view.members),

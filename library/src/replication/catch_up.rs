@@ -265,17 +265,19 @@ impl<S: State> Core<S> {
     }
 
     pub(super) fn on_entries(&mut self, reply: Entries) -> Result<(), Error> {
-        let Role::Behind(progress) = &mut self.role else { return Ok(()) };
+        let Role::Behind(CatchUp { mut cursor, .. }) = self.role else { return Ok(()) };
         for entry in reply.entries {
-            let previous = progress.cursor.index;
-            progress.cursor = Position { epoch: entry.epoch, index: previous + 1 };
+            cursor = Position { epoch: entry.epoch, index: cursor.index + 1 };
             // Equal entries stay, and so do those after them: they may be committed.
-            if !self.log.contains(progress.cursor) {
-                self.log.truncate(previous);
+            if !self.log.contains(cursor) {
+                self.erase_after(cursor.index - 1);
                 self.log.push(entry);
             }
         }
-        let committed = reply.committed.min(progress.cursor.index);
+        if let Role::Behind(progress) = &mut self.role {
+            progress.cursor = cursor;
+        }
+        let committed = reply.committed.min(cursor.index);
         self.continue_catch_up();
         self.apply(committed)
     }
@@ -298,6 +300,7 @@ impl<S: State> Core<S> {
         };
         progress.cursor = snapshot.position;
         if snapshot.position.index < self.applied.index || !self.log.contains(snapshot.position) {
+            self.check_replacement(&snapshot)?;
             self.install(&snapshot)?;
             let abandoned = self.requests.abandon_sent().into_iter();
             self.outputs.extend(abandoned.map(|id| Output::Done(id, Outcome::Unknown)));
@@ -311,7 +314,7 @@ impl<S: State> Core<S> {
     /// Replaces the state and the log.
     pub(super) fn install(&mut self, snapshot: &Snapshot) -> Result<(), Error> {
         self.start_job(Job::Restore(snapshot.state.clone()))?;
-        self.log = Log::after(snapshot.position, snapshot.voters.clone());
+        self.log = Log::after(snapshot);
         self.applied = snapshot.position;
         self.compaction.restart(snapshot.position.index, snapshot.state.len());
         self.offer = None;
@@ -324,8 +327,9 @@ impl<S: State> Core<S> {
         let missing = epoch.head.saturating_sub(progress.cursor.index);
         let missing = usize::try_from(missing).unwrap_or(usize::MAX);
         let Some(known) = progress.recent.len().checked_sub(missing) else { return self.fetch() };
-        self.log.truncate(progress.cursor.index);
-        progress.recent.drain(known..).for_each(|entry| self.log.push(entry));
+        let (index, rest) = (progress.cursor.index, progress.recent.split_off(known));
+        self.erase_after(index);
+        rest.into_iter().for_each(|entry| self.log.push(entry));
         self.follow();
     }
 }

@@ -7,7 +7,7 @@ use super::epoch::{Epoch, Promises, is_majority};
 use super::reads::Barriers;
 use super::reports::Reports;
 use super::wire::{Alone, Ballot, Body, Entry, Force, Prepare, Promise, Report};
-use super::{Core, Output, Role, State, encode};
+use super::{Core, Output, Role, Rule, State, encode};
 use crate::Wait;
 use crate::planted::{Bug, planted};
 
@@ -51,8 +51,7 @@ impl<S: State> Core<S> {
         let is_present = |node: &u32| self.members.contains(node);
         self.roster.is_admitted
             && self.too_old.is_empty()
-            && (is_majority(&self.roster.voters, is_present)
-                || (is_present(&self.node) && self.may_claim()))
+            && (self.counts_as_majority(is_present) || (is_present(&self.node) && self.may_claim()))
     }
 
     pub(super) fn wall_micros(&self) -> u64 {
@@ -114,6 +113,7 @@ impl<S: State> Core<S> {
             observers: self.roster.observers.clone(),
             accepts_loss: self.accepts_loss,
             is_volatile: self.is_volatile(),
+            is_founder: self.is_founder(),
         });
         self.send(Body::Report(report.unwrap_or_default()));
     }
@@ -240,7 +240,7 @@ impl<S: State> Core<S> {
         let has_reported = |node: &u32| self.reports.get(*node).is_some();
         let is_complete =
             self.listed_members().iter().all(has_reported) && self.have_strangers_replied();
-        is_majority(&self.roster.voters, has_reported)
+        self.counts_as_majority(has_reported)
             && (is_complete || self.now >= election.since + REPORT_TIMEOUT)
     }
 
@@ -250,8 +250,22 @@ impl<S: State> Core<S> {
 
     /// Whether only a first start is possible, in which this replica must not take part.
     fn lacks_cluster(&self) -> bool {
-        let may_found = self.first_start.is_some() || planted(Bug::AlwaysFounds);
-        !may_found && !self.any_report(|report| report.has_state() || report.accepts_loss)
+        let may_found = self.first_start().is_some() || planted(Bug::AlwaysFounds);
+        !may_found && !self.any_report(|it| it.has_state() || it.accepts_loss || it.is_founder)
+    }
+
+    /// Whether this replica may force a first start, without or with all voters.
+    fn may_start(&self, election: &Election, is_complete: bool) -> bool {
+        let has_consent = self.accepts_loss || self.any_report(|report| report.accepts_loss);
+        let is_restored = self.any_report(Report::has_state);
+        let is_enough = is_complete || self.accepts_loss;
+        let Some(first_start) = self.first_start() else {
+            return is_enough && (has_consent || is_restored || planted(Bug::AlwaysFounds));
+        };
+        // The other voters may be about to open the name, and would then need no change of seats.
+        let has_waited = self.now >= election.since + REPORT_TIMEOUT;
+        let is_new = first_start.rule == Rule::Majority && !is_restored && has_waited;
+        first_start.at <= self.now && (is_enough || is_new)
     }
 
     /// Returns the message that starts the epoch without a majority of the seats, if that is
@@ -269,12 +283,13 @@ impl<S: State> Core<S> {
         }
         let consents = self.accepts_loss;
         let is_volatile = self.is_volatile() && !self.any_report(|report| !report.is_volatile);
+        // An absent voter may have another list, or a longer lease than the others know of.
+        let is_complete = nodes.iter().chain(&self.listed_members()).all(has_promised)
+            || (is_volatile && self.bootstrap.has_daemons);
         let obstacle = self.obstacle(election);
         let (is_allowed, consented) = if obstacle == Wait::FirstStart {
-            let is_complete = nodes.iter().chain(&self.listed_members()).all(has_promised);
-            let has_listened = self.first_start.is_none_or(|at| at <= self.now);
             let is_consented = consents || self.any_report(|report| report.accepts_loss);
-            ((is_complete || consents || is_volatile) && has_listened, is_consented)
+            (self.may_start(election, is_complete), is_consented)
         } else {
             // The absent nodes with a seat must be too few to continue by themselves.
             let is_alone =
@@ -282,7 +297,8 @@ impl<S: State> Core<S> {
                     !best.voters.has_majority_without(has_promised)
                         || planted(Bug::SeatsIgnoreConfiguration)
                 });
-            (obstacle == Wait::StateLost && (consents || (is_volatile && is_alone)), true)
+            let restarts = is_volatile && is_complete && is_alone;
+            (obstacle == Wait::StateLost && (consents || restarts), true)
         };
         is_allowed.then(|| Force { nodes: nodes.clone(), consented, wall: self.wall_micros() })
     }
@@ -331,13 +347,12 @@ impl<S: State> Core<S> {
         self.on_epoch();
         self.barriers = Barriers::default();
         (self.epoch, self.acknowledged, self.requested_seat) = (Some(epoch), 0, false);
-        let consents = self.accepts_loss || self.is_volatile();
         if !is_listed {
             self.role = Role::Unlisted;
-        } else if is_foreign && !consents {
+        } else if is_foreign && !self.is_volatile() {
             self.role = Role::Excluded;
         } else if base.index >= self.applied.index && self.log.contains(base) {
-            self.log.truncate(base.index);
+            self.erase_after(base.index);
             self.log.push(first);
             self.follow();
         } else {

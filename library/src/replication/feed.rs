@@ -34,13 +34,16 @@ impl Share {
 impl<S: State> Core<S> {
     /// Whether this is the cluster of a guest that has followed `history`, and expects `voters`.
     ///
-    /// A node that has lost its disk can found a second cluster with an old list. So another
-    /// history counts only after a consent, or if most of these voters have or had a seat in it.
-    /// They are then missing in the first cluster.
+    /// A guest leaves a history on disks only for a consent. Voters in memory begin a new one at
+    /// each full restart, and a new guest has none. Most of the expected voters must then have or
+    /// have had a seat, so that they are missing in any other cluster.
     pub(crate) fn is_cluster_of(&self, history: Option<&Voters>, voters: &[u32]) -> bool {
         let own = self.latest_voters();
         let continues =
             |it: &Voters| own.has_same_history(it) || (own.replaces(it) && !self.is_volatile());
+        if let Some(history) = history.filter(|_| self.is_durable) {
+            return continues(history);
+        }
         // A forced epoch gives each absent node an empty seat, which proves nothing about it.
         let is_taken = |id: &u64| *id != 0 || planted(Bug::GuestCountsEmptySeats);
         let has_seat = |node: &u32| own.current.get(node).is_some_and(is_taken);

@@ -160,7 +160,8 @@ impl<S: State> Core<S> {
     /// A snapshot at the applied position, without its state.
     pub(super) fn empty_snapshot(&self) -> Snapshot {
         let voters = self.log.voters_at(self.applied.index).clone();
-        Snapshot { position: self.applied, voters, ..Snapshot::default() }
+        let epoch_ends = self.log.epoch_ends(self.applied.index);
+        Snapshot { position: self.applied, voters, epoch_ends, ..Snapshot::default() }
     }
 
     pub(super) const fn may_apply(&self) -> bool {

@@ -3,10 +3,13 @@
 use std::collections::VecDeque;
 
 use super::durability::MAX_KEPT_LOG;
-use super::wire::{Entry, Position, Voters};
+use super::wire::{Entry, Position, Snapshot, Voters};
 
 /// Approximate size of an entry without its command, bytes.
 const OVERHEAD: usize = 96;
+
+/// Number of epochs whose end a log remembers after their entries are gone.
+const MAX_EPOCH_ENDS: usize = 256;
 
 impl Entry {
     pub(super) fn size(&self) -> usize {
@@ -20,6 +23,8 @@ pub(super) struct Log {
     /// Position before the first entry.
     base: Position,
     base_voters: Voters,
+    /// The ends of the epochs before that of `base`.
+    base_ends: Vec<Position>,
     entries: VecDeque<Entry>,
     bytes: usize,
     /// The lowest index that has changed since the last write.
@@ -29,8 +34,14 @@ pub(super) struct Log {
 }
 
 impl Log {
-    pub(super) fn after(base: Position, base_voters: Voters) -> Self {
-        Self { base, base_voters, changed_from: Some(base.index + 1), ..Self::default() }
+    pub(super) fn after(snapshot: &Snapshot) -> Self {
+        Self {
+            base: snapshot.position,
+            base_voters: snapshot.voters.clone(),
+            base_ends: snapshot.epoch_ends.clone(),
+            changed_from: Some(snapshot.position.index + 1),
+            ..Self::default()
+        }
     }
 
     pub(super) const fn bytes(&self) -> usize {
@@ -74,6 +85,16 @@ impl Log {
         entries.find_map(|entry| entry.voters.as_deref()).unwrap_or(&self.base_voters)
     }
 
+    /// The last entry of each of the most recent epochs before that of the entry at `index`.
+    pub(super) fn epoch_ends(&self, index: u64) -> Vec<Position> {
+        let (mut ends, mut last) = (self.base_ends.clone(), self.base);
+        for entry in self.entries.range(..self.count(index)) {
+            ends.extend((entry.epoch != last.epoch).then_some(last));
+            last = Position { epoch: entry.epoch, index: last.index + 1 };
+        }
+        ends.split_off(ends.len().saturating_sub(MAX_EPOCH_ENDS))
+    }
+
     pub(super) fn push(&mut self, entry: Entry) {
         self.changed_from.get_or_insert(self.last().index + 1);
         self.bytes += entry.size();
@@ -93,6 +114,7 @@ impl Log {
     pub(super) fn trim(&mut self, index: u64) {
         let Some(base) = self.position(index) else { return };
         self.base_voters = self.voters_at(index).clone();
+        self.base_ends = self.epoch_ends(index);
         let removed = self.entries.drain(..self.count(index));
         self.bytes -= removed.map(|entry| entry.size()).sum::<usize>();
         self.base = base;

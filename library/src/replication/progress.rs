@@ -2,7 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use witness::rule::Standing;
+
 use super::{Core, Role, State};
+use crate::Wait;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Progress {
@@ -37,9 +40,17 @@ impl<S: State> Core<S> {
         self.epoch.as_ref().is_some_and(|epoch| epoch.voters.consented_at != 0)
     }
 
-    /// Whether a consent has been given and not yet used.
-    pub(crate) const fn accepts_loss(&self) -> bool {
-        self.accepts_loss
+    /// Whether a consent would end the wait of this replica.
+    pub(crate) fn has_loss(&self) -> bool {
+        use Wait::{FirstStart, NoCluster, Outdated, StateLost, Witness};
+        match self.wait() {
+            Some(FirstStart | NoCluster | StateLost | Outdated) => true,
+            Some(Witness) => {
+                *self.standing() == Standing::Missing
+                    || matches!(&self.role, Role::Electing(it) if self.obstacle(it) == StateLost)
+            }
+            Some(_) | None => false,
+        }
     }
 
     pub(crate) fn progress(&self) -> Progress {

@@ -7,8 +7,8 @@
 
 use std::collections::BTreeSet;
 
-use super::epoch::Epoch;
-use super::wire::{Ballot, Claim, Report, Seat, Voters};
+use super::epoch::{Epoch, is_majority};
+use super::wire::{Ballot, Claim, Report, Seat, Seats, Voters};
 use super::{Core, Role, State};
 use crate::Wait;
 use crate::planted::{Bug, planted};
@@ -94,6 +94,26 @@ impl<S: State> Core<S> {
             None if self.is_empty() || self.latest_voters().is_restored() => Seating::Empty,
             Some(_) | None => Seating::Changing,
         }
+    }
+
+    /// Whether `counts` holds for a majority of the voters. A voter that was just added is left out
+    /// while it is absent and has no seat, like a learner of Raft.
+    pub(super) fn counts_as_majority(&self, counts: impl Fn(&u32) -> bool) -> bool {
+        let voters = &self.roster.voters;
+        if is_majority(voters, &counts) {
+            return true;
+        }
+        let Voters { current, next, .. } = self.latest_voters();
+        let (seated, learners): (Vec<u32>, Vec<u32>) =
+            voters.iter().partition(|node| current.contains_key(node));
+        matches!(learners[..], [node] if !self.members.contains(&node))
+            && (seated.len(), next.len()) == (current.len(), 0)
+            && is_majority(&seated, counts)
+    }
+
+    /// The replica id of each node with a seat.
+    pub(crate) fn seats(&self) -> &Seats {
+        &self.latest_voters().current
     }
 
     /// The members of the group that the configuration lists.

@@ -248,7 +248,7 @@ fn a_new_consent_is_reported_once_and_does_not_end_the_epoch() {
     for (accepts, sent) in [(false, ""), (true, "Report"), (true, ""), (false, "")] {
         replica.accept_loss(accepts);
         assert_eq!(replica.sent_kinds(), sent);
-        assert_eq!((replica.accepts_loss(), replica.wait()), (accepts, None));
+        assert_eq!((replica.accepts_loss, replica.wait()), (accepts, None));
     }
 }
 

@@ -103,6 +103,9 @@ pub(crate) struct Snapshot {
     pub(crate) voters: Voters,
     #[prost(bytes = "bytes", tag = "3")]
     pub(crate) state: Bytes,
+    /// The last entry of each of the most recent epochs before that of `position`, oldest first.
+    #[prost(message, repeated, tag = "4")]
+    pub(crate) epoch_ends: Vec<Position>,
     /// Only on the disk: the file that has the state.
     #[prost(message, optional, tag = "60")]
     pub(crate) file: Option<SnapshotFile>,
@@ -308,6 +311,9 @@ pub(super) struct Report {
     /// Whether the sender continues after a loss without consent.
     #[prost(bool, tag = "5")]
     pub(super) is_volatile: bool,
+    /// Whether the sender is empty, and its operator has asked it to found a cluster.
+    #[prost(bool, tag = "6")]
+    pub(super) is_founder: bool,
 }
 
 /// The sender will not acknowledge entries of earlier epochs.

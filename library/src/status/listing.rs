@@ -42,10 +42,15 @@ impl Listing {
         Self { overview, id: NEXT_ID.fetch_add(1, Ordering::Relaxed), node, name, instruments }
     }
 
-    /// Replaces the row. `conditions` has the problems by node.
-    pub(crate) fn publish(&self, replica: ReplicaStatus, conditions: BTreeMap<u32, Condition>) {
+    /// Replaces the row. `conditions` has the problems by node, and `closed` those of other names.
+    pub(crate) fn publish(
+        &self,
+        replica: ReplicaStatus,
+        conditions: BTreeMap<u32, Condition>,
+        closed: Vec<Problem>,
+    ) {
         let problem = |(node, condition)| Problem { node, replica: self.name.clone(), condition };
-        let problems = conditions.into_iter().map(problem).collect();
+        let problems = conditions.into_iter().map(problem).chain(closed).collect();
         let row = Row { owner: self.id, replica, problems };
         self.instruments.show(Some(&row));
         self.overview.rows.send_if_modified(|rows| {
@@ -75,7 +80,7 @@ impl Listing {
         let Some((last, _)) = self.row() else { return };
         let status = Status { stopped: Some(why.clone()), ..last.status };
         let replica = ReplicaStatus { status, lag: BTreeMap::new(), pending: 0, ..last };
-        self.publish(replica, [(self.node, Condition::Stopped(why))].into());
+        self.publish(replica, [(self.node, Condition::Stopped(why))].into(), Vec::new());
     }
 }
 

@@ -1,6 +1,7 @@
 //! The host of a simulated node: its view of the world from one start to the next crash.
 
 use std::io;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -149,6 +150,18 @@ impl Host for SimulatedHost {
         Box::pin(std::future::ready(Ok(replicas.into_keys().collect())))
     }
 
+    fn is_founder(&self) -> Task<'_, Result<bool, Error>> {
+        Box::pin(async { Ok(self.shared.peek().disk(self.id).is_founder) })
+    }
+
+    fn end_founding(&self) -> Task<'_, Result<(), Error>> {
+        Box::pin(async {
+            self.check()?;
+            self.shared.peek().disk(self.id).is_founder = false;
+            Ok(())
+        })
+    }
+
     fn configuration(&self) -> Task<'_, Result<InUse, Error>> {
         Box::pin(async {
             self.check()?;
@@ -223,6 +236,17 @@ impl Storage for Disk {
 
     fn stage(&self, snapshot: Snapshot) -> Task<'static, Result<Snapshot, Error>> {
         Box::pin(std::future::ready(Ok(snapshot)))
+    }
+
+    fn set_aside(&self) -> Task<'static, Result<PathBuf, Error>> {
+        let Self { host, group } = self.clone();
+        Box::pin(async move {
+            host.check()?;
+            let mut world = host.shared.peek();
+            let disk = world.write(host.id)?;
+            disk.set_aside.extend(disk.replicas.get(&group).map(|it| (group.clone(), it.clone())));
+            Ok("set-aside".into())
+        })
     }
 
     /// The data reaches the disk at some time during the write. One write in twenty is slow.

@@ -71,6 +71,10 @@ impl Shared {
 pub(super) struct Disk {
     pub(super) replicas: BTreeMap<String, Stored>,
     pub(super) is_damaged: bool,
+    /// Whether the file `new-cluster` exists.
+    pub(super) is_founder: bool,
+    /// The last state of each group that was set aside.
+    pub(super) set_aside: BTreeMap<String, Stored>,
     /// The stored configuration, in place of `voters.json`.
     pub(super) text: Option<Vec<u8>>,
     /// The content of `witness.json`.

@@ -6,7 +6,7 @@ use tokio::time::{Instant, sleep};
 
 use super::replicas::Sum;
 use super::returns::lead;
-use super::{Numbers, open, open_all, restart, value};
+use super::{Numbers, open, open_all, restart, value, when_shown};
 use crate::testing::{Cluster, Simulation};
 use crate::{Batch, Error, Wait};
 
@@ -151,7 +151,7 @@ fn a_closed_machine_fails_a_backup_unless_it_is_left_out_and_then_needs_consent(
         cluster.restore(1, &bytes).await.unwrap();
         let omitted = sum().await;
         assert_eq!(omitted.submit(1).await, Err(Error::Unavailable(Wait::NoCluster)));
-        omitted.accept_loss().await;
+        omitted.accept_loss().await.unwrap();
         assert_eq!(omitted.submit(1).await, Ok(1));
         cluster.restore(1, &complete).await.unwrap();
         assert_eq!(sum().await.submit(1).await, Ok(6));
@@ -211,8 +211,8 @@ fn a_survivor_continues_with_any_new_list_after_the_loss_of_a_majority() {
             }
             assert_eq!(maps[0].get(&1).await, Err(Error::Unavailable(Wait::StateLost)));
             assert_eq!(cluster.node(1).status().waiting, Some(Wait::StateLost));
-            cluster.node(1).accept_loss().await;
-            maps[0].accept_loss().await;
+            cluster.node(1).accept_loss().await.unwrap();
+            maps[0].accept_loss().await.unwrap();
             for (&id, map) in voters.iter().zip(&maps) {
                 cluster.node(id).ready().await.unwrap();
                 assert_eq!(value(map, 1).await, Some(10));
@@ -225,48 +225,41 @@ fn a_survivor_continues_with_any_new_list_after_the_loss_of_a_majority() {
 /// The steps of the guide. Only node 2 has the last write, and it opens the map late.
 #[test]
 fn an_accepted_loss_keeps_the_writes_of_each_survivor() {
-    for is_hasty in [false, true] {
-        Simulation::new(5).durable().run(async |cluster| {
-            let mut maps = Vec::new();
-            for id in 1..=5 {
-                maps.push(open(cluster, id).await);
-            }
-            maps[0].put(1, 10).await.unwrap();
-            sleep(SECOND).await;
-            cluster.crash(1);
-            sleep(2 * SECOND).await;
-            maps[1].put(1, 11).await.unwrap();
-            sleep(SECOND).await;
-            (3..=5).for_each(|id| cluster.wipe(id));
-            (1..=2).for_each(|id| cluster.delete_voters(id));
-            cluster.join(2).await;
-            maps.clear();
-            for id in [1, 3, 4, 5] {
-                cluster.join(id).await;
-                maps.push(open(cluster, id).await);
-            }
-            sleep(4 * SECOND).await;
-            assert_eq!(maps[0].status().waiting, Some(Wait::Majority));
-            if is_hasty {
-                maps[0].accept_loss().await;
-                sleep(4 * SECOND).await;
-            }
-            let late = open(cluster, 2).await;
-            if !is_hasty {
-                sleep(SECOND).await;
-                for (id, map) in [(1, &maps[0]), (2, &late)] {
-                    let waiting = [cluster.node(id).status().waiting, map.status().waiting];
-                    assert_eq!(waiting, [Some(Wait::StateLost); 2]);
-                }
-                maps[0].accept_loss().await;
-            }
-            cluster.node(1).accept_loss().await;
-            for id in 1..=5 {
-                cluster.node(id).ready().await.unwrap();
-            }
-            assert_eq!(value(&maps[0], 1).await, Some(11));
-        });
-    }
+    Simulation::new(5).durable().run(async |cluster| {
+        let mut maps = Vec::new();
+        for id in 1..=5 {
+            maps.push(open(cluster, id).await);
+        }
+        maps[0].put(1, 10).await.unwrap();
+        sleep(SECOND).await;
+        cluster.crash(1);
+        sleep(2 * SECOND).await;
+        maps[1].put(1, 11).await.unwrap();
+        sleep(SECOND).await;
+        (3..=5).for_each(|id| cluster.wipe(id));
+        (1..=2).for_each(|id| cluster.delete_voters(id));
+        cluster.join(2).await;
+        maps.clear();
+        for id in [1, 3, 4, 5] {
+            cluster.join(id).await;
+            maps.push(open(cluster, id).await);
+        }
+        sleep(4 * SECOND).await;
+        assert_eq!(maps[0].status().waiting, Some(Wait::Majority));
+        assert_eq!(maps[0].accept_loss().await, Err(Error::Unavailable(Wait::Majority)));
+        let late = open(cluster, 2).await;
+        sleep(SECOND).await;
+        for (id, map) in [(1, &maps[0]), (2, &late)] {
+            let waiting = [cluster.node(id).status().waiting, map.status().waiting];
+            assert_eq!(waiting, [Some(Wait::StateLost); 2]);
+        }
+        maps[0].accept_loss().await.unwrap();
+        cluster.node(1).accept_loss().await.unwrap();
+        for id in 1..=5 {
+            cluster.node(id).ready().await.unwrap();
+        }
+        assert_eq!(value(&maps[0], 1).await, Some(11));
+    });
 }
 
 /// Gives the consent on the first of these nodes, before node `last` has opened the map. That node
@@ -278,11 +271,12 @@ async fn consent_early(cluster: &Cluster, ids: &[u32], last: u32) {
     }
     sleep(4 * SECOND).await;
     assert_eq!(maps[0].status().waiting, Some(Wait::Majority));
-    maps[0].accept_loss().await;
+    assert_eq!(maps[0].accept_loss().await, Err(Error::Unavailable(Wait::Majority)));
     for map in &maps {
         assert_eq!(map.get(&1).await, Err(Error::Unavailable(Wait::Majority)));
     }
     let late = open(cluster, last).await;
+    when_shown(async || maps[0].accept_loss().await).await;
     assert_eq!([value(&late, 1).await, value(&maps[0], 1).await], [Some(11); 2]);
 }
 
@@ -295,7 +289,7 @@ fn an_accepted_loss_keeps_the_only_copy_on_a_running_voter() {
         for id in 1..=3 {
             cluster.start(id).await;
         }
-        cluster.node(1).accept_loss().await;
+        when_shown(async || cluster.node(1).accept_loss().await).await;
         cluster.node(2).ready().await.unwrap();
         consent_early(cluster, &[2, 3], 1).await;
     });

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
 use super::returns::{grow, lead, try_lead};
-use super::{Numbers, open, open_all, restart, value};
+use super::{Numbers, open, open_all, restart, value, when_shown};
 use crate::testing::{Cluster, Simulation};
 use crate::{Error, Wait};
 
@@ -21,18 +21,23 @@ fn leases_on_disks_wait_for_consent_after_a_loss() {
         }
         assert!(try_lead(cluster, 2).await.is_none());
         assert_eq!(cluster.node(2).status().waiting, Some(Wait::StateLost));
-        cluster.node(2).accept_loss().await;
+        cluster.node(2).accept_loss().await.unwrap();
         assert!(lead(cluster, 2).await.token() > first.token());
     });
 }
 
 #[test]
-fn the_first_lease_needs_all_voters_with_disks_and_a_majority_in_memory() {
-    for (simulation, leads) in [(Simulation::new(3), true), (Simulation::new(3).durable(), false)] {
+fn the_first_lease_needs_all_voters_except_in_memory_among_daemons() {
+    for (simulation, leads) in
+        [(super::among_daemons(3), true), (Simulation::new(3), false), (among_daemons(), false)]
+    {
         simulation.run(async |cluster| {
             cluster.crash(3);
             assert_eq!(try_lead(cluster, 1).await.is_some(), leads);
             assert_eq!(cluster.node(1).status().waiting, (!leads).then_some(Wait::FirstStart));
+            // The remedy in the message.
+            cluster.node(1).accept_loss().await.unwrap();
+            lead(cluster, 2).await.resign().await;
         });
     }
 }
@@ -62,14 +67,14 @@ pub(super) fn a_node_that_only_joins_founds_nothing() {
 
 #[test]
 fn one_node_that_only_joins_prevents_a_first_start_until_consent() {
-    Simulation::new(3).durable().run(async |cluster| {
+    Simulation::new(3).run(async |cluster| {
         cluster.join(3).await;
         let maps = [open(cluster, 1).await, open(cluster, 2).await, open(cluster, 3).await];
         assert_eq!(maps[0].get(&1).await, Err(Error::Unavailable(Wait::FirstStart)));
-        maps[2].accept_loss().await;
+        maps[2].accept_loss().await.unwrap();
         assert_eq!(value(&maps[0], 1).await, None);
         assert!(cluster.node(3).status().waiting.is_some(), "the leases need their own consent");
-        cluster.node(3).accept_loss().await;
+        cluster.node(3).accept_loss().await.unwrap();
         cluster.node(3).ready().await.unwrap();
     });
 }
@@ -77,7 +82,9 @@ fn one_node_that_only_joins_prevents_a_first_start_until_consent() {
 #[test]
 fn a_node_is_ready_when_all_its_replicas_are() {
     Simulation::new(3).run(async |cluster| {
-        let (node, map) = (cluster.node(1), open(cluster, 1).await);
+        let [map, ..] = open_all(cluster).await;
+        let node = cluster.node(1);
+        sleep(SECOND).await;
         assert!(timeout(5 * SECOND, node.ready()).await.is_err());
         drop(map);
         node.ready().await.unwrap();
@@ -121,9 +128,7 @@ fn a_voter_with_an_old_list_is_never_refused() {
 }
 
 fn among_daemons() -> Simulation {
-    let mut simulation = Simulation::new(3).durable().time_limit(120 * SECOND);
-    simulation.has_daemons = true;
-    simulation
+    super::among_daemons(3).durable().time_limit(120 * SECOND)
 }
 
 /// Sets key 1 to 11, and wipes nodes 2 and 3. Returns the map of node 1.
@@ -135,16 +140,14 @@ async fn only_copy(cluster: &Cluster) -> Numbers {
     a
 }
 
-/// Gives the consent, and requires that it has no effect yet.
-async fn consent_and_wait(map: &Numbers) {
+async fn expect_refusal(map: &Numbers) {
     sleep(4 * SECOND).await;
-    map.accept_loss().await;
-    assert_eq!(map.get(&1).await, Err(Error::Unavailable(Wait::Majority)));
+    assert_eq!(map.accept_loss().await, Err(Error::Unavailable(Wait::Majority)));
 }
 
 #[test]
 fn a_consent_to_a_loss_waits_for_a_daemon_whose_disk_fails() {
-    for (is_join_only, keeps_node) in [(true, true), (false, true), (false, false)] {
+    for keeps_node in [true, false] {
         among_daemons().run(async |cluster| {
             let a = only_copy(cluster).await;
             cluster.set_disk_full(1, true);
@@ -152,27 +155,23 @@ fn a_consent_to_a_loss_waits_for_a_daemon_whose_disk_fails() {
                 cluster.drop_node(1);
             }
             for id in 2..=3 {
-                if is_join_only {
-                    cluster.join(id).await;
-                } else {
-                    cluster.start(id).await;
-                }
+                cluster.start(id).await;
             }
             let maps = [open(cluster, 2).await, open(cluster, 3).await];
-            consent_and_wait(&maps[0]).await;
+            expect_refusal(&maps[0]).await;
             // Like a restart of its daemon.
             cluster.disconnect(1);
             sleep(4 * SECOND).await;
             assert_eq!(a.status().waiting, Some(Wait::Disk));
             cluster.set_disk_full(1, false);
-            a.ready().await.unwrap();
+            when_shown(async || a.accept_loss().await).await;
             assert_eq!(value(&maps[1], 1).await, Some(11));
         });
     }
 }
 
 #[test]
-fn a_consent_to_a_loss_keeps_waiting_while_an_embedded_voter_pauses() {
+fn a_consent_to_a_loss_is_refused_while_an_embedded_voter_pauses() {
     Simulation::new(3).durable().run(async |cluster| {
         let a = only_copy(cluster).await;
         cluster.set_disk_full(1, true);
@@ -180,13 +179,14 @@ fn a_consent_to_a_loss_keeps_waiting_while_an_embedded_voter_pauses() {
             cluster.join(id).await;
         }
         let maps = [open(cluster, 2).await, open(cluster, 3).await];
-        consent_and_wait(&maps[0]).await;
+        expect_refusal(&maps[0]).await;
         cluster.pause(1);
         sleep(2 * SECOND).await;
+        assert!(maps[0].accept_loss().await.is_err());
         cluster.resume(1);
         sleep(4 * SECOND).await;
         cluster.set_disk_full(1, false);
-        a.ready().await.unwrap();
+        when_shown(async || a.accept_loss().await).await;
         assert_eq!(value(&maps[1], 1).await, Some(11));
     });
 }
@@ -198,7 +198,7 @@ fn a_consent_to_a_loss_does_not_wait_for_a_daemon_without_the_program() {
         cluster.drop_node(3);
         let (node, a, _old) = (cluster.node(1), open(cluster, 1).await, open(cluster, 2).await);
         sleep(4 * SECOND).await;
-        tokio::join!(node.accept_loss(), a.accept_loss());
+        node.accept_loss().await.unwrap();
         a.put(1, 11).await.unwrap();
         cluster.node(2).ready().await.unwrap();
         sleep(SECOND).await;
@@ -206,20 +206,44 @@ fn a_consent_to_a_loss_does_not_wait_for_a_daemon_without_the_program() {
         let b = restart(cluster, 2).await;
         sleep(4 * SECOND).await;
         assert_eq!(b.get(&1).await, Err(Error::Unavailable(Wait::StateLost)));
-        tokio::join!(node.accept_loss(), a.accept_loss());
+        tokio::try_join!(node.accept_loss(), a.accept_loss()).unwrap();
         assert_eq!(value(&b, 1).await, Some(11));
         cluster.node(2).ready().await.unwrap();
     });
 }
 
 #[test]
-fn a_program_that_has_dropped_its_node_waits_for_all_daemons() {
-    among_daemons().run(async |cluster| {
-        drop(only_copy(cluster).await);
-        let maps = [restart(cluster, 2).await, restart(cluster, 3).await];
-        (2..=3).for_each(|id| cluster.drop_node(id));
-        consent_and_wait(&maps[0]).await;
-        let late = open(cluster, 1).await;
-        assert_eq!([value(&late, 1).await, value(&maps[1], 1).await], [Some(11); 2]);
+fn a_consent_without_a_loss_does_not_cover_a_later_one() {
+    Simulation::new(3).durable().run(async |cluster| {
+        let [a, _b, c] = open_all(cluster).await;
+        cluster.partition(&[3]);
+        a.put(1, 11).await.unwrap();
+        cluster.crash(1);
+        cluster.wipe(2);
+        sleep(2 * SECOND).await;
+        assert_eq!(c.accept_loss().await, Err(Error::Unavailable(Wait::Majority)));
+        cluster.heal();
+        let _b = restart(cluster, 2).await;
+        sleep(5 * SECOND).await;
+        assert_eq!(c.get(&1).await, Err(Error::Unavailable(Wait::StateLost)));
+    });
+}
+
+#[test]
+fn a_consent_ends_with_its_call() {
+    Simulation::new(2).witness().run(async |cluster| {
+        let [a, _b] = [open(cluster, 1).await, open(cluster, 2).await];
+        sleep(5 * SECOND).await;
+        cluster.crash(2);
+        a.put(1, 11).await.unwrap();
+        cluster.crash(1);
+        let b = restart(cluster, 2).await;
+        assert_eq!(b.get(&1).await, Err(Error::Unavailable(Wait::Outdated)));
+        cluster.set_witness_cut(2, true);
+        assert!(timeout(SECOND, b.accept_loss()).await.is_err());
+        assert_eq!(b.accept_loss().await, Err(Error::OutcomeUnknown));
+        cluster.set_witness_cut(2, false);
+        sleep(70 * SECOND).await;
+        assert_eq!(b.get(&1).await, Err(Error::Unavailable(Wait::Outdated)));
     });
 }

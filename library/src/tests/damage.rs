@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tokio::time::sleep;
 
-use super::{open, open_all, restart, value};
+use super::{open, open_all, restart, value, when_shown};
 use crate::replica::hash;
 use crate::testing::{Cluster, Simulation};
 use crate::{Error, Machine, Map, Replica, Wait};
@@ -46,7 +46,11 @@ fn a_damaged_node_founds_nothing_and_does_not_block_a_new_map() {
             let map = restart(cluster, 1).await;
             let refused = map.put(1, 11).await;
             assert!(matches!(refused, Err(Error::Unavailable(Wait::NoCluster | Wait::StateLost))));
-            map.accept_loss().await;
+            if cluster.node(1).accept_loss().await.is_err() {
+                cluster.found(1);
+                cluster.node(1).leader("job").await.unwrap();
+            }
+            when_shown(async || map.accept_loss().await).await;
             map.put(1, 12).await.unwrap();
         });
     }
@@ -190,7 +194,7 @@ fn replicas_that_differ_are_named_and_a_hash_map_alone_is_no_difference() {
         }
         sleep(SETTLE).await;
         assert_eq!(a.status().waiting, Some(Wait::StateLost));
-        a.accept_loss().await;
+        a.accept_loss().await.unwrap();
         assert_eq!(rebuilt[1].read(|it| it.order.clone()).await, Ok(kept));
         sleep(SETTLE).await;
         assert_eq!(a.status().differing, [0; 0]);

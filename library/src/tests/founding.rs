@@ -5,9 +5,9 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 use super::returns::grow;
-use super::{Numbers, open, open_all, restart, value};
+use super::{Numbers, open, open_all, restart, value, when_shown};
 use crate::testing::{Cluster, Simulation};
-use crate::{Error, Safety, Wait};
+use crate::{Error, Wait};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -23,17 +23,49 @@ async fn expect_consent(map: &Numbers) {
         matches!(waits, Err(Error::Unavailable(Wait::NoCluster | Wait::FirstStart))),
         "{waits:?}"
     );
-    map.accept_loss().await;
+    map.accept_loss().await.unwrap();
     assert_eq!(value(map, 1).await, None);
 }
 
-/// Restarts the only voter empty, and accepts the loss.
+/// Founds a cluster of node 1, and lets it accept a loss.
 async fn start_by_consent(cluster: &Cluster) -> Numbers {
-    cluster.wipe(1);
-    let map = join(cluster, 1).await;
-    expect_consent(&map).await;
-    cluster.node(1).accept_loss().await;
+    cluster.found(1);
+    restart(cluster, 1).await.put(1, 0).await.unwrap();
+    cluster.lose_votes(1);
+    let map = restart(cluster, 1).await;
+    sleep(SECOND).await;
+    map.accept_loss().await.unwrap();
+    cluster.node(1).accept_loss().await.unwrap();
     map
+}
+
+#[test]
+fn empty_directories_found_no_cluster() {
+    for voters in [1, 3] {
+        Simulation::new(voters).durable().run(async |cluster| {
+            cluster.node(1).ready().await.unwrap();
+            sleep(SECOND).await;
+            (1..=voters).for_each(|id| cluster.wipe(id));
+            let mut maps = Vec::new();
+            for id in 1..=voters {
+                maps.push(restart(cluster, id).await);
+            }
+            assert_eq!(maps[0].put(1, 11).await, Err(Error::Unavailable(Wait::NoCluster)));
+            assert_eq!(cluster.node(1).status().waiting, Some(Wait::NoCluster));
+            let refusal = Err(Error::Unavailable(Wait::NoCluster));
+            assert_eq!(cluster.node(1).accept_loss().await, refusal);
+            assert_eq!(maps[0].accept_loss().await, refusal);
+            assert_eq!(cluster.node(1).remove_voter(3).await, refusal);
+            // The remedy in the message. The request is used only once.
+            cluster.found(voters);
+            assert_eq!(value(&maps[0], 1).await, None);
+            (1..=voters).for_each(|id| cluster.lose_state(id));
+            for id in 1..=voters {
+                cluster.start(id).await;
+            }
+            assert_eq!(cluster.node(1).leader("job").await.map(drop), refusal);
+        });
+    }
 }
 
 #[test]
@@ -47,6 +79,7 @@ fn a_consent_does_not_cover_a_later_history() {
             let founder = if second_has_consent {
                 start_by_consent(cluster).await
             } else {
+                cluster.found(1);
                 restart(cluster, 1).await
             };
             founder.put(1, 11).await.unwrap();
@@ -61,25 +94,11 @@ fn a_consent_does_not_cover_a_later_history() {
 }
 
 #[test]
-fn a_consent_replaces_the_state_of_an_absent_node() {
-    Simulation::new(3).durable().run(async |cluster| {
-        let [_a, _b, c] = open_all(cluster).await;
-        c.put(1, 10).await.unwrap();
-        cluster.partition(&[3]);
-        (1..=2).for_each(|id| cluster.wipe(id));
-        let [a, _b] = [join(cluster, 1).await, join(cluster, 2).await];
-        expect_consent(&a).await;
-        cluster.heal();
-        sleep(2 * SECOND).await;
-        assert_eq!(value(&c, 1).await, None);
-    });
-}
-
-#[test]
 fn the_first_write_of_another_history_is_kept_after_a_restart() {
     Simulation::new(1).durable().run(async |cluster| {
         let _maps = grow(cluster).await;
         cluster.wipe(1);
+        cluster.found(1);
         cluster.partition(&[1]);
         restart(cluster, 1).await.put(1, 11).await.unwrap();
         cluster.crash(1);
@@ -95,29 +114,17 @@ fn the_first_write_of_another_history_is_kept_after_a_restart() {
 fn a_consent_for_the_leases_does_not_cover_a_map() {
     Simulation::new(3).durable().run(async |cluster| {
         open_all(cluster).await[0].put(1, 10).await.unwrap();
-        (1..=3).for_each(|id| cluster.wipe(id));
-        let [_a, b, _c] = [join(cluster, 1).await, join(cluster, 2).await, join(cluster, 3).await];
-        cluster.node(1).accept_loss().await;
-        cluster.node(2).leader("job").await.unwrap();
         sleep(SECOND).await;
-        // The table remembers the consent.
-        let _restarted = join(cluster, 1).await;
-        expect_consent(&b).await;
-    });
-}
-
-#[test]
-fn a_consent_for_a_map_does_not_cover_the_leases() {
-    Simulation::new(1).durable().run(async |cluster| {
-        let _maps = grow(cluster).await;
-        let lease = Safety::Lease(2 * SECOND);
-        let leader = cluster.node(2).lead("job", lease).await.unwrap();
-        cluster.wipe(1);
-        cluster.partition(&[1]);
-        expect_consent(&join(cluster, 1).await).await;
-        let second = tokio::time::timeout(10 * SECOND, cluster.node(1).lead("job", lease)).await;
-        assert!(leader.is_valid() && second.is_err());
-        assert_eq!(cluster.node(1).status().waiting, Some(Wait::NoCluster));
+        (2..=3).for_each(|id| cluster.wipe(id));
+        let [_a, b, _c] = [join(cluster, 1).await, join(cluster, 2).await, join(cluster, 3).await];
+        when_shown(async || cluster.node(1).accept_loss().await).await;
+        assert_eq!(b.get(&1).await, Err(Error::Unavailable(Wait::StateLost)));
+        // A new name needs no consent.
+        let mut new: Vec<Numbers> = Vec::new();
+        for id in 1..=3 {
+            new.push(cluster.node(id).map("new").await.unwrap());
+        }
+        new[0].put(1, 1).await.unwrap();
     });
 }
 
@@ -141,14 +148,15 @@ fn a_clock_that_was_once_ahead_does_not_extend_a_consent() {
         cluster.set_voters(1, &[1, 2]);
         let _first = join(cluster, 1).await;
         sleep(4 * SECOND).await;
-        second.accept_loss().await;
-        cluster.node(2).accept_loss().await;
+        second.accept_loss().await.unwrap();
+        cluster.node(2).accept_loss().await.unwrap();
         cluster.node(1).ready().await.unwrap();
         let _third = add(1, 3).await;
 
         cluster.wipe(1);
         cluster.partition(&[1]);
         cluster.set_voters(1, &[1]);
+        cluster.found(1);
         let founder = restart(cluster, 1).await;
         founder.put(1, 11).await.unwrap();
         cluster.heal();
@@ -178,12 +186,10 @@ fn a_node_is_not_ready_while_an_open_map_has_stopped() {
 #[test]
 fn a_damaged_node_does_not_trust_a_lease_table_after_a_loss() {
     Simulation::new(1).durable().run(async |cluster| {
-        cluster.wipe(1);
-        cluster.damage_disk(1);
-        let node = cluster.start(1).await;
-        node.accept_loss().await;
-        node.ready().await.unwrap();
-        expect_consent(&restart(cluster, 1).await).await;
+        drop(start_by_consent(cluster).await);
+        cluster.mark_as_damaged(1);
+        let new = cluster.start(1).await.map("new").await.unwrap();
+        expect_consent(&new).await;
     });
 }
 
@@ -199,9 +205,11 @@ fn a_map_in_memory_does_not_start_again_on_nodes_that_only_join() {
 }
 
 #[test]
-fn a_map_that_was_closed_while_the_voters_were_replaced_waits() {
+fn a_map_that_was_retired_while_the_voters_were_replaced_waits() {
     Simulation::new(3).durable().run(async |cluster| {
         open_all(cluster).await[0].put(1, 10).await.unwrap();
+        sleep(SECOND).await;
+        cluster.node(1).retire("numbers").await.unwrap();
         for (old, new) in [(1, 4), (2, 5), (3, 6)] {
             cluster.node(3).add_voter(new, &format!("node{new}")).await.unwrap();
             cluster.set_voters(new, &(old..=new).collect::<Vec<_>>());

@@ -253,6 +253,7 @@ fn a_guest_does_not_use_a_second_cluster() {
         let (old, old_map) = start_at(cluster, GUEST, 1).await;
         cluster.partition(&[1, GUEST, GUEST + 1]);
         cluster.wipe(1);
+        cluster.found(1);
         cluster.set_voters(1, &[1]);
         let rival = restart(cluster, 1).await;
         assert_eq!(value(&rival, 1).await, None);
@@ -266,6 +267,23 @@ fn a_guest_does_not_use_a_second_cluster() {
         cluster.heal();
         old_map.ready().await.unwrap();
         assert_eq!(value(&old_map, 1).await, Some(10));
+    });
+}
+
+#[test]
+fn a_guest_refuses_a_new_cluster_with_the_same_voters() {
+    Simulation::new(3).durable().run(async |cluster| {
+        let _old = open_all(cluster).await;
+        let (_guest, map) = start(cluster, GUEST).await;
+        let revision = map.put(1, 10).await.unwrap();
+        (1..=3).for_each(|id| cluster.wipe(id));
+        cluster.found(1);
+        let new = [restart(cluster, 1).await, restart(cluster, 2).await, restart(cluster, 3).await];
+        assert_eq!(new[0].put(1, 11).await, Ok(revision));
+        let refusal = Err(Error::Unavailable(Wait::OtherVoters));
+        assert_eq!(map.compare_and_set(1, Some(revision), 12).await, refusal);
+        // The remedy in the message.
+        assert_eq!(value(&start(cluster, GUEST).await.1, 1).await, Some(11));
     });
 }
 

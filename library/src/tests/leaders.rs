@@ -77,7 +77,7 @@ fn tokens_rise_after_all_nodes_have_restarted() {
 
 #[test]
 fn a_majority_that_has_lost_its_state_waits_for_the_lease() {
-    Simulation::new(3).run(async |cluster| {
+    super::among_daemons(3).run(async |cluster| {
         let first = lead(cluster, 1).await;
         cluster.partition(&[1]);
         cluster.start(2).await;

@@ -59,7 +59,7 @@ fn empty_replicas_do_not_replace_the_only_copy() {
         cluster.heal();
         assert_eq!(a.put(1, 12).await, Err(Error::Unavailable(Wait::StateLost)));
         assert_eq!(c.get_local(&1).unwrap().value, 10);
-        a.accept_loss().await;
+        a.accept_loss().await.unwrap();
         assert_eq!(value(&b, 1).await, Some(10));
     });
 }
@@ -68,7 +68,10 @@ fn empty_replicas_do_not_replace_the_only_copy() {
 fn a_consent_is_used_once() {
     Simulation::new(3).run(async |cluster| {
         let [a, _b] = [open(cluster, 1).await, open(cluster, 2).await];
-        a.accept_loss().await;
+        a.put(1, 9).await.unwrap();
+        let _b = restart(cluster, 2).await;
+        assert_eq!(a.get(&1).await, Err(Error::Unavailable(Wait::StateLost)));
+        a.accept_loss().await.unwrap();
         a.put(1, 10).await.unwrap();
         let _b = restart(cluster, 2).await;
         assert_eq!(a.get(&1).await, Err(Error::Unavailable(Wait::StateLost)));
@@ -83,6 +86,7 @@ fn a_removed_voter_keeps_its_state_when_the_others_start_empty() {
         c.put(2, 20).await.unwrap();
         c.put(3, 30).await.unwrap();
         (1..=3).for_each(|id| if id == 3 { cluster.crash(id) } else { cluster.wipe(id) });
+        cluster.found(1);
         let [a, _b] = [restart(cluster, 1).await, restart(cluster, 2).await];
         sleep(Duration::from_secs(1)).await;
         cluster.node(1).remove_voter(3).await.unwrap();
@@ -91,8 +95,7 @@ fn a_removed_voter_keeps_its_state_when_the_others_start_empty() {
         let c = restart(cluster, 3).await;
         assert_eq!(c.get(&1).await, Err(Error::Unavailable(Wait::OtherHistory)));
         assert_eq!(c.get_local(&1).unwrap().value, 10);
-        c.accept_loss().await;
-        assert_eq!(value(&c, 1).await, None);
+        assert_eq!(c.accept_loss().await, Err(Error::Unavailable(Wait::OtherHistory)));
     });
 }
 

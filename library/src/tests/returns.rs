@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{Numbers, open_all, restart, value};
+use super::{Numbers, open_all, restart, value, when_shown};
 use crate::testing::{Cluster, Simulation};
 use crate::{Error, Leader, Safety, Wait};
 
@@ -39,7 +39,7 @@ pub(super) async fn grow(cluster: &Cluster) -> Vec<Numbers> {
 #[test]
 pub(super) fn a_request_from_before_a_loss_is_no_grant() {
     for seed in 0..3 {
-        Simulation::new(3).seed(seed).run(async |cluster| {
+        super::among_daemons(3).seed(seed).run(async |cluster| {
             cluster.set_firewall(true);
             // Node 2 sends the last message, so the token of the idle ring rests there.
             lead(cluster, 1).await.resign().await;
@@ -78,6 +78,7 @@ fn an_empty_founder_finds_its_cluster_before_it_founds_one() {
         simulation.durable().run(async |cluster| {
             let _maps = grow(cluster).await;
             cluster.wipe(1);
+            cluster.found(1);
             sleep(Duration::from_millis(pause)).await;
             // During the cut, the founder forms a ring of its own.
             cluster.partition(&[1]);
@@ -97,6 +98,7 @@ fn a_second_history_does_not_exclude_the_majority() {
         Simulation::new(1).seed(seed).durable().run(async |cluster| {
             let maps = grow(cluster).await;
             cluster.wipe(1);
+            cluster.found(1);
             cluster.partition(&[1]);
             let founder = restart(cluster, 1).await;
             founder.put(1, 11).await.unwrap();
@@ -129,6 +131,7 @@ fn an_empty_founder_that_starts_first_does_not_exclude_the_others() {
             maps[0].put(1, 10).await.unwrap();
             (1..=voters).for_each(|id| cluster.crash(id));
             (1..=voters / 2).for_each(|id| cluster.wipe(id));
+            cluster.found(1);
             for id in 1..=voters {
                 maps.push(restart(cluster, id).await);
                 sleep(2 * SECOND).await;
@@ -144,6 +147,7 @@ fn two_histories_without_a_majority_both_wait() {
         let maps = grow(cluster).await;
         cluster.crash(3);
         cluster.wipe(1);
+        cluster.found(1);
         cluster.partition(&[1]);
         let founder = restart(cluster, 1).await;
         founder.put(1, 11).await.unwrap();
@@ -152,18 +156,18 @@ fn two_histories_without_a_majority_both_wait() {
         for map in [&founder, &maps[1]] {
             assert_eq!(map.get(&1).await, Err(Error::Unavailable(Wait::OtherHistory)));
         }
-        cluster.wipe(3);
-        let empty = restart(cluster, 3).await;
-        founder.accept_loss().await;
-        assert_eq!(maps[1].get(&1).await, Err(Error::Unavailable(Wait::StateLost)));
-        maps[1].accept_loss().await;
+        assert_eq!(maps[1].accept_loss().await, Err(Error::Unavailable(Wait::OtherHistory)));
+        // The remedy in the message.
+        [1, 3].into_iter().for_each(|id| cluster.wipe(id));
+        let [founder, empty] = [restart(cluster, 1).await, restart(cluster, 3).await];
+        when_shown(async || maps[1].accept_loss().await).await;
         assert_eq!([value(&founder, 1).await, value(&empty, 1).await], [Some(10); 2]);
     });
 }
 
 #[test]
 pub(super) fn a_standby_with_its_own_disk_gives_no_second_leader() {
-    Simulation::new(3).durable().run(async |cluster| {
+    super::among_daemons(3).durable().run(async |cluster| {
         lead(cluster, 1).await.resign().await;
         sleep(SECOND).await;
         cluster.partition(&[2]);
@@ -184,7 +188,7 @@ pub(super) fn a_standby_with_its_own_disk_gives_no_second_leader() {
 #[test]
 pub(super) fn two_processes_under_one_id_give_no_second_leader() {
     const TWIN: u32 = 11;
-    Simulation::new(3).durable().run(async |cluster| {
+    super::among_daemons(3).durable().run(async |cluster| {
         let [_a, b, c] = open_all(cluster).await;
         let first = lead(cluster, 2).await;
         cluster.partition(&[1, 2]);

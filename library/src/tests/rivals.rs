@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 use super::returns::{grow, lead, try_lead};
-use super::{Numbers, open_all, restart, value};
+use super::{Numbers, open_all, restart, value, when_shown};
 use crate::testing::{Cluster, Simulation};
 use crate::{Error, Wait};
 
@@ -14,6 +14,7 @@ const SECOND: Duration = Duration::from_secs(1);
 /// Founds a cluster of the first `founders` of `ids`, and adds the others. Key 1 has the value 11.
 async fn found(cluster: &Cluster, ids: &[u32], founders: usize) -> Vec<Numbers> {
     let mut maps = Vec::new();
+    cluster.found(ids[0]);
     for (count, &id) in (1..).zip(ids) {
         if count > founders {
             maps.last().map(Numbers::ready).unwrap().await.unwrap();
@@ -177,6 +178,7 @@ fn nodes_in_memory_that_restart_with_the_same_voters_admit_the_survivor() {
             cluster.set_voters(id, &[1, 2, 3]);
             cluster.start(id).await;
         }
+        when_shown(async || cluster.node(1).accept_loss().await).await;
         lead(cluster, 1).await.resign().await;
         cluster.heal();
         assert!(try_lead(cluster, 3).await.is_some());

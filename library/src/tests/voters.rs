@@ -22,11 +22,13 @@ fn two_voters_become_one_with_consent() {
             cluster.crash(2);
             sleep(SECOND).await;
             assert_eq!(node.remove_voter(2).await, Err(Error::Unavailable(Wait::Majority)));
-            node.accept_loss().await;
-            node.remove_voter(2).await.unwrap();
+            assert!(matches!(node.force_remove_voter(3).await, Err(Error::Invalid(_))));
+            for _ in 0..2 {
+                node.force_remove_voter(2).await.unwrap();
+            }
             assert!(lead(cluster, 1).await.token() > token);
             assert_eq!(a.get(&1).await, Err(Error::Unavailable(Wait::StateLost)));
-            a.accept_loss().await;
+            a.accept_loss().await.unwrap();
             assert_eq!(value(&a, 1).await, Some(10));
         });
     }
@@ -226,6 +228,7 @@ async fn remove_the_last_copy(cluster: &Cluster, count: u32) -> Vec<Numbers> {
         cluster.wipe(id);
         maps.push(restart(cluster, id).await);
     }
+    cluster.found(1);
     sleep(3 * SECOND).await;
     assert_eq!(cluster.node(1).status().waiting, Some(Wait::FirstStart));
     cluster.node(1).remove_voter(count).await.unwrap();
@@ -249,7 +252,7 @@ fn a_voter_with_a_state_that_returns_before_the_first_start_voids_a_removal() {
         }
         let map = maps.last().unwrap();
         assert_eq!(map.get(&1).await, Err(Error::Unavailable(Wait::StateLost)));
-        map.accept_loss().await;
+        map.accept_loss().await.unwrap();
         assert_eq!(value(map, 1).await, Some(10));
         assert_eq!(voters(cluster, 1).await, [1, 2, 3, 4, 5]);
     });
@@ -274,6 +277,7 @@ fn an_empty_founder_looks_for_its_cluster_before_it_confirms_a_removal() {
     Simulation::new(1).durable().run(async |cluster| {
         let _maps = grow(cluster).await;
         cluster.wipe(1);
+        cluster.found(1);
         cluster.partition(&[1]);
         let node = cluster.start(1).await;
         sleep(SECOND / 2).await;
@@ -285,18 +289,17 @@ fn an_empty_founder_looks_for_its_cluster_before_it_confirms_a_removal() {
 }
 
 #[test]
-fn a_change_warns_of_a_map_that_is_closed() {
-    for is_closed in [false, true] {
-        let log = crate::captured::warnings(|| {
-            Simulation::new(1).run(async |cluster| {
-                let mut map = Some(open(cluster, 1).await);
-                map.as_ref().unwrap().ready().await.unwrap();
-                map.take_if(|_| is_closed);
-                sleep(SECOND).await;
-                cluster.node(1).add_voter(2, "node2").await.unwrap();
-            });
+fn a_voter_that_has_never_started_costs_no_majority() {
+    for failed in [1, 3] {
+        Simulation::new(3).durable().run(async |cluster| {
+            let ([_a, b, _c], node) = (super::open_all(cluster).await, cluster.node(2));
+            node.add_voter(4, "typo").await.unwrap();
+            cluster.crash(failed);
+            sleep(2 * SECOND).await;
+            b.put(1, 10).await.unwrap();
+            node.remove_voter(4).await.unwrap();
+            node.remove_voter(failed).await.unwrap();
+            assert_eq!((voters(cluster, 2).await.len(), value(&b, 1).await), (2, Some(10)));
         });
-        let is_warning = |it: &str| it.contains("not open here") && it.contains("map/numbers");
-        assert_eq!(log.lines().any(is_warning), is_closed, "{log}");
     }
 }

@@ -243,8 +243,8 @@ fn a_consent_replaces_the_record_and_the_state_of_the_other_voter() {
         cluster.crash(a);
         let map = restart(cluster, b).await;
         until(cluster, b, &map, |it| it.ahead == Some(a)).await;
-        cluster.node(b).accept_loss().await;
-        map.accept_loss().await;
+        cluster.node(b).accept_loss().await.unwrap();
+        map.accept_loss().await.unwrap();
         assert_eq!(value(&map, 1).await, Some(10));
         assert!(lead(cluster, b).await.token() > token);
         cluster.crash(b);
@@ -321,7 +321,7 @@ fn an_emptied_witness_is_written_again_only_by_both_or_with_consent() {
             let map = restart(cluster, id).await;
             assert_eq!(map.get(&1).await, Err(Error::Unavailable(Wait::Witness)));
             if id == a {
-                map.accept_loss().await;
+                map.accept_loss().await.unwrap();
                 assert_eq!(value(&map, 1).await, Some(12));
             }
             cluster.crash(id);
@@ -366,6 +366,7 @@ fn a_record_of_replicas_that_are_gone_is_replaced() {
     Simulation::new(2).witness().run(async |cluster| {
         pair(cluster, 1, 2).await;
         (1..=2).for_each(|id| cluster.wipe(id));
+        cluster.found(1);
         cluster.start(1).await;
         cluster.start(2).await;
         assert_eq!(value(&alone(cluster, 2, 1).await, 1).await, Some(11));
@@ -447,13 +448,12 @@ fn a_removal_needs_consent_while_a_map_lists_the_other_voter() {
             let (node, refusal) = (cluster.node(1), Err(Error::Unavailable(Wait::Majority)));
             assert_eq!(node.remove_voter(2).await, refusal);
             if consents {
-                node.accept_loss().await;
-                node.remove_voter(2).await.unwrap();
+                node.force_remove_voter(2).await.unwrap();
             }
             let map = open(cluster, 1).await;
             if is_outdated {
                 assert_eq!(node.remove_voter(2).await, refusal);
-                map.accept_loss().await;
+                map.accept_loss().await.unwrap();
             }
             node.remove_voter(2).await.unwrap();
             assert_eq!(value(&map, 1).await, Some(10));

@@ -2,8 +2,8 @@
 //!
 //! A replica that may have forgotten a promise or an acknowledgement must not keep its vote. With a
 //! damaged journal, each replica keeps the earlier state that can still be read, and gets a new id.
-//! With a damaged database, all replicas start empty. The damaged files are set aside. Each step
-//! can be repeated after a power failure.
+//! With a damaged database, all replicas start empty, and with a damaged snapshot only its own. The
+//! damaged files are set aside. Each step can be repeated after a power failure.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -35,13 +35,15 @@ pub(super) struct Opened {
     pub(super) journal: Journal,
     pub(super) writes: Writes,
     pub(super) snapshots: Snapshots,
+    /// The groups whose snapshot is damaged. The next checkpoint must remove them.
+    pub(super) discarded: Vec<String>,
 }
 
 /// The snapshot of each group that has a file for it.
 type Used = BTreeMap<String, SnapshotFile>;
 
 pub(super) fn open(dir: &impl Directory, capacity: usize) -> Result<Opened, Failure> {
-    let (file, used) = match open_database(dir) {
+    let (file, mut used) = match open_database(dir) {
         Err(why) if why.is::<Damaged>() => {
             report(dir, FILE, &why);
             snapshots::set_aside(dir)?;
@@ -51,6 +53,7 @@ pub(super) fn open(dir: &impl Directory, capacity: usize) -> Result<Opened, Fail
         }
         result => result?,
     };
+    let discarded = discard_damaged(dir, &mut used)?;
     let transaction = begin(&file)?;
     let (mut generation, is_0_4) = stored_generation(&transaction)?;
     let content = read_journal(dir).map_err(|why| format!("{JOURNAL_FILE}: {why}"))?;
@@ -83,7 +86,28 @@ pub(super) fn open(dir: &impl Directory, capacity: usize) -> Result<Opened, Fail
         let (path, names) = (dir.path().display(), damaged.join(", "));
         warn!("{path} keeps damaged files: {names}. Remove them when all replicas are ready");
     }
-    Ok(Opened { file, journal, writes, snapshots: Snapshots::new(dir, used)? })
+    Ok(Opened { file, journal, writes, snapshots: Snapshots::new(dir, used)?, discarded })
+}
+
+/// Verifies the snapshots, sets the damaged ones aside, and returns their groups.
+fn discard_damaged(dir: &impl Directory, used: &mut Used) -> Result<Vec<String>, Failure> {
+    let mut discarded = Vec::new();
+    for (group, file) in used.clone() {
+        match snapshots::read(dir, file, |_| ()) {
+            Err(why) if why.is::<Damaged>() => {
+                error!(
+                    "{group} in {} is damaged: {why}. This replica starts empty and without a \
+                     vote, and is rebuilt from the other nodes. Check the disk",
+                    dir.path().display()
+                );
+                dir.set_aside(&snapshots::name(file.id))?;
+                used.remove(&group);
+                discarded.push(group);
+            }
+            result => result?,
+        }
+    }
+    Ok(discarded)
 }
 
 /// Opens the database again after a failed write. Damage is an error here, because the replicas
@@ -111,7 +135,7 @@ fn report(dir: &impl Directory, name: &str, why: &dyn Display) {
     );
 }
 
-/// Opens or creates the database, and verifies all of it.
+/// Opens or creates the database, and verifies its pages and rows.
 fn open_database(dir: &impl Directory) -> Result<(redb::Database, Used), Failure> {
     if !dir.contains(FILE)? && !dir.contains(JOURNAL_FILE)? {
         // redb never opens a file whose creation was interrupted, so it gets its name afterwards.
@@ -127,7 +151,6 @@ fn open_database(dir: &impl Directory) -> Result<(redb::Database, Used), Failure
     let transaction = begin(&file)?;
     for group in groups(&transaction)? {
         if let Some(snapshot) = load(&transaction, &group)?.snapshot.and_then(|it| it.file) {
-            snapshots::read(dir, snapshot, |_| ())?;
             used.insert(group, snapshot);
         }
     }

@@ -24,7 +24,7 @@ const PREFIX: &str = "replicas.snapshot-";
 /// the disk behind a whole snapshot.
 const STEP: usize = 4 << 20;
 
-fn name(id: u64) -> String {
+pub(super) fn name(id: u64) -> String {
     format!("{PREFIX}{id:016x}")
 }
 

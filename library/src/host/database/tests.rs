@@ -321,3 +321,21 @@ fn a_failed_sync_of_the_directory_is_an_error() {
     let parent = tempfile::tempdir().unwrap();
     assert!(StateDir(parent.path().join("removed")).sync().is_err());
 }
+
+#[test]
+fn each_state_that_is_set_aside_stays_readable() {
+    let dir = tempfile::tempdir().unwrap();
+    let (database, meta) = (Database::open(dir.path()).unwrap(), Meta { id: 5, ..Meta::default() });
+    let mut copies = Vec::new();
+    for (group, index, number) in [("a", 2, 1), ("b", 2, 1), ("a", 7, 2)] {
+        let snapshot = snapshot(index, PART + 1);
+        let write = Write { meta, snapshot, from: index + 1, entries: entries(1, 2, 9) };
+        database.write(group, write).unwrap();
+        let path = database.set_aside(group).unwrap();
+        assert_eq!(path, dir.path().join(format!("set-aside-{number}")));
+        copies.push((path, group, database.load(group).unwrap()));
+    }
+    for (path, group, stored) in copies {
+        assert!(Database::open(&path).unwrap().load(group).unwrap() == stored);
+    }
+}

@@ -41,7 +41,7 @@ fn no_name_of_an_application_is_taken_for_the_record_of_a_group() {
     let mut table = Table::default();
     let (name, seen) = ("/".repeat(super::super::MAX_NAME), table.version(""));
     table.apply(Command::Acquire { name, node: 1, duration: seconds(1), seen, claim: 0 });
-    table.apply(table.record_group("map/words", 1));
-    assert_eq!(table.recorded_groups(), ["map/words".to_owned()].into());
+    table.apply(table.add_record("map/words", 1));
+    assert_eq!(table.records(), ["map/words".to_owned()].into());
     assert_eq!(table.leases.keys().map(String::len).max(), Some(256), "the width is stored");
 }

@@ -8,7 +8,7 @@ use tracing::warn;
 
 use super::{Driver, LOG_DELAY, TICK};
 use crate::replication::Progress;
-use crate::{Condition, Machine, ReplicaStatus, Status};
+use crate::{Condition, Machine, Problem, ReplicaStatus, Status, Wait};
 
 /// The nodes with one kind of problem, and the time for the warning until it is logged.
 #[derive(Default)]
@@ -60,6 +60,7 @@ impl<M: Machine> Driver<M> {
         }
         let is_needed = status.waiting.is_some() && self.storage.is_some();
         self.set_running();
+        self.core.set_daemons(self.place.host.has_daemons());
         self.core.set_bare_daemons(if is_needed { self.bare_daemons() } else { Vec::new() });
         let replica = ReplicaStatus {
             status: status.clone(),
@@ -70,7 +71,16 @@ impl<M: Machine> Driver<M> {
             log_bytes,
             snapshot_bytes,
         };
-        self.shared.listing.publish(replica, conditions);
+        self.shared.listing.publish(replica, conditions, self.missing_copies());
+    }
+
+    /// The problems of the closed maps and machines, which the lease table reports.
+    fn missing_copies(&self) -> Vec<Problem> {
+        let overview = &self.place.overview;
+        if self.shared.hooks.is_none() || self.storage.is_none() {
+            return Vec::new();
+        }
+        overview.catalog.missing_copies(self.core.seats(), |it| overview.get(it).is_some())
     }
 
     /// Tells the protocol for which nodes a consent must wait.
@@ -93,6 +103,9 @@ impl<M: Machine> Driver<M> {
     /// The problem of each node that has one. Later ones in this function replace earlier ones.
     fn conditions(&self, status: &Status, behind: &[u32]) -> BTreeMap<u32, Condition> {
         let (own, mut all) = (self.place.node, BTreeMap::new());
+        if status.waiting == Some(Wait::NewName) {
+            return all;
+        }
         all.extend(behind.iter().filter(|it| **it != own).map(|it| (*it, Condition::Behind)));
         all.extend(status.unresponsive.iter().map(|node| (*node, Condition::Unresponsive)));
         all.extend(status.differing.iter().map(|node| (*node, Condition::Differs)));

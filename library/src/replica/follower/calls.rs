@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use tracing::warn;
 
 use crate::guest::wire::{Call, Done, MAX_CALLS, WAITS};
 use crate::host::Host;
@@ -74,7 +73,11 @@ impl<R> Queue<R> {
             Request::Submit(command, caller) => (command, caller),
             // Only a change of the voters makes this request, and a guest refuses that earlier.
             Request::Store(_) => return,
-            Request::AcceptLoss => return warn!("accept_loss has no effect on a guest"),
+            Request::AcceptLoss(caller) => {
+                let refusal =
+                    Error::Invalid("a guest cannot accept a loss: use a voter".to_owned());
+                return drop(caller.send(Err(refusal)));
+            }
         };
         self.last_id += 1;
         let call = Call { id: self.last_id, command };

@@ -76,7 +76,7 @@ impl<M: Machine> Follower<M> {
             log_bytes: 0,
             snapshot_bytes: 0,
         };
-        shared.listing.publish(replica, problems);
+        shared.listing.publish(replica, problems, Vec::new());
         let summary = Summary { is_ready: waiting.is_none(), ..Summary::default() };
         place.overview.publish(&place.group, summary);
         std::mem::replace(&mut *lock(&shared.status), status.clone()) != status

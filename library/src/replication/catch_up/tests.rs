@@ -114,7 +114,8 @@ fn parts_travel_on_the_ring_after_a_direct_connection_has_failed() {
 fn a_snapshot_is_installed_unless_the_log_leads_from_the_state_to_it() {
     for (index, is_installed) in [(1, true), (2, false), (3, false), (5, true)] {
         let (voters, state) = (history(7), "snapshot".into());
-        let snapshot = Snapshot { position: position(1, index), voters, state, file: None };
+        let snapshot =
+            Snapshot { position: position(1, index), voters, state, ..Snapshot::default() };
         let encoded = checksum::encode(&snapshot);
         let mut replica = behind();
         // The donor has replaced its first offer.

@@ -3,6 +3,7 @@
 use super::super::tests::{MILLISECOND, Replica, empty_report, history, report};
 use super::super::wire::Voters;
 use super::*;
+use crate::replication::FirstStart;
 
 fn peer(node: u32) -> (u32, Report) {
     (node, report(node, 2, history(7)))
@@ -105,7 +106,7 @@ type Setup = fn(&mut Replica);
 /// consent.
 fn forced(mut replica: Replica, setup: Setup, peers: &[(u32, Report)]) -> Option<bool> {
     replica.set_members((1..=1 + u32::try_from(peers.len()).unwrap()).collect());
-    replica.set_first_start(Some(replica.now));
+    replica.set_first_start(Some(FirstStart { at: replica.now, rule: Rule::Unanimous }));
     setup(&mut replica);
     replica.start_epoch_of(peers);
     let Body::Force(force) = replica.sent().into_iter().next()? else { panic!("not forced") };
@@ -114,7 +115,11 @@ fn forced(mut replica: Replica, setup: Setup, peers: &[(u32, Report)]) -> Option
 
 const PLAIN: Setup = |_| {};
 const CONSENTING: Setup = |replica| replica.accept_loss(true);
-const VOLATILE: Setup = Replica::tolerate_loss;
+const VOLATILE: Setup = |replica| {
+    replica.tolerate_loss();
+    replica.set_daemons(true);
+};
+const EMBEDDED: Setup = Replica::tolerate_loss;
 
 fn volatile_report() -> Report {
     Report { is_volatile: true, ..empty_report() }
@@ -129,11 +134,17 @@ fn a_first_start_needs_all_voters_or_a_consent_or_only_volatile_replicas() {
     assert_eq!(forced(PLAIN, &[one(), consenting]), Some(true));
     let other_list = (3, Report { voters: vec![2, 3], ..empty_report() });
     assert_eq!(forced(PLAIN, &[one(), other_list]), None);
-    let listening: Setup = |replica| replica.set_first_start(Some(replica.now + MILLISECOND));
+    let listening: Setup = |replica| {
+        let at = replica.now + MILLISECOND;
+        replica.set_first_start(Some(FirstStart { at, rule: Rule::Unanimous }));
+    };
     assert_eq!(forced(listening, &[one(), three()]), None);
     assert_eq!(forced(PLAIN, &[one()]), None);
     assert_eq!(forced(CONSENTING, &[one()]), Some(true));
     assert_eq!(forced(VOLATILE, &[(1, volatile_report())]), Some(false));
+    assert_eq!(forced(EMBEDDED, &[(1, volatile_report())]), None);
+    let founder = || (1, Report { is_founder: true, ..empty_report() });
+    assert_eq!(forced(PLAIN, &[founder()]), None);
     assert_eq!(forced(VOLATILE, &[one()]), None);
     assert_eq!(forced(PLAIN, &[(1, volatile_report())]), None);
 }
@@ -156,6 +167,7 @@ fn a_loss_needs_a_consent_or_volatile_replicas_without_an_absent_majority() {
     assert_eq!(forced(history(7), PLAIN), None);
     assert_eq!(forced(history(7), CONSENTING), Some(true));
     assert_eq!(forced(history(7), VOLATILE), Some(true));
+    assert_eq!(forced(history(7), EMBEDDED), None);
     let absent = || [(2, 2), (4, 4), (5, 5)].into();
     assert_eq!(forced(Voters { current: absent(), ..history(7) }, VOLATILE), None);
     assert_eq!(forced(Voters { next: absent(), ..history(7) }, VOLATILE), None);
@@ -175,19 +187,19 @@ fn another_history_replaces_a_state_only_with_a_consent() {
     assert_eq!(wait(2, PLAIN, history(8)), Wait::OtherHistory);
     assert_eq!(wait(1, |replica| replica.apply(1).unwrap(), history(8)), Wait::OtherHistory);
     assert_eq!(wait(1, PLAIN, history(8)), Wait::CatchUp);
-    assert_eq!(wait(2, CONSENTING, history(8)), Wait::CatchUp);
+    assert_eq!(wait(2, CONSENTING, history(8)), Wait::OtherHistory);
     assert_eq!(wait(2, VOLATILE, history(8)), Wait::CatchUp);
     let consented = Voters { origin: 0, consented_at: 8, ..history(8) };
     assert_eq!(wait(2, PLAIN, consented), Wait::CatchUp);
 }
 
 #[test]
-fn an_excluded_replica_tries_again_when_a_rival_leaves_or_after_a_consent() {
+fn an_excluded_replica_tries_again_when_a_rival_leaves() {
     let events: [(Setup, bool); 5] = [
         (|replica| replica.on_report(1, Report::default()), true),
         (|replica| replica.on_report(1, report(1, 6, history(8))), false),
         (|replica| replica.on_report(4, Report::default()), false),
-        (CONSENTING, true),
+        (CONSENTING, false),
         (|replica| replica.accept_loss(false), false),
     ];
     for (case, (event, tries_again)) in events.into_iter().enumerate() {

@@ -32,7 +32,12 @@ fn install(replica: &mut Replica) {
     replica.sent();
     replica.receive(1, Body::Promise(peer.log));
     let (position, voters) = (position(10, 9), history(7));
-    let data = checksum::encode(&Snapshot { position, voters, state: "new".into(), file: None });
+    let data = checksum::encode(&Snapshot {
+        position,
+        voters,
+        state: "new".into(),
+        ..Snapshot::default()
+    });
     replica.receive(1, Body::Chunk(Chunk { to: 2, transfer: 5, data: data.into(), is_last: true }));
 }
 

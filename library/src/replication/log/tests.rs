@@ -5,7 +5,7 @@ use super::*;
 
 #[test]
 fn each_change_updates_the_size_and_the_first_index_to_write() {
-    let mut log = Log::after(position(1, 10), Voters::default());
+    let mut log = Log::after(&Snapshot { position: position(1, 10), ..Snapshot::default() });
     assert!(log.has_changed());
     assert_eq!([log.take_changes(), log.take_changes()], [11, 11]);
     [1, 20, 300, 4000].into_iter().for_each(|size| log.push(entry(1, size)));

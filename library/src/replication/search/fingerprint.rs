@@ -127,7 +127,7 @@ impl Digest {
     fn add_core(&mut self, core: &Core<Leases>) {
         #[rustfmt::skip]
         let Core {
-            state, applied, meta, log, requests, outputs, first_start, witness,
+            state, applied, meta, log, requests, outputs, bootstrap, witness,
             // See `add_ballot`.
             roster: _, members: _, role: _, epoch: _, reports: _, must_report: _, acknowledged: _,
             requested_seat: _, watchdog: _, direct: _,
@@ -144,7 +144,7 @@ impl Digest {
             // Reads run on copies of the replicas.
             barriers: _,
             // A write completes at once, and the next one precedes any statement.
-            writing: _, written: _,
+            writing: _, written: _, must_set_aside: _,
         } = core;
         // `committed` is used only by `Core::load`. For `promised`, see `add_ballot`.
         let Meta { id, promised, lineage, committed: _ } = *meta;
@@ -156,7 +156,7 @@ impl Digest {
         let voters = log.voters_at(u64::MAX);
         self.add_voters(voters);
         self.add((log.voters_at(applied.index) == voters, core.is_empty()));
-        self.add((first_start.is_some(), outputs.is_empty()));
+        self.add((bootstrap.first_start.is_some(), outputs.is_empty()));
         let is_free = state.0.observe(NAME, LEASE).map(|(_, free_at)| free_at <= self.now);
         self.add((self.tokens.range(..token(state)).count(), is_free));
         requests.add_to(self);

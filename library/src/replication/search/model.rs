@@ -30,7 +30,7 @@ use super::traffic::{Network, Tear, Traffic, is_stored};
 use crate::leader::table::{Command, Table};
 use crate::replication::epoch::is_majority;
 use crate::replication::wire::Ballot;
-use crate::replication::{Core, Limits, Outcome, Output, Roster, State, Stored};
+use crate::replication::{Core, FirstStart, Limits, Outcome, Output, Roster, Rule, State, Stored};
 use crate::{Error, Machine, Risk};
 
 pub(super) const NAME: &str = "job";
@@ -192,7 +192,13 @@ impl Model {
         (1..=self.scope.nodes).for_each(|peer| self.break_connection(node, peer));
         core.set_witness(self.scope.witness.map_or(0, |_| 1));
         let is_join_only = self.scope.is_join_only && self.origin.is_some();
-        core.set_first_start((!is_join_only).then_some(Duration::ZERO));
+        // With disks, the operator asks one node for the first start.
+        let rule = if self.scope.is_durable { Rule::Founder } else { Rule::Unanimous };
+        let may_found =
+            !is_join_only && (node == 1 || !self.scope.is_durable || !self.scope.is_join_only);
+        core.set_first_start(may_found.then_some(FirstStart { at: Duration::ZERO, rule }));
+        // This allows all steps of embedded nodes, and more.
+        core.set_daemons(true);
         if self.scope.is_durable {
             core.load(disk.clone()).unwrap();
         }

@@ -280,7 +280,8 @@ impl Run<'_> {
         let may_have_lost = self.is_reckless && !self.has_witness;
         if may_have_lost && self.is_durable {
             sleep(Duration::from_secs(2)).await;
-            node.accept_loss().await;
+            // A refusal shows as a stall below.
+            let _ = node.accept_loss().await;
         }
         let leader = timeout(RECOVERY, node.lead("last", self.lease)).await;
         drop(leader.map_err(|_| format!("stalled: no leader with {:?}", node.status()))?);

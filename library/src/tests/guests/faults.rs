@@ -39,7 +39,7 @@ fn voters_encode_for_their_guests_in_turn_and_the_others_keep_writing() {
 
 #[test]
 fn a_guest_does_not_count_the_absent_voters_of_a_second_cluster() {
-    Simulation::new(5).run(async |cluster| {
+    crate::tests::among_daemons(5).run(async |cluster| {
         let old = cluster.start_guest(GUEST).await;
         old.ready().await.unwrap();
         cluster.node(3).ready().await.unwrap();

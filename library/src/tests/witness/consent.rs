@@ -25,9 +25,8 @@ fn a_consent_waits_for_a_running_voter_whose_disk_fails() {
         let other = restart(cluster, b).await;
         until(cluster, a, &map, |it| it.waiting == Some(Wait::Disk)).await;
         sleep(3 * SECOND).await;
-        other.accept_loss().await;
+        assert_eq!(other.accept_loss().await, Err(Error::OutcomeUnknown));
         assert_eq!(other.get(&1).await, Err(Error::Unavailable(Wait::Outdated)));
-        // The consent is still valid when the other voter returns.
         cluster.set_disk_full(a, false);
         until_safe(cluster, b, &other).await;
         assert_eq!([value(&map, 1).await, value(&other, 1).await], [Some(11); 2]);
@@ -40,7 +39,8 @@ fn a_consent_that_waits_for_the_witness_spares_a_voter_that_has_returned() {
         each_order(&durable(), async |cluster, a, b| {
             let map = outdated(cluster, a, b).await;
             cluster.set_witness_cut(b, true);
-            map.accept_loss().await;
+            let call = map.clone();
+            cluster.spawn(b, async move { drop(call.accept_loss().await) });
             sleep(SECOND).await;
             cluster.set_disk_full(b, is_disk_full);
             sleep(10 * SECOND).await;
@@ -62,8 +62,7 @@ fn a_consent_outlasts_the_ballots_while_the_witness_is_slow() {
     each_order(&durable(), async |cluster, a, b| {
         let map = outdated(cluster, a, b).await;
         cluster.set_witness_round_trip(3 * SECOND);
-        map.accept_loss().await;
-        tokio::time::timeout(30 * SECOND, map.ready()).await.unwrap().unwrap();
+        map.accept_loss().await.unwrap();
         assert_eq!(value(&map, 1).await, Some(10));
     });
 }

@@ -4,7 +4,7 @@ use tokio::time::{sleep, timeout};
 
 use super::{LEASE, SECOND, alone, durable, each_order, lead, pair, until, until_safe};
 use crate::testing::{Cluster, Simulation};
-use crate::tests::{Numbers, open, restart, value};
+use crate::tests::{Numbers, open, restart, value, when_shown};
 use crate::{Error, Risk, Wait};
 
 async fn expect_that_it_waits(cluster: &Cluster, removed: u32) {
@@ -18,9 +18,8 @@ async fn expect_that_it_waits(cluster: &Cluster, removed: u32) {
 async fn remove_with_consent(cluster: &Cluster, a: u32, b: u32, map: &Numbers) {
     cluster.crash(b);
     sleep(SECOND).await;
-    cluster.node(a).accept_loss().await;
-    cluster.node(a).remove_voter(b).await.unwrap();
-    map.accept_loss().await;
+    cluster.node(a).force_remove_voter(b).await.unwrap();
+    when_shown(async || map.accept_loss().await).await;
     map.put(1, 11).await.unwrap();
 }
 
@@ -106,8 +105,7 @@ fn a_removal_covers_a_map_that_is_closed_or_outdated() {
             cluster.crash(b);
             let _map = if is_outdated { Some(open(cluster, a).await) } else { None };
             drop(lead(cluster, a).await);
-            cluster.node(a).accept_loss().await;
-            cluster.node(a).remove_voter(b).await.unwrap();
+            cluster.node(a).force_remove_voter(b).await.unwrap();
             cluster.crash(a);
             expect_that_it_waits(cluster, b).await;
         });
@@ -121,6 +119,7 @@ fn a_removal_from_three_voters_covers_a_closed_map() {
         cluster.node(1).add_voter(3, "node3").await.unwrap();
         cluster.set_voters(3, &[1, 2, 3]);
         cluster.join(3).await.ready().await.unwrap();
+        cluster.node(1).retire("numbers").await.unwrap();
         cluster.crash(2);
         sleep(SECOND).await;
         cluster.node(1).remove_voter(2).await.unwrap();
@@ -161,6 +160,7 @@ fn a_second_cluster_evicts_no_voter_of_the_first() {
         let map = open(cluster, 2).await;
         until_safe(cluster, 2, &map).await;
         cluster.wipe(1);
+        cluster.found(1);
         cluster.partition(&[1]);
         map.put(1, 11).await.unwrap();
         cluster.start(1).await.ready().await.unwrap();
@@ -172,15 +172,20 @@ fn a_second_cluster_evicts_no_voter_of_the_first() {
 }
 
 #[test]
-fn a_removal_with_consent_works_after_the_loss_of_the_lease_table() {
+fn a_forced_removal_needs_a_state_and_no_vote() {
     each_order(&durable(), async |cluster, a, b| {
         pair(cluster, a, b).await;
         cluster.crash(b);
+        let copy = cluster.copy_disk(a);
         cluster.wipe(a);
         let node = cluster.start(a).await;
         sleep(3 * SECOND).await;
-        node.accept_loss().await;
-        node.remove_voter(b).await.unwrap();
+        assert!(matches!(node.force_remove_voter(b).await, Err(Error::Unavailable(_))));
+        cluster.restore_disk(a, &copy);
+        cluster.lose_votes(a);
+        let node = cluster.start(a).await;
+        sleep(3 * SECOND).await;
+        node.force_remove_voter(b).await.unwrap();
         cluster.crash(a);
         expect_that_it_waits(cluster, b).await;
     });
@@ -214,6 +219,14 @@ fn an_eviction_does_not_replace_the_consent_to_the_next_removal() {
     });
 }
 
+/// Lets the only voter continue after a loss of its vote.
+async fn accept_a_loss(cluster: &Cluster) {
+    cluster.start(1).await.ready().await.unwrap();
+    cluster.lose_votes(1);
+    let node = cluster.start(1).await;
+    when_shown(async || node.accept_loss().await).await;
+}
+
 /// Node 1, whose program lists only itself, adds node 2. Key 1 has the value 10.
 async fn grow(cluster: &Cluster) -> [Numbers; 2] {
     open(cluster, 1).await.put(1, 10).await.unwrap();
@@ -227,7 +240,7 @@ fn a_node_that_has_lost_its_list_evicts_no_voter() {
     for has_consented in [false, true] {
         Simulation::new(1).witness().run(async |cluster| {
             if has_consented {
-                cluster.node(1).accept_loss().await;
+                accept_a_loss(cluster).await;
             }
             let [first, second] = grow(cluster).await;
             drop(first);
@@ -290,6 +303,7 @@ fn ready_waits_for_the_witness_although_it_lists_a_stranger() {
     durable().run(async |cluster| {
         pair(cluster, 1, 2).await;
         (1..=2).for_each(|id| cluster.wipe(id));
+        cluster.found(1);
         for id in [1, 3] {
             cluster.set_voters(id, &[1, 3]);
             cluster.start(id).await;
@@ -318,9 +332,8 @@ fn a_loss_that_release_0_4_has_accepted_evicts_no_stranger() {
         cluster.partition(&[1]);
         map.put(1, 11).await.unwrap();
         cluster.set_witness_cut(1, true);
-        let node = cluster.start(1).await;
-        node.accept_loss().await;
-        node.ready().await.unwrap();
+        cluster.found(1);
+        accept_a_loss(cluster).await;
         cluster.forget_consents(1);
         cluster.set_witness_cut(1, false);
         cluster.start(1).await.ready().await.unwrap();

@@ -70,20 +70,27 @@ fn a_power_failure_leaves_the_old_or_the_new_snapshot_and_one_file() {
 }
 
 #[test]
-fn a_missing_short_or_changed_snapshot_is_damage() {
+fn a_missing_short_or_changed_snapshot_costs_only_its_replica() {
     let dir = Volatile::default();
     let database = Database::open_in(dir.clone(), SMALL).unwrap();
     stage_and_write(&database, large(1)).unwrap();
-    let (files, model, name) = (stored(&dir), content(&database), &snapshot_files(&dir)[0]);
-    let whole = &files[name];
-    for damaged in [whole[1..].to_vec(), [&whole[1..], &[0]].concat()] {
-        let mut files = files.clone();
-        files.insert(name.clone(), damaged);
-        assert!(check_damage("a snapshot", &files, name, &model));
+    for (group, from) in [("a", 2), ("b", 1)] {
+        let write = Write { meta: META, snapshot: None, from, entries: entries(1, 2, 9) };
+        database.write(group, write).unwrap();
     }
-    let mut files = files.clone();
-    files.remove(name);
-    assert!(recover(files).iter().all(|it| it.is_damaged && it.meta.is_none()));
+    let (files, [_, other], name) = (stored(&dir), content(&database), &snapshot_files(&dir)[0]);
+    let whole = &files[name];
+    let expected = [Stored::default(), other].map(|it| Stored { is_damaged: true, ..it });
+    for damaged in [None, Some(whole[1..].to_vec()), Some([&whole[1..], &[0]].concat())] {
+        let mut files = files.clone();
+        files.remove(name);
+        files.extend(damaged.clone().map(|it| (name.clone(), it)));
+        interrupt_each_start(&files, |database| {
+            assert!(content(&database) == expected);
+            let kept = stored(&database.dir).remove(&format!("{name}.damaged-1"));
+            assert!(kept == Some(damaged.clone().unwrap_or_default()));
+        });
+    }
 }
 
 #[test]

@@ -29,5 +29,5 @@ fn only_the_last_value_of_the_holder_counts() {
     }
     let values = ["job", "job0"].map(|name| table.leader(name).unwrap().value.unwrap());
     assert_eq!((values, table.leases.len()), (["new".to_owned(), "other".to_owned()], 4));
-    assert!(table.recorded_groups().is_empty());
+    assert!(table.records().is_empty());
 }

@@ -1,0 +1,132 @@
+//! The maps and machines of a cluster, and the voters that have a copy of each.
+//!
+//! A replica runs only while the program has it open, so these facts are records in the lease
+//! table:
+//!
+//! | record | meaning |
+//! |---|---|
+//! | the name of a group | it has had its first start |
+//! | `copy NODE ID KIND NAME` | the disk of that node has it; `ID` is the seat in the lease table |
+//! | `retired KIND NAME` | the program no longer needs it |
+//!
+//! A disk that is replaced has another seat, so its earlier records no longer count.
+
+use std::collections::BTreeSet;
+use std::sync::Mutex;
+
+use crate::group::short_name;
+use crate::replication::wire::Seats;
+use crate::{Condition, Problem, lock};
+
+/// The records of the lease table.
+pub(crate) type Records = BTreeSet<String>;
+
+/// The groups that have had a first start. No other record has a slash.
+pub(crate) fn groups(records: &Records) -> impl Iterator<Item = &String> {
+    records.iter().filter(|record| record.contains('/'))
+}
+
+pub(crate) fn retirement(group: &str) -> String {
+    format!("retired {}", short_name(group).replace('/', " "))
+}
+
+fn copy(node: u32, seat: u64, group: &str) -> String {
+    format!("copy {node} {seat:x} {}", short_name(group).replace('/', " "))
+}
+
+/// A change that makes the records agree with this node.
+pub(crate) enum Correction {
+    Add(String),
+    Remove(String),
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Catalog(Mutex<Facts>);
+
+#[derive(Debug, Default)]
+struct Facts {
+    /// The maps and machines that have been ready on this node, or have a state on its disk.
+    started: BTreeSet<String>,
+    /// The records in the local lease table, whether it has been ready, and whether it had a loss.
+    records: Records,
+    is_current: bool,
+    has_had_loss: bool,
+}
+
+impl Catalog {
+    /// Whether the lease table has been ready since the start of this node.
+    pub(crate) fn has_cluster(&self) -> bool {
+        lock(&self.0).is_current
+    }
+
+    pub(crate) fn is_recorded(&self, group: &str) -> bool {
+        lock(&self.0).records.contains(group)
+    }
+
+    /// Whether the cluster has never had a group. After a loss, the voters record their groups
+    /// again, and a damaged one cannot.
+    pub(crate) fn is_new(&self, group: &str, is_damaged: bool) -> bool {
+        let facts = lock(&self.0);
+        facts.is_current && !facts.records.contains(group) && !(facts.has_had_loss && is_damaged)
+    }
+
+    /// The maps and machines that have had a first start, and are not retired.
+    pub(crate) fn needed_groups(&self) -> Vec<String> {
+        let records = &lock(&self.0).records;
+        groups(records).filter(|it| !records.contains(&retirement(it))).cloned().collect()
+    }
+
+    /// The groups that this node has had, also if their records are still to be written.
+    pub(crate) fn started_groups(&self) -> BTreeSet<String> {
+        lock(&self.0).started.clone()
+    }
+
+    /// A problem for each seat of the lease table that lacks a copy of a closed group.
+    pub(crate) fn missing_copies(
+        &self,
+        seats: &Seats,
+        is_open: impl Fn(&str) -> bool,
+    ) -> Vec<Problem> {
+        let mut problems = Vec::new();
+        for group in self.needed_groups().iter().filter(|group| !is_open(group)) {
+            let lacks =
+                |(node, seat): &(&u32, &u64)| !self.is_recorded(&copy(**node, **seat, group));
+            problems.extend(seats.iter().filter(lacks).map(|(&node, _)| Problem {
+                node,
+                replica: short_name(group).to_owned(),
+                condition: Condition::Closed,
+            }));
+        }
+        problems
+    }
+
+    pub(crate) fn on_started(&self, groups: impl IntoIterator<Item = String>) {
+        lock(&self.0).started.extend(groups);
+    }
+
+    /// Takes the records of the lease table. `has_had_loss` is `None` while that is not ready.
+    pub(crate) fn on_records(&self, records: Records, has_had_loss: Option<bool>) {
+        let facts = &mut *lock(&self.0);
+        facts.records = records;
+        facts.is_current |= has_had_loss.is_some();
+        facts.has_had_loss |= has_had_loss == Some(true);
+    }
+
+    /// The next change of the records. `seat` is that of this node, if it has a disk.
+    pub(crate) fn correction(
+        &self,
+        node: u32,
+        seat: Option<u64>,
+        open: &[String],
+    ) -> Option<Correction> {
+        let Facts { started, records, .. } = &*lock(&self.0);
+        let copies: Records = started.iter().filter_map(|it| Some(copy(node, seat?, it))).collect();
+        if let Some(missing) = started.iter().chain(&copies).find(|it| !records.contains(*it)) {
+            return Some(Correction::Add(missing.clone()));
+        }
+        let own = format!("copy {node} ");
+        let outdated = records.iter().filter(|it| it.starts_with(&own) && !copies.contains(*it));
+        let revived = open.iter().map(|it| retirement(it)).filter(|it| records.contains(it));
+        outdated.cloned().chain(revived).next().map(Correction::Remove)
+    }
+}

@@ -1,0 +1,91 @@
+//! Keeps the records of the [catalog](crate::catalog) up to date, and retires names.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::{sleep_until, timeout};
+
+use super::Node;
+use crate::catalog::{Correction, retirement};
+use crate::group::{MACHINE, MAP, group};
+use crate::leader::table::Table;
+use crate::overview::Overview;
+use crate::replication::REQUEST_TIMEOUT;
+use crate::{Error, Replica};
+
+/// Minimum time between two scans of the records for a change of the leases (rate limit).
+const SCAN_INTERVAL: Duration = Duration::from_millis(50);
+
+/// Reads the records of the lease table, and corrects those that concern this node.
+pub(super) async fn record(table: Replica<Table>, overview: Arc<Overview>) {
+    let (mut summaries, host, own) = (overview.subscribe(), &table.host, table.group());
+    let is_durable = host.storage(own).is_some();
+    while table.check().is_ok() {
+        let changed = table.changed();
+        let mut ready = summaries.borrow_and_update().clone();
+        ready.retain(|_, summary| summary.is_ready);
+        let leases = ready.remove(own);
+        let open: Vec<String> = ready.into_keys().collect();
+        let has_had_loss = leases.as_ref().map(|it| it.has_had_loss);
+        overview.catalog.on_records(table.read_local(Table::records), has_had_loss);
+        let correction = leases.and_then(|leases| {
+            let seat = leases.seats.get(&table.node).copied().filter(|_| is_durable);
+            overview.catalog.correction(table.node, seat, &open)
+        });
+        let command = correction.and_then(|correction| {
+            table.read_local(|it| match correction {
+                Correction::Add(record) => Some(it.add_record(&record, table.node)),
+                Correction::Remove(record) => it.remove_record(&record),
+            })
+        });
+        if let Some(command) = command {
+            // The next round repeats a command that has failed.
+            let _ = table.submit(command).await;
+            continue;
+        }
+        let next_scan = host.instant(host.now() + SCAN_INTERVAL);
+        tokio::select! {
+            biased;
+            _ = summaries.changed() => {}
+            () = async { changed.await; sleep_until(next_scan).await } => {}
+        }
+    }
+}
+
+impl Node {
+    /// Declares that the program no longer needs the map and the machine with this name. They are
+    /// then left out of backups, are no [problem](crate::Condition::Closed), and delay no removal
+    /// of a voter. Their data stays on the disks that have it.
+    ///
+    /// A voter that has the name open undoes this, so first close it on all. Cancel safe.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] if the name is open on this node, or the cluster has never had it. Those
+    /// of [`Replica::submit`].
+    pub async fn retire(&self, name: &str) -> Result<(), Error> {
+        self.check_is_voter()?;
+        let (registry, table) = (&self.0.registry, self.0.leases.table());
+        let mut groups = Vec::new();
+        for kind in [MAP, MACHINE] {
+            groups.push(group(&registry.application, kind, name)?);
+        }
+        // A replica ends shortly after its last handle.
+        let closed = registry.overview.until(|open| groups.iter().all(|it| !open.contains_key(it)));
+        if timeout(REQUEST_TIMEOUT, closed).await.is_err() {
+            return Err(Error::Invalid(format!("{name:?} is open: first drop its handles")));
+        }
+        loop {
+            let records = table.read(Table::records).await?;
+            groups.retain(|group| records.contains(group));
+            if groups.is_empty() {
+                return Err(Error::Invalid(format!("no map or machine has the name {name:?}")));
+            }
+            let missing = groups.iter().map(|it| retirement(it)).find(|it| !records.contains(it));
+            let Some(record) = missing else {
+                registry.overview.catalog.on_records(table.read_local(Table::records), None);
+                return Ok(());
+            };
+            table.submit(table.read_local(|it| it.add_record(&record, table.node))).await?;
+        }
+    }
+}

@@ -1,0 +1,110 @@
+//! A node returns with acknowledged writes that the cluster lacks.
+
+use std::time::Duration;
+
+use tokio::time::sleep;
+
+use super::{open_all, restart, value, when_shown};
+use crate::Error;
+use crate::testing::{Cluster, Simulation};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+/// Only nodes 1 and 2 store the value 11. Node 2 then gets its earlier disk back, and all are off.
+async fn roll_back(cluster: &Cluster) {
+    let [a, _b, _c] = open_all(cluster).await;
+    a.put(1, 10).await.unwrap();
+    sleep(SECOND).await;
+    let copy = cluster.copy_disk(2);
+    cluster.crash(3);
+    // The disk records that a write is committed only with the next one.
+    for key in [1, 2] {
+        a.put(key, 11).await.unwrap();
+    }
+    sleep(SECOND).await;
+    cluster.crash(1);
+    cluster.restore_disk(2, &copy);
+}
+
+#[test]
+fn a_node_stops_if_an_old_disk_has_made_the_cluster_forget_its_writes() {
+    for (has_snapshots, writes) in [(false, 0), (false, 9), (true, 0), (true, 9)] {
+        let simulation = Simulation::new(3).durable();
+        (if has_snapshots { simulation.force_snapshots() } else { simulation }).run(
+            async |cluster| {
+                roll_back(cluster).await;
+                let [b, _c] = [restart(cluster, 2).await, restart(cluster, 3).await];
+                assert_eq!(value(&b, 1).await, Some(10));
+                for _ in 0..writes {
+                    b.put(3, 30).await.unwrap();
+                }
+                for _ in 0..2 {
+                    let a = restart(cluster, 1).await;
+                    assert_eq!(a.ready().await, Err(Error::RolledBack));
+                    assert_eq!(a.get_local(&1).unwrap().value, 11);
+                }
+                // The remedy in the message.
+                cluster.wipe(1);
+                assert_eq!(value(&restart(cluster, 1).await, 1).await, Some(10));
+            },
+        );
+    }
+}
+
+#[test]
+fn a_node_stops_if_its_peer_has_continued_alone_from_an_old_disk() {
+    Simulation::new(2).witness().run(async |cluster| {
+        let [a, _b] = [restart(cluster, 1).await, restart(cluster, 2).await];
+        a.put(1, 10).await.unwrap();
+        sleep(3 * SECOND).await;
+        let copy = cluster.copy_disk(1);
+        for key in [1, 2] {
+            a.put(key, 11).await.unwrap();
+            sleep(SECOND).await;
+        }
+        cluster.crash(2);
+        cluster.restore_disk(1, &copy);
+        let a = restart(cluster, 1).await;
+        assert_eq!(value(&a, 1).await, Some(10));
+        assert_eq!(restart(cluster, 2).await.ready().await, Err(Error::RolledBack));
+    });
+}
+
+#[test]
+fn a_node_that_returns_after_a_consent_sets_its_later_writes_aside() {
+    for (writes, simulation) in [
+        (1, Simulation::new(3)),
+        (2, Simulation::new(3)),
+        (2, Simulation::new(3).force_snapshots()),
+    ] {
+        let log = crate::captured::warnings(|| {
+            simulation.durable().run(async |cluster| {
+                let [a, _b, c] = open_all(cluster).await;
+                a.put(1, 10).await.unwrap();
+                sleep(SECOND).await;
+                cluster.partition(&[3]);
+                for key in 1..=writes {
+                    a.put(key, 11).await.unwrap();
+                    sleep(SECOND).await;
+                }
+                cluster.crash(1);
+                cluster.wipe(2);
+                cluster.heal();
+                let _b = restart(cluster, 2).await;
+                when_shown(async || c.accept_loss().await).await;
+                let a = restart(cluster, 1).await;
+                assert_eq!(value(&a, 1).await, Some(10));
+                sleep(SECOND).await;
+                assert_eq!([cluster.use_set_aside(1), cluster.use_set_aside(3)], [1, 0]);
+                // The copy becomes a cluster of its own.
+                cluster.partition(&[1]);
+                cluster.delete_voters(1);
+                cluster.set_voters(1, &[1]);
+                let copy = restart(cluster, 1).await;
+                when_shown(async || copy.accept_loss().await).await;
+                assert_eq!(value(&copy, 1).await, Some(11));
+            });
+        });
+        assert_eq!(log.matches("Its state is kept in set-aside").count(), 1, "{log}");
+    }
+}

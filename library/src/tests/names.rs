@@ -1,0 +1,111 @@
+//! The life of a map: a new release of the program adds one, and another release closes it.
+
+use std::time::Duration;
+
+use tokio::time::{sleep, timeout};
+
+use super::{Numbers, open, open_all, restart, value};
+use crate::testing::Simulation;
+use crate::{Error, Wait};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+#[test]
+fn a_rolling_update_adds_a_map() {
+    for simulation in [Simulation::new(3), Simulation::new(3).durable()] {
+        simulation.run(async |cluster| {
+            let (mut maps, mut added) = (Vec::from(open_all(cluster).await), Vec::<Numbers>::new());
+            for id in [3, 2, 1] {
+                let node = cluster.start(id).await;
+                maps.push(open(cluster, id).await);
+                added.push(node.map("added").await.unwrap());
+                timeout(10 * SECOND, node.ready()).await.unwrap().unwrap();
+                assert!(node.status().is_ready);
+                if id == 3 {
+                    assert_eq!(added[0].status().waiting, Some(Wait::NewName));
+                    assert_eq!(node.status().problems, []);
+                } else if id == 2 {
+                    added[0].put(1, 10).await.unwrap();
+                }
+            }
+            assert_eq!(value(&added[2], 1).await, Some(10));
+        });
+    }
+}
+
+#[test]
+fn a_closed_map_is_a_problem_on_all_nodes_while_a_voter_lacks_it() {
+    Simulation::new(3).durable().run(async |cluster| {
+        open_all(cluster).await[0].put(1, 10).await.unwrap();
+        sleep(SECOND).await;
+        let problems = || [1, 2, 3].map(|id| cluster.node(id).status().problems.len());
+        assert_eq!(problems(), [0; 3]);
+        cluster.wipe(1);
+        cluster.start(1).await.ready().await.unwrap();
+        sleep(SECOND).await;
+        assert_eq!(problems(), [1; 3]);
+        // The remedy in the message.
+        drop(open_all(cluster).await);
+        sleep(SECOND).await;
+        assert_eq!(problems(), [0; 3]);
+    });
+}
+
+#[test]
+fn a_voter_is_not_removed_while_its_successor_lacks_a_closed_map() {
+    Simulation::new(3).durable().run(async |cluster| {
+        open_all(cluster).await[0].put(1, 10).await.unwrap();
+        let node = cluster.node(3);
+        node.add_voter(4, "node4").await.unwrap();
+        cluster.start(4).await.ready().await.unwrap();
+        cluster.crash(1);
+        sleep(SECOND).await;
+        let why = node.remove_voter(1).await.unwrap_err().to_string();
+        assert!(why.starts_with("map/numbers on node 4: it is closed"), "{why}");
+        let maps = [open(cluster, 2).await, open(cluster, 3).await, open(cluster, 4).await];
+        maps[2].ready().await.unwrap();
+        node.remove_voter(1).await.unwrap();
+        assert_eq!(value(&maps[2], 1).await, Some(10));
+    });
+}
+
+#[test]
+fn a_retired_name_is_no_problem_until_it_is_opened_again() {
+    Simulation::new(3).durable().run(async |cluster| {
+        let (maps, node) = (open_all(cluster).await, cluster.node(2));
+        for name in ["numbers", "unknown"] {
+            assert!(matches!(node.retire(name).await, Err(Error::Invalid(_))));
+        }
+        drop(maps);
+        cluster.wipe(1);
+        cluster.start(1).await.ready().await.unwrap();
+        node.retire("numbers").await.unwrap();
+        sleep(SECOND).await;
+        assert_eq!(cluster.node(3).status().problems, []);
+        cluster.node(3).backup(Vec::new()).await.unwrap();
+        let maps = [open(cluster, 2).await, open(cluster, 3).await];
+        maps[0].ready().await.unwrap();
+        sleep(SECOND).await;
+        assert_eq!(cluster.node(1).status().problems.len(), 1);
+    });
+}
+
+#[test]
+fn a_map_that_a_majority_has_begun_does_not_begin_again_after_the_loss_of_a_disk() {
+    for seed in 0..4 {
+        Simulation::new(3).seed(seed).durable().run(async |cluster| {
+            cluster.node(3).ready().await.unwrap();
+            sleep(SECOND).await;
+            cluster.partition(&[3]);
+            let [a, _b] = [open(cluster, 1).await, open(cluster, 2).await];
+            a.put(1, 10).await.unwrap();
+            drop(a);
+            cluster.wipe(2);
+            cluster.heal();
+            let [b, _c] = [restart(cluster, 2).await, open(cluster, 3).await];
+            for _ in 0..2 {
+                assert!(matches!(b.put(1, 11).await, Err(Error::Unavailable(_))));
+            }
+        });
+    }
+}
