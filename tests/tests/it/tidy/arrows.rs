@@ -40,7 +40,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("cluster-witness", &["services", "witness"]),
     ("tools", &["control", "totem"]),
     ("top", &["tools"]),
-    ("files", &["confdb", "runtime"]),
+    ("files", &["agents", "confdb", "health", "runtime"]),
     ("monitor", &["control"]),
     ("kit", &[]),
     // The lab and the simulator do not depend on each other, so that a change of one does not
