@@ -79,23 +79,37 @@ pub(super) fn name(reader: &mut Reader<'_>, cluster: Handle) -> String {
         }
         return name;
     }
-    if let Err(what) = check_cluster_name(&name) {
-        reader.error(Some(cluster), Some("name"), Fault::new(what).expected(expected));
+    if let Err(why) = check_cluster_name(&name) {
+        reader.error(Some(cluster), Some("name"), Fault::new(why.to_string()).expected(expected));
     }
     name
+}
+
+/// Why a text is not a cluster name.
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+pub enum ClusterNameError {
+    /// The name has more than [`MAX_CLUSTER_NAME_LEN`] bytes.
+    #[error(
+        "Invalid cluster name. It must be 15 characters or fewer: {} has {} bytes",
+        quoted(.0),
+        String::len(.0)
+    )]
+    TooLong(String),
+    /// The name is empty or contains a control character.
+    #[error("Invalid cluster name: {}", quoted(.0))]
+    Unprintable(String),
 }
 
 /// Checks the length and the characters of a cluster name.
 ///
 /// # Errors
 /// The reason why the name is invalid.
-pub fn check_cluster_name(name: &str) -> Result<(), String> {
+pub fn check_cluster_name(name: &str) -> Result<(), ClusterNameError> {
     if name.len() > MAX_CLUSTER_NAME_LEN {
-        let what = "Invalid cluster name. It must be 15 characters or fewer";
-        return Err(format!("{what}: {} has {} bytes", quoted(name), name.len()));
+        return Err(ClusterNameError::TooLong(name.to_owned()));
     }
     if name.is_empty() || name.contains(|c: char| c.is_control()) {
-        return Err(format!("Invalid cluster name: {}", quoted(name)));
+        return Err(ClusterNameError::Unprintable(name.to_owned()));
     }
     Ok(())
 }
