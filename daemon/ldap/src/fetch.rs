@@ -7,7 +7,7 @@
 use std::future::Future;
 use std::time::Duration;
 
-use confdb::directory::dn::{Dn, Rdn};
+use confdb::directory::dn::{Dn, DnError, Rdn};
 use confdb::directory::{Attribute, Entry, ROOT_NAME};
 use confdb::{Cluster, Handle, Problem, Severity, dump, load};
 use ldap3::asn1::{PL, StructureTag};
@@ -146,7 +146,7 @@ impl Answer {
             if found.is_intermediate() {
                 continue;
             }
-            let (entry, size) = entry(found).map_err(Failure::Theirs)?;
+            let (entry, size) = entry(found).map_err(Failure::from)?;
             self.bytes += size;
             if self.entries.len() >= MAX_ENTRIES || self.bytes > MAX_BYTES {
                 let max = format!("{MAX_ENTRIES} entries or {MAX_BYTES} bytes");
@@ -224,20 +224,33 @@ fn name(code: u32) -> String {
     format!("{words} ({code})")
 }
 
+/// Why the reply of a server is not an entry.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum EntryError {
+    #[error("the answer is not a valid entry")]
+    Malformed,
+    #[error("the answer has an invalid entry name: {0}")]
+    Name(#[from] DnError),
+}
+
+impl From<EntryError> for Failure {
+    fn from(error: EntryError) -> Self {
+        Self::Theirs(error.to_string())
+    }
+}
+
 /// Parses an entry, and returns it with the size of its values. The constructor of the LDAP library
 /// panics on malformed data, so it is not used.
-pub(super) fn entry(found: ResultEntry) -> Result<(Entry, usize), String> {
-    let broken = || "the answer is not a valid entry".to_owned();
-    let mut parts = list(found.0).ok_or_else(broken)?.into_iter();
-    let dn = parts.next().and_then(text_of).ok_or_else(broken)?;
-    let dn: Dn =
-        dn.parse().map_err(|error| format!("the answer has an invalid entry name: {error}"))?;
+pub(super) fn entry(found: ResultEntry) -> Result<(Entry, usize), EntryError> {
+    let mut parts = list(found.0).ok_or(EntryError::Malformed)?.into_iter();
+    let dn = parts.next().and_then(text_of).ok_or(EntryError::Malformed)?;
+    let dn: Dn = dn.parse()?;
     let (mut attributes, mut size) = (Vec::new(), 0);
-    for attribute in parts.next().and_then(list).ok_or_else(broken)? {
-        let mut parts = list(attribute).ok_or_else(broken)?.into_iter();
-        let name = parts.next().and_then(text_of).ok_or_else(broken)?;
-        for value in parts.next().and_then(list).ok_or_else(broken)? {
-            let PL::P(value) = value.payload else { return Err(broken()) };
+    for attribute in parts.next().and_then(list).ok_or(EntryError::Malformed)? {
+        let mut parts = list(attribute).ok_or(EntryError::Malformed)?.into_iter();
+        let name = parts.next().and_then(text_of).ok_or(EntryError::Malformed)?;
+        for value in parts.next().and_then(list).ok_or(EntryError::Malformed)? {
+            let PL::P(value) = value.payload else { return Err(EntryError::Malformed) };
             size += value.len();
             attributes.push(Attribute { name: name.clone(), value });
         }

@@ -110,7 +110,7 @@ fn control(abilities: &[String]) -> Option<RawControl> {
 
 /// Values of an attribute.
 fn values(found: ResultEntry, name: &str) -> Result<Vec<String>, Failure> {
-    let (entry, _) = entry(found).map_err(Failure::Theirs)?;
+    let (entry, _) = entry(found)?;
     let named = entry.attributes.into_iter().filter(|it| it.name.eq_ignore_ascii_case(name));
     Ok(named.map(|it| String::from_utf8_lossy(&it.value).into_owned()).collect())
 }
