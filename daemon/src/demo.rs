@@ -101,7 +101,7 @@ fn demonstrate(options: &Options) -> Result<(), End> {
     let reason = if options.loopback {
         Some("requested by --loopback".to_owned())
     } else {
-        hosts::probe().err()
+        hosts::probe().err().map(|why| why.to_string())
     };
     let scratch = scratch()?;
     scratch.go_on_panic();

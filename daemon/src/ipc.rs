@@ -482,9 +482,9 @@ impl Ipc {
                 self.subsystems.remove(request.session);
                 self.answer(request, reply::What::Done(proto::Done {}));
             }
-            Err(text) => {
-                log_limited!(info, "session {} cannot get notices: {text}", request.session.0);
-                self.answer(request, translate::refused(Reason::Invalid, text));
+            Err(why) => {
+                log_limited!(info, "session {} cannot get notices: {why}", request.session.0);
+                self.answer(request, translate::refused(Reason::Invalid, why.to_string()));
                 // Frames that are already queued are still sent.
                 self.remove(request.session);
             }

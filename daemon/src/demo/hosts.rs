@@ -35,15 +35,32 @@ pub(super) enum Hosts {
     Loopback,
 }
 
+/// Why a program did not start on a node.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum SpawnError {
+    #[error(transparent)]
+    Network(lan::LanError),
+    #[error("cannot start a program: {0}")]
+    Loopback(io::Error),
+}
+
+/// Why namespaces are not available.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ProbeError {
+    /// The child process did not run.
+    #[error(transparent)]
+    NotRun(#[from] io::Error),
+    /// The child process failed with this message.
+    #[error("{0}")]
+    Failed(String),
+}
+
 impl Hosts {
     /// Starts a program on the node with this index.
-    pub(super) fn spawn(&self, index: usize, command: &mut Command) -> Result<Process, String> {
+    pub(super) fn spawn(&self, index: usize, command: &mut Command) -> Result<Process, SpawnError> {
         match self {
-            Self::Network(lan) => lan.spawn(index, command).map_err(|why| why.to_string()),
-            Self::Loopback => command
-                .spawn()
-                .and_then(Process::new)
-                .map_err(|why| format!("cannot start a program: {why}")),
+            Self::Network(lan) => lan.spawn(index, command).map_err(SpawnError::Network),
+            Self::Loopback => command.spawn().and_then(Process::new).map_err(SpawnError::Loopback),
         }
     }
 
@@ -65,17 +82,16 @@ impl Hosts {
     }
 }
 
-/// Tests in a child process whether namespaces can be created. The error is the reason.
-pub(super) fn probe() -> Result<(), String> {
-    let program = std::env::current_exe().map_err(|why| why.to_string())?;
-    let tried = Command::new(program).args(["demo", PROBE]).output();
-    let tried = tried.map_err(|why| why.to_string())?;
+/// Tests in a child process whether namespaces can be created.
+pub(super) fn probe() -> Result<(), ProbeError> {
+    let program = std::env::current_exe()?;
+    let tried = Command::new(program).args(["demo", PROBE]).output()?;
     if tried.status.success() {
         return Ok(());
     }
     let errors = String::from_utf8_lossy(&tried.stderr);
     let why = errors.lines().last().unwrap_or("no reason given");
-    Err(why.strip_prefix(ERROR_PREFIX).unwrap_or(why).to_owned())
+    Err(ProbeError::Failed(why.strip_prefix(ERROR_PREFIX).unwrap_or(why).to_owned()))
 }
 
 /// The test itself, run by the child process of [`probe`].

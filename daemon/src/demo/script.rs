@@ -231,7 +231,7 @@ impl Script<'_> {
             let mut command = command.map_err(|why| format!("cannot open its log: {why}"))?;
             // A demonstration must not take CPU time from other programs by real-time scheduling.
             command.env("CLUSTER_NO_REALTIME", "true").args(["--node-name", &node.name]);
-            self.hosts.spawn(index, &mut command)
+            self.hosts.spawn(index, &mut command).map_err(|why| why.to_string())
         };
         let mut process = start().map_err(|why| End::Failed(format!("{}: {why}", node.name)))?;
         let pipe = process.take_stdout();

@@ -34,6 +34,20 @@ enum Role {
     Notices,
 }
 
+/// Why two connections cannot form a pair.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+pub(super) enum PairError {
+    /// Also for the key of another user, so that the message does not help to guess a key.
+    #[error("this user has no connection with this key")]
+    UnknownKey,
+    #[error("a connection cannot receive its own notices separately")]
+    SameConnection,
+    #[error("another connection already receives its notices")]
+    HasReceiver,
+    #[error("it receives the notices of another connection")]
+    IsReceiver,
+}
+
 impl NoticeRoutes {
     /// Adds a connection.
     pub(super) fn arrived(&mut self, session: SessionId, key: Key, uid: u32) {
@@ -54,27 +68,21 @@ impl NoticeRoutes {
     }
 
     /// Sends the notices of the connection with this key to `notices` instead.
-    pub(super) fn listen(&mut self, notices: SessionId, key: &[u8]) -> Result<(), String> {
+    pub(super) fn listen(&mut self, notices: SessionId, key: &[u8]) -> Result<(), PairError> {
         let requests = Key::try_from(key).ok().and_then(|key| self.keys.get(&key).copied());
-        // The same message for all causes, so that it does not help to guess a key.
-        let unknown = || "this user has no connection with this key".to_owned();
-        let requests = requests.ok_or_else(unknown)?;
+        let requests = requests.ok_or(PairError::UnknownKey)?;
         let uid = |session| self.sessions.get(session).map(|connection| connection.uid);
         if uid(&requests) != uid(&notices) {
-            return Err(unknown());
+            return Err(PairError::UnknownKey);
         }
         if requests == notices {
-            return Err("a connection cannot receive its own notices separately".to_owned());
+            return Err(PairError::SameConnection);
         }
         for session in [requests, notices] {
             match self.sessions.get(&session).and_then(|connection| connection.pair) {
                 None => {}
-                Some((_, Role::Requests)) => {
-                    return Err("another connection already receives its notices".to_owned());
-                }
-                Some((_, Role::Notices)) => {
-                    return Err("it receives the notices of another connection".to_owned());
-                }
+                Some((_, Role::Requests)) => return Err(PairError::HasReceiver),
+                Some((_, Role::Notices)) => return Err(PairError::IsReceiver),
             }
         }
         for (session, pair) in

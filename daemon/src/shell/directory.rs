@@ -34,6 +34,11 @@ const STACK: usize = 256 << 10;
 /// The text of the configuration, or why there is none.
 type Answer = Result<Vec<u8>, FetchError>;
 
+/// Too many requests wait for a query.
+#[derive(Debug, thiserror::Error)]
+#[error("{MAX_WAITING} requests are waiting for the directory: try again later")]
+pub(crate) struct QueueFull;
+
 /// An event of the directory.
 #[derive(Debug)]
 pub(crate) enum DirectoryEvent {
@@ -108,11 +113,9 @@ impl Directory {
     ///
     /// # Errors
     /// Too many requests are waiting.
-    pub(crate) fn fetch(&mut self, request: RequestId) -> Result<(), String> {
+    pub(crate) fn fetch(&mut self, request: RequestId) -> Result<(), QueueFull> {
         if self.waiting.len() >= MAX_WAITING {
-            return Err(format!(
-                "{MAX_WAITING} requests are waiting for the directory: try again later"
-            ));
+            return Err(QueueFull);
         }
         self.waiting.push(request);
         self.query();

@@ -35,7 +35,7 @@ impl Shell {
         };
         if let Err(why) = refused {
             let now = self.clock.now();
-            self.stack.fetched(now, request, Err(why));
+            self.stack.fetched(now, request, Err(why.to_string()));
         }
     }
 

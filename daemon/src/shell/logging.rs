@@ -153,22 +153,31 @@ pub(super) struct Logging {
     filter: reload::Handle<LevelFilter, Registry>,
 }
 
+/// Why logging did not start.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum LoggingError {
+    #[error("cannot start the log: {0}")]
+    Thread(std::io::Error),
+    #[error("{0}")]
+    Subscriber(tracing::subscriber::SetGlobalDefaultError),
+}
+
 impl Logging {
     /// Starts the writer thread and installs the global `tracing` subscriber.
     ///
     /// # Errors
     /// A subscriber is already installed, or no thread can be started.
-    pub(super) fn start(plan: Plan) -> Result<Self, String> {
+    pub(super) fn start(plan: Plan) -> Result<Self, LoggingError> {
         let (logging, queue, filter) = Self::new(plan, QUEUE);
         let mut writer = Writer::new(Arc::clone(&logging.shared));
         std::thread::Builder::new()
             .name("log".to_owned())
             .stack_size(256 << 10)
             .spawn(move || writer.run(&queue))
-            .map_err(|error| format!("cannot start the log: {error}"))?;
+            .map_err(LoggingError::Thread)?;
         let collector = Collector(logging.clone()).with_filter(filter);
         let subscriber = tracing_subscriber::registry().with(collector);
-        tracing::subscriber::set_global_default(subscriber).map_err(|error| error.to_string())?;
+        tracing::subscriber::set_global_default(subscriber).map_err(LoggingError::Subscriber)?;
         Ok(logging)
     }
 

@@ -379,7 +379,7 @@ fn log(
         return Ok(logging.clone());
     }
     let logging = Logging::start(plan(options, settings))
-        .map_err(|why| StartError::System("begin the log", why))?;
+        .map_err(|why| StartError::System("begin the log", why.to_string()))?;
     Ok(begun.insert(logging).clone())
 }
 

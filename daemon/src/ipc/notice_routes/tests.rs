@@ -36,14 +36,13 @@ fn notices_go_to_the_connection_that_presents_the_key() {
 fn wrong_keys_and_keys_of_other_users_get_the_same_error() {
     let mut routes = three();
     routes.arrived(SessionId(4), key(SessionId(4)), 1000);
-    let text = "this user has no connection with this key".to_owned();
     for wrong in [&[][..], &[0xee; 15], &[0xee; 16], &[0xee; 64], &key(SessionId(4))] {
-        assert_eq!(routes.listen(NOTICES, wrong), Err(text.clone()), "{wrong:?}");
+        assert_eq!(routes.listen(NOTICES, wrong), Err(PairError::UnknownKey), "{wrong:?}");
     }
     routes.remove_session(REQUESTS);
     assert_eq!(
         routes.listen(NOTICES, &key(REQUESTS)),
-        Err(text),
+        Err(PairError::UnknownKey),
         "the key is deleted with its session"
     );
 }
@@ -52,12 +51,12 @@ fn wrong_keys_and_keys_of_other_users_get_the_same_error() {
 fn pairing_with_itself_twice_or_in_a_chain_is_refused() {
     let mut routes = three();
     let itself = "a connection cannot receive its own notices separately";
-    assert_eq!(routes.listen(REQUESTS, &key(REQUESTS)).unwrap_err(), itself);
+    assert_eq!(routes.listen(REQUESTS, &key(REQUESTS)).unwrap_err().to_string(), itself);
     routes.listen(NOTICES, &key(REQUESTS)).unwrap();
     let taken = "another connection already receives its notices";
-    assert_eq!(routes.listen(THIRD, &key(REQUESTS)).unwrap_err(), taken);
-    assert_eq!(routes.listen(REQUESTS, &key(THIRD)).unwrap_err(), taken);
+    assert_eq!(routes.listen(THIRD, &key(REQUESTS)).unwrap_err().to_string(), taken);
+    assert_eq!(routes.listen(REQUESTS, &key(THIRD)).unwrap_err().to_string(), taken);
     let carries = "it receives the notices of another connection";
-    assert_eq!(routes.listen(THIRD, &key(NOTICES)).unwrap_err(), carries);
-    assert_eq!(routes.listen(NOTICES, &key(THIRD)).unwrap_err(), carries);
+    assert_eq!(routes.listen(THIRD, &key(NOTICES)).unwrap_err().to_string(), carries);
+    assert_eq!(routes.listen(NOTICES, &key(THIRD)).unwrap_err().to_string(), carries);
 }

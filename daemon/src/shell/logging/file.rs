@@ -39,6 +39,14 @@ struct Open {
     seen: Duration,
 }
 
+/// A line could not be appended to a log file.
+#[derive(Debug, thiserror::Error)]
+#[error("cannot write the log {}: {source}", path.display())]
+pub(super) struct WriteError {
+    path: PathBuf,
+    source: io::Error,
+}
+
 impl LogFile {
     pub(super) const fn new(path: PathBuf) -> Self {
         Self { path, open: None, failed: None, lost: 0, torn: None }
@@ -51,12 +59,12 @@ impl LogFile {
     }
 
     /// Appends a line. An error is returned once, until a write has succeeded again.
-    pub(super) fn write(&mut self, line: &str, now: Duration) -> Result<(), String> {
+    pub(super) fn write(&mut self, line: &str, now: Duration) -> Result<(), WriteError> {
         if self.failed.is_some_and(|at| now.abs_diff(at) < CHECK_INTERVAL) {
             self.lost = self.lost.saturating_add(1);
             return Ok(());
         }
-        let Err(error) = self.append(line, now) else {
+        let Err(source) = self.append(line, now) else {
             self.failed = None;
             return Ok(());
         };
@@ -64,8 +72,7 @@ impl LogFile {
         self.failed = Some(now);
         self.lost = self.lost.saturating_add(1);
         self.open = None;
-        let path = self.path.display();
-        if first { Err(format!("cannot write the log {path}: {error}")) } else { Ok(()) }
+        if first { Err(WriteError { path: self.path.clone(), source }) } else { Ok(()) }
     }
 
     /// Name of the log in messages.

@@ -173,5 +173,5 @@ fn append(file: &mut LogFile, time: &str, text: &str) -> (Option<String>, bool) 
         let gone = format!("[MAIN  ] {lost} lines before this one could not be written");
         outcome = outcome.and(file.write(&line(&gone), now));
     }
-    (outcome.err(), !file.has_failed())
+    (outcome.err().map(|why| why.to_string()), !file.has_failed())
 }

@@ -36,7 +36,8 @@ impl Found {
     pub(super) fn find(options: &Options) -> Result<Self, StartError> {
         let plain = |source, text| Self { source, text, copy: None, fresh: false };
         if options.no_config {
-            let text = unconfigured::text(options).map_err(StartError::Unconfigured)?;
+            let text = unconfigured::text(options)
+                .map_err(|why| StartError::Unconfigured(why.to_string()))?;
             return Ok(plain(unconfigured::SOURCE.to_owned(), text.into_bytes()));
         }
         match options.loader() {

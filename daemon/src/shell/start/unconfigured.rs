@@ -14,22 +14,31 @@ const CLUSTER: &str = "RHCluster";
 /// Name of this configuration in error messages.
 pub(super) const SOURCE: &str = "without configuration";
 
+/// Why the options are not enough for a configuration.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum GenerateError {
+    #[error("two-node mode needs a configuration that names both nodes")]
+    TwoNode,
+    #[error("node {0:?} has no address to derive a node id from: set one")]
+    NoAddress(String),
+}
+
 /// Text of a configuration that contains only this host.
 ///
 /// # Errors
 /// No node id was given and the node name has no address to derive one from, or two-node mode is
 /// requested, which requires that both nodes are named.
-pub(super) fn text(options: &Options) -> Result<String, String> {
+pub(super) fn text(options: &Options) -> Result<String, GenerateError> {
     if options.before.two_node {
-        return Err("two-node mode needs a configuration that names both nodes".to_owned());
+        return Err(GenerateError::TwoNode);
     }
     let hostname = nix::unistd::gethostname().unwrap_or_default();
     let name = options.node_name.clone().unwrap_or_else(|| hostname.to_string_lossy().into());
     let id = match options.before.node_id {
         Some(id) => id,
-        None => address(&name).and_then(id).ok_or_else(|| {
-            format!("node {name:?} has no address to derive a node id from: set one")
-        })?,
+        None => {
+            address(&name).and_then(id).ok_or_else(|| GenerateError::NoAddress(name.clone()))?
+        }
     };
     let cluster = options.before.cluster_name.as_deref().unwrap_or(CLUSTER);
     Ok(format!(

@@ -38,10 +38,10 @@ fn a_full_disk_is_reported_once_and_writes_are_retried() {
     let path = dir.path().join("log");
     symlink("/dev/full", &path).expect("writable");
     let mut file = LogFile::new(path.clone());
-    let why = file.write("one\n", at(0)).expect_err("no space left");
+    let why = file.write("one\n", at(0)).expect_err("no space left").to_string();
     assert!(why.contains(&path.display().to_string()) && why.contains("No space"), "{why}");
     for late in [1, 999, 1500, 3000] {
-        assert_eq!(file.write("more\n", at(late)), Ok(()), "{late}");
+        assert!(file.write("more\n", at(late)).is_ok(), "{late}");
     }
     assert_eq!(file.take_lost(), 0, "still failing");
     fs::remove_file(&path).expect("the file exists");

@@ -30,7 +30,7 @@ fn name_and_id_can_be_set_without_a_configuration() {
 #[test]
 fn two_node_mode_requires_a_configuration() {
     let refused = text(&options("-n a --node-id 7 --two-node")).expect_err("no second node");
-    assert_eq!(refused, "two-node mode needs a configuration that names both nodes");
+    assert_eq!(refused.to_string(), "two-node mode needs a configuration that names both nodes");
 }
 
 #[test]
