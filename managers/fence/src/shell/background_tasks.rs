@@ -18,6 +18,15 @@ use crate::tools::check::{self, Checked};
 /// Key under which the cluster's tools find warnings for the operator.
 const KEY: &str = "fenced.warning";
 
+/// Some devices did not restore the access of this node.
+#[derive(Debug, thiserror::Error)]
+#[error("{node} could not be unfenced: {}", failed.join("; "))]
+pub(super) struct UnfenceError {
+    node: String,
+    /// Each failed device with its reason.
+    failed: Vec<String>,
+}
+
 /// Result of a background task.
 pub(super) enum Finished {
     /// A fence agent has finished.
@@ -32,7 +41,7 @@ pub(super) enum Finished {
     /// Capabilities declared by the agents of the configuration.
     Learned(Agents),
     /// Result of unfencing this node.
-    Unfenced(Result<(), String>),
+    Unfenced(Result<(), UnfenceError>),
     /// The `fence_node` with this number, which worked on the node with this id, has ended.
     Manual(u32, u64),
     /// The same for a `fence_node` that began before this daemon started; whether it stopped the
@@ -132,7 +141,7 @@ impl Fenced {
             Finished::Unfenced(if failed.is_empty() {
                 Ok(())
             } else {
-                Err(format!("{} could not be unfenced: {}", node.name, failed.join("; ")))
+                Err(UnfenceError { node: node.name.clone(), failed })
             })
         });
     }

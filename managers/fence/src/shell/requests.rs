@@ -11,6 +11,7 @@ use runtime::replica::Standing;
 use runtime::service_marker;
 use tokio::sync::oneshot;
 
+use super::background_tasks::UnfenceError;
 use super::control::{self, Answer, ControlRequest};
 use super::{Fenced, GROUP, Part, Replica, Settings, State};
 use crate::domain::{Command, Host, Proof, STILL_MEMBER};
@@ -156,10 +157,10 @@ impl Fenced {
     }
 
     /// Joins the domain if unfencing succeeded, and replies to the waiting clients.
-    pub(super) async fn unfenced(&mut self, result: Result<(), String>) {
+    pub(super) async fn unfenced(&mut self, result: Result<(), UnfenceError>) {
         let joined = match result {
             Ok(()) => self.join().await.map_err(|why| why.to_string()),
-            Err(why) => Err(why),
+            Err(why) => Err(why.to_string()),
         };
         let answer = |joined: &Result<(), String>| match joined {
             Ok(()) => Answer::Done,
