@@ -143,7 +143,7 @@ impl Job {
                     }
                     self.script(found).await
                 }
-                Err(why) => self.absent(why),
+                Err(why) => self.absent(why.to_string()),
             },
         };
         self.linked(answer)

@@ -15,14 +15,19 @@ struct Reloads {
     requested: AtomicU64,
     /// Number of the newest request that came before a finished reload, and the reason if that has
     /// failed. Locked during a reload.
-    served: tokio::sync::Mutex<(u64, Option<String>)>,
+    served: tokio::sync::Mutex<(u64, Option<ReloadError>)>,
 }
 
 /// The reloads of each service manager, by the path of its `systemctl`.
 static RELOADS: Mutex<BTreeMap<PathBuf, Arc<Reloads>>> = Mutex::new(BTreeMap::new());
 
+/// A failed reload, with the reason that `systemctl` gave.
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("systemctl daemon-reload failed: {0}")]
+pub(super) struct ReloadError(String);
+
 /// Returns after a reload that began after this call, with the reason if it has failed.
-pub(super) async fn reload(host: &Host) -> Result<(), String> {
+pub(super) async fn reload(host: &Host) -> Result<(), ReloadError> {
     let reloads = {
         let mut all = RELOADS.lock().unwrap_or_else(PoisonError::into_inner);
         Arc::clone(all.entry(host.systemctl.clone()).or_default())
@@ -32,7 +37,7 @@ pub(super) async fn reload(host: &Host) -> Result<(), String> {
     if served.0 < request {
         let newest = reloads.requested.load(Ordering::SeqCst);
         let outcome = systemctl(host, &["daemon-reload"], QUERY_TIMEOUT).await;
-        *served = (newest, (!outcome.is_success()).then(|| outcome.reason()));
+        *served = (newest, (!outcome.is_success()).then(|| ReloadError(outcome.reason())));
     }
-    served.1.as_ref().map_or(Ok(()), |why| Err(format!("systemctl daemon-reload failed: {why}")))
+    served.1.clone().map_or(Ok(()), Err)
 }

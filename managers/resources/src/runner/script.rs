@@ -29,8 +29,17 @@ pub(super) enum Found {
     Unit(String),
 }
 
-pub(super) fn find(file: &Path, host: &Host) -> Result<Found, String> {
-    let missing = || format!("there is no {}", file.display());
+/// Why a `script` resource has no implementation on this host.
+#[derive(PartialEq, Eq, Debug, thiserror::Error)]
+pub(super) enum NotFound {
+    #[error("there is no {}", file.display())]
+    File { file: PathBuf },
+    #[error("there is no {}, nor a unit {name}.service", file.display())]
+    InitScript { file: PathBuf, name: String },
+}
+
+pub(super) fn find(file: &Path, host: &Host) -> Result<Found, NotFound> {
+    let missing = || NotFound::File { file: file.to_owned() };
     let folder = file.parent().unwrap_or(file);
     if !INIT_SCRIPTS.iter().any(|known| folder == Path::new(known)) {
         return if file.is_file() { Ok(Found::File(file.to_owned())) } else { Err(missing()) };
@@ -52,8 +61,11 @@ pub(super) fn find(file: &Path, host: &Host) -> Result<Found, String> {
     }
     // The administrator of this host knows the server by its name on Debian.
     Err(match others.first() {
-        Some(own) => format!("there is no {}/{own}, nor a unit {own}.service", INIT_SCRIPTS[0]),
-        None => format!("{}, nor a unit {name}.service", missing()),
+        Some(own) => NotFound::InitScript {
+            file: Path::new(INIT_SCRIPTS[0]).join(own),
+            name: (*own).to_owned(),
+        },
+        None => NotFound::InitScript { file: file.to_owned(), name },
     })
 }
 

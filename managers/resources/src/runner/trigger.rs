@@ -8,8 +8,8 @@
 //! service.
 
 use std::collections::BTreeSet;
-use std::fs;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use agents::Ended;
 
@@ -27,9 +27,20 @@ const OWN_DROP_IN: &str = "50-rgmanager-start.conf";
 /// Properties that list the units which start a unit, such as the target of a boot.
 const STARTED_BY: [&str; 4] = ["WantedBy", "RequiredBy", "UpheldBy", "BoundBy"];
 
+/// Why systemd may still start a unit on this node.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum HoldError {
+    #[error("unknown which units can start {unit}: {reason}")]
+    Query { unit: String, reason: String },
+    #[error("{} cannot be written: {source}", file.display())]
+    DropIn { file: PathBuf, source: io::Error },
+    #[error("{}, which can start {unit}, did not stop: {reason}", triggers.join(", "))]
+    Stop { triggers: Vec<String>, unit: String, reason: String },
+}
+
 /// Stops all triggers of a unit, and prevents that they or a reboot start it. Returns an error if
 /// one of them failed to stop.
-pub(super) async fn hold(host: &Host, unit: &str) -> Result<(), String> {
+pub(super) async fn hold(host: &Host, unit: &str) -> Result<(), HoldError> {
     // The marker does not exist if the unit has never run here.
     let _ = fs::remove_file(mark(host, unit));
     let triggers = guard_all(host, unit).await?;
@@ -42,23 +53,22 @@ pub(super) async fn hold(host: &Host, unit: &str) -> Result<(), String> {
     if stopped.is_success() || matches!(idle.ended, Ended::Exited(1..)) {
         return Ok(());
     }
-    let names: Vec<String> = triggers.into_iter().collect();
-    let (names, reason) = (names.join(", "), stopped.reason());
-    Err(format!("{names}, which can start {unit}, did not stop: {reason}"))
+    let triggers = triggers.into_iter().collect();
+    Err(HoldError::Stop { triggers, unit: unit.to_owned(), reason: stopped.reason() })
 }
 
 /// Prevents that a unit which runs here starts after a reboot of this host, when the service may
 /// run elsewhere.
-pub(super) async fn hold_after_reboot(host: &Host, unit: &str) -> Result<(), String> {
+pub(super) async fn hold_after_reboot(host: &Host, unit: &str) -> Result<(), HoldError> {
     allow(host, unit);
     guard_all(host, unit).await.map(drop)
 }
 
 /// Writes the drop-ins of a unit and of its triggers, and returns the triggers.
-async fn guard_all(host: &Host, unit: &str) -> Result<BTreeSet<String>, String> {
+async fn guard_all(host: &Host, unit: &str) -> Result<BTreeSet<String>, HoldError> {
     let shown = systemctl(host, &["show", "-P", "TriggeredBy", "--", unit], QUERY_TIMEOUT).await;
     if !shown.is_success() {
-        return Err(format!("unknown which units can start {unit}: {}", shown.reason()));
+        return Err(HoldError::Query { unit: unit.to_owned(), reason: shown.reason() });
     }
     let shown = shown.stdout.text();
     let (mut triggers, mut changed) = (held(host, unit), false);
@@ -170,7 +180,7 @@ async fn checks_of_disk(host: &Host, unit: &str) -> Vec<String> {
 }
 
 /// Writes a drop-in with the condition for `unit`.
-fn guard(host: &Host, file: &Path, unit: &str) -> Result<(), String> {
+fn guard(host: &Host, file: &Path, unit: &str) -> Result<(), HoldError> {
     let mark = mark(host, unit);
     let text = format!(
         "# Written by rgmanager: the cluster decides where {unit} runs.\n# Removed when it is no \
@@ -179,7 +189,7 @@ fn guard(host: &Host, file: &Path, unit: &str) -> Result<(), String> {
     );
     let written = file.parent().map_or(Ok(()), fs::create_dir_all);
     let written = written.and_then(|()| fs::write(file, text));
-    written.map_err(|why| format!("{} cannot be written: {why}", file.display()))
+    written.map_err(|source| HoldError::DropIn { file: file.to_owned(), source })
 }
 
 /// Triggers that are disabled because of a unit.

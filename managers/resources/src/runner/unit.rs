@@ -123,7 +123,7 @@ async fn stop(host: &Host, name: &str, limit: Duration) -> Answer {
     }
     // The triggers stop first. Otherwise a client that connects would start the unit again.
     if let Err(why) = trigger::hold(host, name).await {
-        return Answer::Failed(why);
+        return Answer::Failed(why.to_string());
     }
     // With `KillMode=mixed`, systemd continues only the main process, which then waits for its
     // stopped workers until the timeout.

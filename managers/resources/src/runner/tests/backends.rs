@@ -78,7 +78,7 @@ async fn an_init_script_runs_without_an_agent() {
 #[test]
 fn red_hat_scripts_are_translated() {
     let lab = Lab::new("names");
-    let find = |file: &str| script::find(Path::new(file), &lab.host);
+    let find = |file: &str| script::find(Path::new(file), &lab.host).map_err(|why| why.to_string());
     let missing = "there is no /etc/init.d/no-such, nor a unit no-such.service";
     assert_eq!(find("/etc/init.d/no-such"), Err(missing.to_owned()));
     let missing = "there is no /etc/init.d/ntpsec, nor a unit ntpsec.service";
