@@ -418,7 +418,7 @@ impl NodeAgent {
                     continue;
                 };
                 if let Err(why) = permit {
-                    let outcome = Some(Outcome::NotStarted(why));
+                    let outcome = Some(Outcome::NotStarted(why.to_string()));
                     self.jobs.insert(service.to_owned(), Work { task, outcome });
                     continue;
                 }

@@ -29,7 +29,17 @@ const MAX_PAUSE: Duration = Duration::from_secs(15);
 /// Time for which a promotion waits for reports and for the disk.
 const PERMIT_TIMEOUT: Duration = Duration::from_secs(30);
 
-const NO_GRANT: &str = "the witness has not recorded the promotion";
+/// Why a promotion is refused on this node.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum PermitError {
+    #[error("the witness has not recorded the promotion")]
+    NoGrant,
+    #[error("the record of the promotion could not be stored")]
+    NotStored,
+    /// An [`Obstacle`], described with the names of its nodes.
+    #[error("{0}")]
+    Obstacle(String),
+}
 
 /// The records of a node, by the names of the primaries.
 pub type Records = BTreeMap<String, LastPrimary>;
@@ -337,7 +347,7 @@ impl Promotions {
         services: &Services,
         name: &str,
         generation: u64,
-    ) -> Option<Result<(), String>> {
+    ) -> Option<Result<(), PermitError>> {
         if !self.observed.contains_key(name) {
             return Some(Ok(()));
         }
@@ -351,12 +361,10 @@ impl Promotions {
         let reported = evidence.reports.get_mut(&self.me);
         if is_recorded {
             let is_known = reported.is_some_and(|it| it.record.covers(&self.records[name]));
-            let why =
-                if is_known { NO_GRANT } else { "the record of the promotion could not be stored" };
-            let failure = || Err(why.to_owned());
+            let why = if is_known { PermitError::NoGrant } else { PermitError::NotStored };
             // A restart of the same primary risks no more than its continued run would.
             let is_covered = is_covered || observed.has_run;
-            return (is_known && is_covered).then_some(Ok(())).or(is_late.then(failure));
+            return (is_known && is_covered).then_some(Ok(())).or(is_late.then_some(Err(why)));
         }
         let record = self.records.get(name).cloned().unwrap_or_default();
         let mut is_listed = false;
@@ -370,8 +378,10 @@ impl Promotions {
         let nodes = services.instance_nodes(name);
         match evidence.obstacle(self.me, &nodes, |id| services.presence(id)) {
             Some(Obstacle::Pending) if !is_late => None,
-            Some(_) if is_listed && !is_granted => is_late.then(|| Err(NO_GRANT.to_owned())),
-            Some(obstacle) => Some(Err(obstacle.text(|id| services.policies().name(id)))),
+            Some(_) if is_listed && !is_granted => is_late.then_some(Err(PermitError::NoGrant)),
+            Some(obstacle) => {
+                Some(Err(PermitError::Obstacle(obstacle.text(|id| services.policies().name(id)))))
+            }
             None => {
                 observed.attempt = Some((generation, since, true));
                 // Only the last primary keeps its right if the start fails.

@@ -225,7 +225,7 @@ impl Jobs {
         let (changed, busy) = (self.changed(name), self.busy(name));
         let maintenance = Arc::clone(&self.maintenance);
         let handle = self.ends.spawn(async move {
-            let outcome = match (changed.await, job) {
+            let outcome = match (changed.await.map_err(|why| why.to_string()), job) {
                 (Err(why), Job::Look) => Outcome::Partly(why),
                 (Err(why), Job::Start) => Outcome::NotStarted(why),
                 (Err(why), Job::Watch) if !maintenance.load(Ordering::Relaxed) => {

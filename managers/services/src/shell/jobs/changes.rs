@@ -20,6 +20,21 @@ use crate::machine::Job;
 /// Maximum number of unfinished changes of a service. A further one fails the service.
 const MAX_CHANGES: usize = 32;
 
+/// Why a new definition was not applied.
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+pub(super) enum ChangeError {
+    #[error("its change was aborted")]
+    Aborted,
+    #[error("{MAX_CHANGES} changes have not finished")]
+    TooMany,
+    /// A primary was not demoted, for this reason.
+    #[error("{0}")]
+    Demotion(String),
+    /// A resource did not stop or start, for this reason.
+    #[error("{0}")]
+    Resource(String),
+}
+
 /// The changes of a service since its last stop. Dropping this aborts them.
 pub(super) struct Changes {
     tasks: JoinSet<()>,
@@ -27,7 +42,7 @@ pub(super) struct Changes {
     /// skip running children.
     reached: watch::Sender<Vec<Arc<Service>>>,
     /// The result of the last one, when it has ended.
-    last: watch::Receiver<Option<Result<(), String>>>,
+    last: watch::Receiver<Option<Result<(), ChangeError>>>,
 }
 
 impl Jobs {
@@ -57,12 +72,15 @@ impl Jobs {
     }
 
     /// Waits for the present changes of a service. The timeouts of its agents limit that.
-    pub(super) fn changed(&self, name: &str) -> impl Future<Output = Result<(), String>> + use<> {
+    pub(super) fn changed(
+        &self,
+        name: &str,
+    ) -> impl Future<Output = Result<(), ChangeError>> + use<> {
         let last = self.changes.get(name).map(|it| it.last.clone());
         async move {
             let Some(mut last) = last else { return Ok(()) };
             let result = last.wait_for(Option::is_some).await.ok().and_then(|it| it.clone());
-            result.unwrap_or_else(|| Err("its change was aborted".to_owned()))
+            result.unwrap_or(Err(ChangeError::Aborted))
         }
     }
 
@@ -94,7 +112,7 @@ impl Jobs {
                 let _ = reports.try_send(News::Applied);
             });
         } else {
-            result.send_replace(Some(Err(format!("{MAX_CHANGES} changes have not finished"))));
+            result.send_replace(Some(Err(ChangeError::TooMany)));
         }
         self.changes.insert(name.to_owned(), Changes { tasks, reached, last });
         self.begin(name, Job::Watch, true, None);
@@ -130,7 +148,7 @@ impl Jobs {
         old: Arc<Service>,
         new: Arc<Service>,
         reached: watch::Sender<Vec<Arc<Service>>>,
-    ) -> impl Future<Output = Result<(), String>> + use<> {
+    ) -> impl Future<Output = Result<(), ChangeError>> + use<> {
         let (runner, journal) = (Arc::clone(&self.runner), self.journal.clone());
         // Instances sort before their primaries, so they restart before the next promotion.
         let locked = self.clone_locks.queue(&new);
@@ -140,7 +158,7 @@ impl Jobs {
         async move {
             let alone = locked.await;
             if let Some(words) = demote(&runner, &primaries).await {
-                return Err(words);
+                return Err(ChangeError::Demotion(words));
             }
             let reach = || reached.send_modify(|all| put_first(all, &new));
             let applied = runner.apply(&old, &new, reach).await;
@@ -149,7 +167,7 @@ impl Jobs {
             runner.hold_triggers(&new, true).await;
             let Some(why) = broken(&applied.outcome) else { return Ok(()) };
             journal.log_service(&new.name, &format!("the change has failed: {why}"));
-            Err(why)
+            Err(ChangeError::Resource(why))
         }
     }
 }
