@@ -1,5 +1,6 @@
 //! The command line of `cluster-witness`, for its `main` and for the demonstration.
 
+use std::error::Error;
 use std::process::ExitCode;
 
 use clap::Parser;
@@ -25,13 +26,13 @@ enum Command {
 /// Runs the command in the arguments of this process.
 #[must_use]
 pub fn main() -> ExitCode {
-    let result = match Command::parse() {
+    let result: Result<(), Box<dyn Error>> = match Command::parse() {
         Command::Vote => vote::run(),
-        Command::Serve(options) => serve::run(&options),
-        Command::Test(options) => proof::run(&options),
+        Command::Serve(options) => serve::run(&options).map_err(Into::into),
+        Command::Test(options) => proof::run(&options).map_err(Into::into),
     };
     if let Err(why) = &result {
-        eprintln!("cluster-witness: {}", text::printable(why));
+        eprintln!("cluster-witness: {}", text::printable(&why.to_string()));
     }
     ExitCode::from(u8::from(result.is_err()))
 }

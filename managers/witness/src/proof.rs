@@ -16,7 +16,7 @@ use witness::credentials::Credentials;
 use witness::register::{Register, StoreError, Version};
 use witness::session::in_time;
 use witness::store::{Object, Store};
-use witness::{Address, Kind};
+use witness::{Address, AddressError, Kind};
 
 /// Number of writers in a race. Each has a connection of its own.
 const WRITERS: usize = 8;
@@ -49,7 +49,7 @@ pub(crate) struct Options {
 }
 
 #[derive(PartialEq, Eq, Debug, thiserror::Error)]
-enum Fault {
+pub(crate) enum Fault {
     #[error("{0}; {remedy}", remedy = remedy(.0))]
     Store(#[from] StoreError),
     #[error("it does not have the token of the other host; check that both reach the same store")]
@@ -71,11 +71,25 @@ const fn remedy(error: &StoreError) -> &'static str {
     }
 }
 
+/// Why `cluster-witness test` printed no token.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ProofError {
+    #[error(transparent)]
+    Address(#[from] AddressError),
+    #[error("cannot read the credentials in {}: {source}", path.display())]
+    Credentials { path: PathBuf, source: io::Error },
+    #[error("cannot start: {0}")]
+    Start(io::Error),
+    #[error("{address} failed the test: {fault}")]
+    Failed { address: String, fault: Fault },
+    #[error("cannot print the token: {0}")]
+    Print(io::Error),
+}
+
 /// Runs the proof, and prints the token that it has left in the store.
-pub(crate) fn run(options: &Options) -> Result<(), String> {
+pub(crate) fn run(options: &Options) -> Result<(), ProofError> {
     let address =
-        Address::new(&options.url, options.endpoint.as_deref(), options.region.as_deref())
-            .map_err(|why| why.to_string())?;
+        Address::new(&options.url, options.endpoint.as_deref(), options.region.as_deref())?;
     let credentials = options.credentials.as_deref().map(read_credentials).transpose()?;
     let credentials = credentials.unwrap_or_default();
     let proof = async {
@@ -85,18 +99,19 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
         Proof { writers, interval }.run(options.expect.as_deref()).await
     };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let runtime = runtime.map_err(|why| format!("cannot start: {why}"))?;
+    let runtime = runtime.map_err(ProofError::Start)?;
     let result = runtime.block_on(proof);
     // A name lookup may still hang.
     runtime.shutdown_background();
-    let token = result.map_err(|why| format!("{address} failed the test: {why}"))?;
-    writeln!(io::stdout(), "{token}").map_err(|why| format!("cannot print the token: {why}"))
+    let token =
+        result.map_err(|fault| ProofError::Failed { address: address.to_string(), fault })?;
+    writeln!(io::stdout(), "{token}").map_err(ProofError::Print)
 }
 
-fn read_credentials(path: &Path) -> Result<Credentials, String> {
+fn read_credentials(path: &Path) -> Result<Credentials, ProofError> {
     let is_input = path.as_os_str() == "-";
     let read = if is_input { Credentials::read_from(io::stdin()) } else { Credentials::read(path) };
-    read.map_err(|why| format!("cannot read the credentials in {}: {why}", path.display()))
+    read.map_err(|source| ProofError::Credentials { path: path.to_owned(), source })
 }
 
 /// A content that never repeats, because the version in a store may be a hash of it.

@@ -39,13 +39,24 @@ pub(crate) struct Options {
     max_clusters: NonZeroUsize,
 }
 
+/// Why the server did not start.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ServeError {
+    #[error("cannot use the directory {}: {source}", path.display())]
+    Directory { path: PathBuf, source: io::Error },
+    #[error("cannot listen on {address}: {source}; --listen sets another address")]
+    Listen { address: SocketAddr, source: io::Error },
+    #[error("cannot start: {0}")]
+    Start(io::Error),
+}
+
 /// Serves until the process gets SIGTERM.
-pub(crate) fn run(options: &Options) -> Result<(), String> {
+pub(crate) fn run(options: &Options) -> Result<(), ServeError> {
     // This fails only if the log has been started already.
     let _ = runtime::log::start(env!("CARGO_CRATE_NAME"), None);
     let path = options.directory.display();
     let directory = Directory::open(&options.directory, options.max_clusters.get())
-        .map_err(|why| format!("cannot use the directory {path}: {why}"))?;
+        .map_err(|source| ServeError::Directory { path: options.directory.clone(), source })?;
     let socket = listen(options.listen)?;
     let serve = async {
         let listener = TcpListener::from_std(socket.into())?;
@@ -59,16 +70,15 @@ pub(crate) fn run(options: &Options) -> Result<(), String> {
     };
     let mut runtime = tokio::runtime::Builder::new_current_thread();
     let runtime = runtime.enable_all().max_blocking_threads(directory::THREADS).build();
-    runtime.and_then(|it| it.block_on(serve)).map_err(|why| format!("cannot start: {why}"))
+    runtime.and_then(|it| it.block_on(serve)).map_err(ServeError::Start)
 }
 
-fn listen(address: Option<SocketAddr>) -> Result<Socket, String> {
+fn listen(address: Option<SocketAddr>) -> Result<Socket, ServeError> {
     let address = address.unwrap_or_else(|| match Socket::new(Domain::IPV6, Type::STREAM, None) {
         Ok(_) => (Ipv6Addr::UNSPECIFIED, DEFAULT_PORT).into(),
         Err(_) => (Ipv4Addr::UNSPECIFIED, DEFAULT_PORT).into(),
     });
-    bind(address)
-        .map_err(|why| format!("cannot listen on {address}: {why}; --listen sets another address"))
+    bind(address).map_err(|source| ServeError::Listen { address, source })
 }
 
 fn bind(address: SocketAddr) -> io::Result<Socket> {

@@ -31,8 +31,8 @@ use witness::session;
 
 use self::device::Device;
 use self::policy::{Hello, Vote};
-use self::settings::{Loaded, Settings};
-use self::voter::Voter;
+use self::settings::{KeyError, Loaded, Settings};
+use self::voter::{StateError, Voter};
 
 /// Delay before the next attempt to reach the daemon, or to read a file.
 const RETRY_DELAY: Duration = Duration::from_millis(200);
@@ -43,13 +43,23 @@ const MAX_HEARTBEAT: Duration = Duration::from_secs(1);
 const NO_DAEMON: &str = "waiting for the cluster daemon";
 
 /// Runs until SIGTERM or SIGINT.
-pub(crate) fn run() -> Result<(), String> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let runtime = runtime.map_err(|why| why.to_string())?;
-    let result = runtime.block_on(serve()).map_err(|why| why.to_string());
+pub(crate) fn run() -> Result<(), Box<dyn StdError>> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let result = runtime.block_on(serve());
     // A hanging disk must not delay the exit.
     runtime.shutdown_timeout(MAX_HEARTBEAT);
     result
+}
+
+/// Why the configured witness cannot be used.
+#[derive(Debug, thiserror::Error)]
+enum Unusable {
+    #[error(transparent)]
+    Keys(#[from] KeyError),
+    #[error(transparent)]
+    State(#[from] StateError),
+    #[error("{NO_DAEMON}")]
+    NoDaemon,
 }
 
 enum Event {
@@ -241,11 +251,12 @@ impl Node {
                 self.voter =
                     Some(Voter::start(&self.paths, *me, address, key.clone(), client.clone())?);
             }
-            let voter = self.voter.as_ref().ok_or(NO_DAEMON)?;
+            let voter = self.voter.as_ref().ok_or(Unusable::NoDaemon)?;
             voter.session.set_keys(key, others);
             voter.set_client(client);
-            Ok::<(), String>(())
+            Ok::<(), Unusable>(())
         });
+        let applied = applied.map_err(|why| why.to_string());
         if let Some(why) = applied.as_ref().err().filter(|it| self.problem.as_ref() != Some(it)) {
             warn!("cannot use the witness: {why}");
         }

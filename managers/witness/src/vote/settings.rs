@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
-use std::io::{ErrorKind, Read};
+use std::io::{self, ErrorKind, Read};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -38,8 +38,20 @@ pub(super) struct Settings {
     /// Time for which the daemon counts a vote.
     pub(super) device_timeout: Duration,
     /// The key that signs, and the next one during a rotation.
-    pub(super) keys: Result<(Key, Vec<Key>), String>,
+    pub(super) keys: Result<(Key, Vec<Key>), KeyError>,
     pub(super) is_stored: bool,
+}
+
+/// Why this node has no key to sign the record with.
+#[derive(Clone, Debug, thiserror::Error)]
+pub(super) enum KeyError {
+    #[error("cannot read the key file {}: {source}", path.display())]
+    Unreadable { path: PathBuf, source: Arc<io::Error> },
+    #[error(
+        "the cluster has no secret key, so anybody could write its record: \
+         set a keyfile in the configuration"
+    )]
+    NoSecret,
 }
 
 /// The client of the store, which is replaced when the credentials change.
@@ -119,22 +131,18 @@ fn is_stored(cluster: &Cluster, lib_dir: &Path) -> bool {
     versions.max().is_none_or(|it| it >= cluster.config_version)
 }
 
-fn keys(cluster: &Cluster) -> Result<(Key, Vec<Key>), String> {
+fn keys(cluster: &Cluster) -> Result<(Key, Vec<Key>), KeyError> {
     let from_file = |path: &Path| {
         let mut secret = [0; KEY_SIZE];
         let read = File::open(path).and_then(|mut file| file.read_exact(&mut secret));
-        read.map_err(|why| format!("cannot read the key file {}: {why}", path.display()))?;
-        Ok::<Key, String>(Key::derive(&cluster.name, &secret))
+        read.map_err(|why| KeyError::Unreadable { path: path.to_owned(), source: Arc::new(why) })?;
+        Ok::<Key, KeyError>(Key::derive(&cluster.name, &secret))
     };
     let signing = match (variable("CMAN_KEYFILE"), &cluster.ring.key) {
         (Some(path), _) => from_file(&path)?,
         (None, KeySource::File(path)) => from_file(path.as_ref())?,
         (None, KeySource::Configured(secret)) => Key::derive(&cluster.name, secret),
-        (None, KeySource::Name(_)) => {
-            return Err("the cluster has no secret key, so anybody could write its record: \
-                        set a keyfile in the configuration"
-                .to_owned());
-        }
+        (None, KeySource::Name(_)) => return Err(KeyError::NoSecret),
     };
     let next = cluster.ring.next_key.iter().map(|path| from_file(path.as_ref()));
     Ok((signing, next.collect::<Result<_, _>>()?))

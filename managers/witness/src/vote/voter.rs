@@ -25,6 +25,14 @@ const STATE: &str = "witness.json";
 /// File in the run directory, which does not survive a reboot.
 const GRANT: &str = "witness.grant";
 
+/// The file [`STATE`] exists, but cannot be read.
+#[derive(Debug, thiserror::Error)]
+#[error("cannot read {}: {source}", path.display())]
+pub(super) struct StateError {
+    path: PathBuf,
+    source: io::Error,
+}
+
 pub(super) struct Voter {
     address: Address,
     pub(super) session: Session,
@@ -46,11 +54,11 @@ impl Voter {
         address: &Address,
         key: Key,
         client: Client,
-    ) -> Result<Self, String> {
+    ) -> Result<Self, StateError> {
         let (disk, grant_file) = (Disk(paths.lib_dir.join(STATE)), paths.run_dir.join(GRANT));
         let saved = match fs::read(&disk.0) {
             Err(why) if why.kind() == io::ErrorKind::NotFound => None,
-            read => Some(read.map_err(|why| format!("cannot read {}: {why}", disk.0.display()))?),
+            read => Some(read.map_err(|source| StateError { path: disk.0.clone(), source })?),
         };
         let session = Session::new(me, saved.as_deref(), key, disk.random());
         session.change(|it| it.set_anchor(VOTE));
