@@ -92,6 +92,18 @@ impl Quorum {
         if config.rules.wait_for_all { None } else { self.absent(config, false) }
     }
 
+    /// The absent node of a pair, if `new` ends two-node mode and still lists that node. It starts
+    /// with its old file, and is quorate by it unless it can join and fetch the new one.
+    #[must_use]
+    pub fn rival_in_two_node_mode(&self, new: &Config) -> Option<Rivals> {
+        let stays_absent = |node: &NodeId| !self.electorate.voter(*node).present && new.has(*node);
+        if self.config.two_node && !new.two_node && self.config.votes.keys().any(stays_absent) {
+            self.rivals(&self.config)
+        } else {
+            None
+        }
+    }
+
     /// Configured nodes that are not members here, if they could be quorate now. For members that
     /// are not quorate, and so may have missed changes: the others need not wait for all nodes, and
     /// `last_man_standing` or `allow_downscale` may have lowered their expected votes.

@@ -84,6 +84,9 @@ fn rivals(quorum: &Quorum, new: &Config) -> Option<Rivals> {
     if new.two_node() {
         return None;
     }
+    if let Some(peer) = quorum.rival_in_two_node_mode(new) {
+        return Some(peer);
+    }
     let (before, after) = (quorum.rivals(quorum.config()), quorum.rivals(new));
     if quorum.verdict().quorate { after.filter(|_| before.is_none()) } else { before.or(after) }
 }

@@ -63,6 +63,21 @@ fn a_version_that_costs_the_quorum_must_be_forced() {
     }
 }
 
+/// A node that the ring refuses for its release never fetches the new version.
+#[test]
+fn two_node_mode_ends_without_the_peer_only_if_that_cannot_start_alone() {
+    for waits in [false, true] {
+        let mut world = survivor(waits);
+        world.next = File { two_node: false, waits, ..TWO };
+        let result = reload(&mut world, 1, Wanted::default());
+        assert_eq!(result.is_ok(), waits, "{result:?}");
+        if let Err(refusal) = result {
+            assert!(format!("{refusal:?}").contains("have 1 and need 1"), "{refusal:?}");
+            reload(&mut world, 1, FORCED).expect("the operator's choice");
+        }
+    }
+}
+
 /// The others may have started with the version that this node reverts.
 #[test]
 fn a_revert_is_refused_if_absent_nodes_could_be_quorate() {
