@@ -22,7 +22,9 @@ impl Quorum {
     pub(super) fn yield_to_refused(&self, decision: Decision, count: &Count) -> Decision {
         let votes = self.refused.iter().filter_map(|node| self.config.votes.get(node));
         let votes: u64 = votes.map(|votes| votes.to_u64()).sum();
-        if votes < decision.floor || !decision.is_met_by(count.total) {
+        // Expected votes that were lowered here at run time do not apply to them.
+        let in_file = if self.config.two_node { 1 } else { self.config.expected.to_u64() / 2 + 1 };
+        if votes < decision.floor.max(in_file) || !decision.is_met_by(count.total) {
             return decision;
         }
         let needed = majority(count.highest_expected, count.total).max(count.total + votes);

@@ -309,3 +309,14 @@ fn a_partition_yields_its_quorum_while_refused_nodes_have_one() {
     cluster.counters[0].set_refused_nodes(refused(3));
     assert!(cluster.counters[0].verdict().quorate, "a majority has no rival");
 }
+
+#[test]
+fn lowered_votes_do_not_make_a_refused_minority_a_rival() {
+    let mut cluster = started(3, false, None, &Rules::default());
+    cluster.divide(&[0, 1, 2], &NodeSet::new());
+    let alone = &mut cluster.counters[0];
+    let me = alone.config().me();
+    alone.on_message(me, &Message::ForcedExpected(Votes::new(1))).expect("it is a member");
+    alone.set_refused_nodes(NodeSet::from([NodeId::new(3).expect("not zero")]));
+    assert!(alone.verdict().quorate);
+}
