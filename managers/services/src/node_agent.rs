@@ -102,6 +102,9 @@ pub struct NodeAgent {
     jobs: BTreeMap<String, Work>,
     /// Services that may be running on this node, even if the replicated state does not show it.
     local: BTreeSet<String>,
+    /// Those that were frozen or in maintenance mode when this node last acted. A manager that
+    /// refuses an older one has dropped the replicated state.
+    held: BTreeSet<String>,
     /// Whether quorum was lost and this node has not rejoined the group since.
     lost: bool,
     /// Time of the next attempt to stop services on the node agent's own initiative.
@@ -147,6 +150,7 @@ impl NodeAgent {
             requests: Vec::new(),
             jobs: BTreeMap::new(),
             local: BTreeSet::new(),
+            held: BTreeSet::new(),
             lost: false,
             stop_at: None,
             half_stopped: BTreeSet::new(),
@@ -193,7 +197,7 @@ impl NodeAgent {
         if standing != Standing::Acting {
             // If the stop failed, the other nodes have this node fenced.
             let tried = self.stop_at.is_some();
-            let stopped = self.local.iter().all(|name| services.is_held(name));
+            let stopped = self.local.iter().all(|name| self.is_held(name, services));
             return self.jobs.is_empty() && (stopped || tried);
         }
         let done = |name: &String| match services.services().get(name) {
@@ -252,6 +256,7 @@ impl NodeAgent {
             self.stop_at = None;
             self.fencing.wait_again();
         }
+        self.held = self.local.iter().filter(|name| services.is_held(name)).cloned().collect();
         self.outbox.on_view(services.present());
         if self.has_joined(services) {
             self.promotions.iter_mut().for_each(|it| it.observe(services));
@@ -357,12 +362,16 @@ impl NodeAgent {
             return;
         }
         self.stop_at = None;
-        for service in self.local.iter().filter(|name| !services.is_held(name)) {
-            if !self.jobs.contains_key(service) {
+        for service in &self.local {
+            if !self.is_held(service, services) && !self.jobs.contains_key(service) {
                 self.jobs.insert(service.clone(), Work { task: LOCAL_STOP, outcome: None });
                 actions.push(Action::Run { service: service.clone(), job: Job::Stop });
             }
         }
+    }
+
+    fn is_held(&self, service: &str, services: &Services) -> bool {
+        services.is_held(service) || self.held.contains(service)
     }
 
     /// Starts the jobs that the replicated state assigns to this node, and aborts obsolete ones.

@@ -2,6 +2,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use runtime::now::Now;
+use runtime::replica::OldManager;
 
 use super::{Action, Input, NodeAgent, START_BACKOFF, Standing};
 use crate::machine::{CheckReport, Job, Outcome, Services};
@@ -83,6 +84,19 @@ fn a_manager_that_ends_stops_the_remains_of_a_disabled_service() {
         assert!(!node.node_agent.is_done(&node.services, Standing::Acting));
         assert_eq!(node.ended(Standing::Acting, stop), []);
         assert!(node.node_agent.is_done(&node.services, Standing::Acting));
+    }
+}
+
+#[test]
+fn a_manager_that_has_dropped_its_state_stops_nothing_in_maintenance_mode() {
+    for (maintenance, stops) in [(true, vec![]), (false, vec![Job::Stop])] {
+        let mut node = running(Recovery::Restart);
+        let policies = ClusterPolicy { version: 2, maintenance, ..node.services.policies().clone() };
+        node.step(Standing::Acting, Input::Configured(Box::new(policies)));
+        node.services = Services::default();
+        assert_eq!(node.step(Standing::Refusing(OldManager { node: 2 }), Input::Nothing), []);
+        assert_eq!(node.step(Standing::Lost, Input::Nothing), stops);
+        assert_eq!(node.node_agent.is_done(&node.services, Standing::Lost), maintenance);
     }
 }
 
