@@ -45,7 +45,9 @@ pub(super) fn read(source: &str, text: &str, problems: &mut Problems) -> (Tree, 
         let blanks = line.chars().take_while(|c| c.is_whitespace()).count();
         let column = u32::try_from(blanks + 1).unwrap_or(u32::MAX);
         let position = Position { line: number, column };
-        if content.contains([char::REPLACEMENT_CHARACTER, '\0']) {
+        // A comment can follow a brace, but is a part of the value after a key.
+        let code = content.split('#').next().filter(|code| code.trim_end().ends_with(['{', '}']));
+        if code.unwrap_or(content).contains([char::REPLACEMENT_CHARACTER, '\0']) {
             reader.error(position, Fault::new(format!("this line is not UTF-8 text: {REMEDY}")));
             return (reader.tree, false);
         }

@@ -180,6 +180,9 @@ fn only_comments_may_have_another_encoding() {
     let text = PCS_TWO.replace("hacluster", "b\u{fc}ro");
     let mixed = [b"# M\xfcnchen\n", text.as_bytes()].concat();
     assert_eq!(configuration("f", &mixed).expect("it is valid").cluster.name, "b\u{fc}ro");
+    let (head, rest) = PCS_TWO.split_once("{\n").expect("it has a section");
+    let after_brace = [head.as_bytes(), b"{ # M\xfcnchen\n", rest.as_bytes()].concat();
+    assert_eq!(configuration("f", &after_brace).expect("it is valid").cluster.name, "hacluster");
     let wide: Vec<u8> = [0xfeff]
         .into_iter()
         .chain(PCS_TWO.chars().map(u32::from))
