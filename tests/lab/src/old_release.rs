@@ -8,14 +8,6 @@ use std::process::{Command, Stdio};
 /// Exit status of the script if the history does not contain the release.
 const NO_HISTORY: i32 = 3;
 
-/// The first release. It had no managers, supports one network, and uses the first version of every
-/// format.
-pub const FIRST: &str = "0.1.0";
-
-/// The first release with managers. Its packages replaced those of Corosync, and its `rgmanager`
-/// has the first version of the rules.
-pub const SECOND: &str = "0.2.0";
-
 /// The newest release that the ring refuses.
 pub const UNSUPPORTED: &str = "0.4.0";
 
@@ -28,13 +20,6 @@ pub struct OldRelease {
     /// Directory with the daemon, tools and libraries.
     pub programs: PathBuf,
     pub source: PathBuf,
-}
-
-impl OldRelease {
-    #[must_use]
-    pub fn is_first(&self) -> bool {
-        self.release == FIRST
-    }
 }
 
 /// The programs of the last release. See [`built`].

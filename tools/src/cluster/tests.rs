@@ -68,7 +68,7 @@ impl World {
         if self.managers.is_empty() {
             self.state = Services::default();
         }
-        self.state.on_rules(2);
+        self.state.on_rules(4);
         self.state.on_view(self.managers.iter().map(|node| (*node, 1)));
     }
 

@@ -332,6 +332,10 @@ fn an_upgrade_waits_for_a_secondary_that_restarts() {
     let clone = policies.clones.get_mut("clone:cache").unwrap();
     clone.primary = Some(("service:cache".to_owned(), primary));
     world.state.on_command(HERE, Command::Configure(Box::new(policies), 0));
+    for node in world.managers.clone() {
+        let report = json!({ "report": ["service:cache", { "is_current": true }] });
+        world.state.on_message(node, serde_json::from_value(report).unwrap());
+    }
     world.settle();
     let node = if world.running["service:cache"] == 1 { "n2" } else { "n1" };
     let secondary = format!("clone:cache@{node}");
