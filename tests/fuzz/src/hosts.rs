@@ -57,10 +57,10 @@ const SSH_KEYS: [&str; 2] = [
 ];
 
 const COROSYNC_TOOLS: [&str; 4] = [
-    include_str!("../../../client/src/corosync/testdata/map.txt"),
-    include_str!("../../../client/src/corosync/testdata/stats.txt"),
-    include_str!("../../../client/src/corosync/testdata/quorum.txt"),
-    include_str!("../../../client/src/corosync/testdata/version.txt"),
+    include_str!("../../../managers/health/src/corosync/testdata/map.txt"),
+    include_str!("../../../managers/health/src/corosync/testdata/stats.txt"),
+    include_str!("../../../managers/health/src/corosync/testdata/quorum.txt"),
+    include_str!("../../../managers/health/src/corosync/testdata/version.txt"),
 ];
 
 fn defaults(data: &[u8]) -> bool {
