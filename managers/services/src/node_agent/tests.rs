@@ -91,7 +91,8 @@ fn a_manager_that_ends_stops_the_remains_of_a_disabled_service() {
 fn a_manager_that_has_dropped_its_state_stops_nothing_in_maintenance_mode() {
     for (maintenance, stops) in [(true, vec![]), (false, vec![Job::Stop])] {
         let mut node = running(Recovery::Restart);
-        let policies = ClusterPolicy { version: 2, maintenance, ..node.services.policies().clone() };
+        let policies =
+            ClusterPolicy { version: 2, maintenance, ..node.services.policies().clone() };
         node.step(Standing::Acting, Input::Configured(Box::new(policies)));
         node.services = Services::default();
         assert_eq!(node.step(Standing::Refusing(OldManager { node: 2 }), Input::Nothing), []);
