@@ -334,14 +334,16 @@ impl Stack {
         self.members.database.set_version_before_restore(version);
     }
 
-    /// Stores that the `corosync.conf` of this node is newer than the text that it has just fetched.
+    /// Stores that the `corosync.conf` of this node is newer than the text that it has just
+    /// fetched.
     pub fn note_newer_file(&mut self) {
         self.members.database.note_newer_file();
     }
 
-    /// Requests a reload for the newer `corosync.conf` that this node was restarted with. Votes that
-    /// the file adds are expected only when they are present. If the cluster has replaced the text of
-    /// [`Stack::note_newer_file`], the reply is `Unchanged`, unless the file has a higher `config_version`.
+    /// Requests a reload for the newer `corosync.conf` that this node was restarted with. Votes
+    /// that the file adds are expected only when they are present. If the cluster has replaced the
+    /// text of [`Stack::note_newer_file`], the reply is `Unchanged`, unless the file has a higher
+    /// `config_version`.
     pub fn reload_after_restart(&mut self, now: Instant, request: RequestId) {
         self.members.database.set_restart_request(request);
         self.command(now, request, Command::Reload(Wanted::default()));
@@ -372,8 +374,8 @@ impl Stack {
         database.target().unwrap_or(database.edition()).version
     }
 
-    /// Whether a reload has found all files unchanged since the last call. The other inputs that this
-    /// node has read for that reload apply then.
+    /// Whether a reload has found all files unchanged since the last call. The other inputs that
+    /// this node has read for that reload apply then.
     pub fn take_unchanged_reload(&mut self) -> bool {
         self.members.database.take_unchanged_reload()
     }

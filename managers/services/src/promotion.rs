@@ -8,8 +8,8 @@
 //!   primary, and no other one was promoted. Or the instance ran beside the primary, and has not
 //!   stopped since. This is [`Report::is_current`], and allows a failover. The replicated state can
 //!   show a primary that has stopped, so only its own manager can confirm that it ran beside one.
-//! - **All nodes agree.** Its node was the last primary according to its own [`LastPrimary`], and every
-//!   other node is there and has no later one. This allows a restart of all nodes.
+//! - **All nodes agree.** Its node was the last primary according to its own [`LastPrimary`], and
+//!   every other node is there and has no later one. This allows a restart of all nodes.
 //! - **The witness lists it.** Its node has seen no primary that it has missed, and the record of
 //!   the witness has its copy. This is [`Report::is_listed`], and allows a restart without absent
 //!   nodes. In return, a promotion waits until no copy that misses it can use this proof, unless it

@@ -86,8 +86,9 @@ impl Lock {
     }
 }
 
-/// Whether this is a lock file that all users can read, of a daemon that has ended. Another user may
-/// have it open and locked, so it has to be replaced: a new mode would not close that descriptor.
+/// Whether this is a lock file that all users can read, of a daemon that has ended. Another user
+/// may have it open and locked, so it has to be replaced: a new mode would not close that
+/// descriptor.
 fn is_abandoned_and_public(path: &Path) -> bool {
     let is_public = path.metadata().is_ok_and(|file| file.permissions().mode() & 0o077 != 0);
     let owner = fs::read_to_string(path).ok().and_then(|text| text.trim().parse().ok());

@@ -3,7 +3,8 @@
 //! The manager leaves the group. As a member without the state, it could be chosen to send the
 //! state to others. To the remaining members it has crashed on a running host, which proves
 //! nothing: its services and locks stay there. It stops nothing for the refusal, but still reports
-//! the loss of quorum. When the old member has gone, it joins again like a manager that has started.
+//! the loss of quorum. When the old member has gone, it joins again like a manager that has
+//! started.
 
 use std::fmt;
 use std::time::{Duration, Instant};
