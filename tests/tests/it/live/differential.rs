@@ -123,7 +123,7 @@ fn a_generated_history_has_the_same_results() {
     assert_history(plan.conf, plan.steps);
 }
 
-/// Histories that `tests/hosts` runs, since each takes 10 to 30 seconds.
+/// Histories that `tests/release` runs, since each takes 10 to 30 seconds.
 mod histories {
     use lab::differential::inputs::{CRYPTO, EXPECT_FIVE, LINK_OPTIONS, SECTIONS, WRITES};
 

@@ -96,7 +96,7 @@ fn the_functions_of_the_next_libvotequorum_work() {
     assert_eq!((ran.code, ran.stdout.as_str()), (Some(0), expected), "{ran:?}");
 }
 
-/// `tests/hosts` runs this test. Without these keys, the limit is 10 s.
+/// `tests/release` runs this test. Without these keys, the limit is 10 s.
 #[test]
 #[ignore = "root"]
 fn a_long_pause_is_tolerated_for_token_and_consensus() {

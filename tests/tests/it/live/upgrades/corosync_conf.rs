@@ -114,7 +114,7 @@ fn each_node_of_an_adopted_cluster_misses_a_reload_during_its_upgrade() {
     }
 }
 
-/// The further cases, which `tests/hosts` runs.
+/// The further cases, which `tests/release` runs.
 mod variants {
     use super::{LINK0, file, start, upgrade};
 

@@ -1,4 +1,4 @@
-//! Further faults of hosts with watchdogs. Each test waits for a proof; `tests/hosts` runs them.
+//! Further faults of hosts with watchdogs. Each test waits for a proof; CI leaves them out.
 
 use kernel::stand_in::Driver;
 use lab::old_release;
