@@ -96,7 +96,7 @@ use self::catch_up::{CatchUp, Download, Offer, Part, Waiting};
 use self::comparison::Comparison;
 use self::direct::Direct;
 pub(crate) use self::direct::{Action, announcement};
-use self::durability::{Compaction, KEEP_LOG, Receipt};
+use self::durability::{Compaction, KEEP_LOG, Receipt, StoredCommit};
 pub(crate) use self::durability::{Seeds, Stored, Write};
 use self::election::Election;
 use self::epoch::Epoch;
@@ -244,6 +244,7 @@ pub(crate) struct Core<S: State> {
     unsaved: Option<Snapshot>,
     /// Whether the next write erases entries that may have been acknowledged.
     must_set_aside: bool,
+    commit: StoredCommit,
     writing: Option<Receipt>,
     written: Receipt,
     compaction: Compaction,
@@ -296,6 +297,7 @@ impl<S: State> Core<S> {
             is_durable: false,
             unsaved: None,
             must_set_aside: false,
+            commit: StoredCommit::default(),
             writing: None,
             written: Receipt::default(),
             compaction: Compaction::default(),

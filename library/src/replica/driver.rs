@@ -35,6 +35,9 @@ use crate::{Error, Member, Risk, View, Views, Wait, lock};
 /// Resolution of the timeouts, and delay before the next attempt to join the group.
 const TICK: Duration = Duration::from_millis(100);
 
+/// Idle time after which a replica stores its commit index.
+const COMMIT_DELAY: Duration = Duration::from_millis(200);
+
 /// Maximum number of events, and of requests, between two writes.
 const BATCH: usize = 512;
 
@@ -93,6 +96,8 @@ pub(super) struct Driver<M: Machine> {
     witness_risks: Risks,
     consent: Consent<M::Reply>,
     opened_at: Duration,
+    /// Start of the last write to the disk.
+    written_at: Duration,
     /// The end of the wait for the witness to record both voters. It begins in each epoch.
     confirm_until: Option<Duration>,
 }
@@ -150,6 +155,7 @@ impl<M: Machine> Driver<M> {
             witness_risks: Risks::default(),
             consent: Consent::default(),
             opened_at: host.now(),
+            written_at: Duration::ZERO,
             confirm_until: None,
             place,
         };
@@ -344,9 +350,14 @@ impl<M: Machine> Driver<M> {
             witness.write(group, &voters, &mut self.core);
         }
         self.background.start(&mut self.core);
+        let now = host.now();
+        if now >= self.written_at + COMMIT_DELAY {
+            self.core.store_commit();
+        }
         if let Some(storage) = &self.storage
             && let Some(write) = self.core.next_write()
         {
+            self.written_at = now;
             self.write = Some(storage.write(write, self.core.take_set_aside()));
         }
         while let Some(output) = self.core.next_output() {

@@ -57,6 +57,13 @@ pub(super) struct Receipt {
     pub(super) last: Option<Position>,
 }
 
+/// The commit index on the disk. It tells a restarted replica which entries it has applied.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct StoredCommit {
+    index: u64,
+    is_due: bool,
+}
+
 #[derive(Clone, Debug, Default)]
 pub(super) struct Compaction {
     /// Applied index at the last compaction. The next one removes the entries up to it from memory.
@@ -90,6 +97,7 @@ impl<S: State> Core<S> {
         }
         stored.entries.into_iter().for_each(|entry| self.log.push(entry));
         self.log.take_changes();
+        self.commit.index = self.meta.committed;
         self.apply(self.meta.committed)
     }
 
@@ -98,11 +106,18 @@ impl<S: State> Core<S> {
         Receipt { promised: self.meta.promised, last }
     }
 
+    /// Requests a write if the commit index has risen since the last one. Otherwise it is stored
+    /// only with the next entry.
+    pub(crate) const fn store_commit(&mut self) {
+        self.commit.is_due = self.commit.index < self.applied.index;
+    }
+
     /// Returns the next write, unless one is in progress. The caller reports its completion with
     /// [`Core::on_written`].
     pub(crate) fn next_write(&mut self) -> Option<Write> {
         let is_needed = self.log.has_changed()
             || self.unsaved.is_some()
+            || self.commit.is_due
             || self.written.promised != self.meta.promised;
         if !self.is_durable || self.writing.is_some() || !is_needed {
             return None;
@@ -114,6 +129,7 @@ impl<S: State> Core<S> {
         let from = self.log.take_changes().max(covered + 1);
         let entries = self.log.entries_after(from - 1).cloned().collect();
         let meta = Meta { committed: self.applied.index, ..self.meta };
+        self.commit = StoredCommit { index: meta.committed, is_due: false };
         Some(Write { meta, snapshot, from, entries })
     }
 

@@ -17,10 +17,7 @@ async fn roll_back(cluster: &Cluster) {
     sleep(SECOND).await;
     let copy = cluster.copy_disk(2);
     cluster.crash(3);
-    // The disk records that a write is committed only with the next one.
-    for key in [1, 2] {
-        a.put(key, 11).await.unwrap();
-    }
+    a.put(1, 11).await.unwrap();
     sleep(SECOND).await;
     cluster.crash(1);
     cluster.restore_disk(2, &copy);
