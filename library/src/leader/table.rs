@@ -36,7 +36,9 @@ use crate::{Holder, Machine};
 const RECORD_WIDTH: usize = super::MAX_NAME + 1;
 
 fn padded(record: &str) -> String {
-    "/".repeat(RECORD_WIDTH - record.len()) + record
+    // The last release takes every record of exactly this width for the name of a group.
+    let width = if record.contains('/') { RECORD_WIDTH } else { RECORD_WIDTH + 1 };
+    "/".repeat(width - record.len()) + record
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -158,7 +160,7 @@ impl Table {
     /// The records of the [catalog](crate::catalog).
     pub(crate) fn records(&self) -> BTreeSet<String> {
         let names = self.leases.range("/".to_owned().."0".to_owned()).map(|(name, _)| name);
-        let records = names.filter(|name| name.len() == RECORD_WIDTH);
+        let records = names.filter(|name| name.len() >= RECORD_WIDTH);
         records.map(|name| name.trim_start_matches('/').to_owned()).collect()
     }
 

@@ -45,3 +45,15 @@ fn no_name_of_an_application_is_taken_for_the_record_of_a_group() {
     assert_eq!(table.records(), ["map/words".to_owned()].into());
     assert_eq!(table.leases.keys().map(String::len).max(), Some(256), "the width is stored");
 }
+
+#[test]
+fn only_groups_have_the_width_that_the_last_release_reads() {
+    let mut table = Table::default();
+    let records = ["map/words", "copy 1 7 map words", "retired map words"];
+    for record in records {
+        table.apply(table.add_record(record, 1));
+    }
+    assert_eq!(table.records(), records.map(str::to_owned).into());
+    let groups = table.leases.keys().filter(|name| name.len() == 256);
+    assert_eq!(Vec::from_iter(groups.map(|name| name.trim_start_matches('/'))), ["map/words"]);
+}
