@@ -246,7 +246,7 @@ fn all_faults_together() {
     Scope { voters: 0, depth: 2, ..ALL_FAULTS }.expect_safety();
 }
 
-/// The scopes that `docs/tests.md` lists. They need the optimised build of `tests/campaign`.
+/// Larger scopes. They need the optimised build of `tests/campaign`.
 mod long {
     use super::{ADDED, ALL_FAULTS, DIRECT, PAIR, Scope};
 
