@@ -144,7 +144,7 @@ impl Digest {
             // Reads run on copies of the replicas.
             barriers: _,
             // A write completes at once, and the next one precedes any statement.
-            writing: _, written: _, must_set_aside: _,
+            writing: _, written: _, must_set_aside: _, commit: _,
         } = core;
         // `committed` is used only by `Core::load`. For `promised`, see `add_ballot`.
         let Meta { id, promised, lineage, committed: _ } = *meta;
