@@ -22,6 +22,9 @@ pub const MAX_NAME: usize = 64;
 /// read it.
 pub const MAP_KEY: &str = "runtime.config.witness";
 
+/// Exit status of `cluster-witness test` for credentials on its standard input that are invalid.
+pub const EXIT_INVALID_CREDENTIALS: u8 = 3;
+
 /// The protocol of a witness.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Kind {

@@ -5,7 +5,8 @@ use std::process::ExitCode;
 
 use clap::Parser;
 
-use crate::{proof, serve, vote};
+use crate::proof::{self, ProofError};
+use crate::{serve, vote};
 
 /// Gives a cluster of two hosts a third vote, from a bucket or a small server.
 #[derive(Parser)]
@@ -31,8 +32,10 @@ pub fn main() -> ExitCode {
         Command::Serve(options) => serve::run(&options).map_err(Into::into),
         Command::Test(options) => proof::run(&options).map_err(Into::into),
     };
-    if let Err(why) = &result {
-        eprintln!("cluster-witness: {}", text::printable(&why.to_string()));
+    let Err(why) = result else { return ExitCode::SUCCESS };
+    eprintln!("cluster-witness: {}", text::printable(&why.to_string()));
+    if matches!(why.downcast_ref(), Some(ProofError::CredentialsOnInput(_))) {
+        return ExitCode::from(confdb::witness::EXIT_INVALID_CREDENTIALS);
     }
-    ExitCode::from(u8::from(result.is_err()))
+    ExitCode::FAILURE
 }

@@ -78,6 +78,9 @@ pub(crate) enum ProofError {
     Address(#[from] AddressError),
     #[error("cannot read the credentials in {}: {source}", path.display())]
     Credentials { path: PathBuf, source: io::Error },
+    /// Only the caller knows the file that these credentials come from.
+    #[error("{0}")]
+    CredentialsOnInput(io::Error),
     #[error("cannot start: {0}")]
     Start(io::Error),
     #[error("{address} failed the test: {fault}")]
@@ -109,9 +112,11 @@ pub(crate) fn run(options: &Options) -> Result<(), ProofError> {
 }
 
 fn read_credentials(path: &Path) -> Result<Credentials, ProofError> {
-    let is_input = path.as_os_str() == "-";
-    let read = if is_input { Credentials::read_from(io::stdin()) } else { Credentials::read(path) };
-    read.map_err(|source| ProofError::Credentials { path: path.to_owned(), source })
+    if path.as_os_str() == "-" {
+        return Credentials::read_from(io::stdin()).map_err(ProofError::CredentialsOnInput);
+    }
+    Credentials::read(path)
+        .map_err(|source| ProofError::Credentials { path: path.to_owned(), source })
 }
 
 /// A content that never repeats, because the version in a store may be a hash of it.

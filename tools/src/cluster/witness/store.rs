@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use confdb::Configuration;
 use confdb::cluster::ring::Key;
-use confdb::witness::{Address, Kind};
+use confdb::witness::{Address, EXIT_INVALID_CREDENTIALS, Kind};
 
 use super::vote;
 use crate::cluster::command::Step;
@@ -165,7 +165,7 @@ impl Store {
         let output = remote.run(host, &line, input, TEST_TIMEOUT).map_err(|why| match why {
             RemoteError::Unreachable(_) => why.finding(host, "ssh failed"),
             RemoteError::Failed(..) => {
-                self.failure(host, remote.own().map_or(host, String::as_str), why.cause())
+                self.failure(host, remote.own().map_or(host, String::as_str), &why)
             }
         })?;
         let output = String::from_utf8_lossy(&output);
@@ -173,12 +173,13 @@ impl Store {
     }
 
     /// The problem of a test that has failed on `host`, from its last line of output.
-    fn failure(&self, host: &str, here: &str, line: &str) -> Finding {
-        let line = line.trim_start_matches("cluster-witness: ");
+    fn failure(&self, host: &str, here: &str, why: &RemoteError) -> Finding {
+        let line = why.cause().trim_start_matches("cluster-witness: ");
         let (what, remedy) = line.rsplit_once("; ").unwrap_or((line, "correct that first"));
         // The test has read the file of this host from its standard input.
-        if let Some(why) = what.strip_prefix("cannot read the credentials in -: ") {
-            let what = format!("cannot read the credentials in {}: {why}", self.file.display());
+        if matches!(why, RemoteError::Failed(status, _) if *status == i32::from(EXIT_INVALID_CREDENTIALS))
+        {
+            let what = format!("cannot read the credentials in {}: {what}", self.file.display());
             return Finding::problem([here], what, remedy);
         }
         Finding::problem([host], what, remedy)
@@ -291,9 +292,13 @@ mod tests {
         let Ok(Target::Store(store)) = options.target("s3://b/p") else { panic!() };
         assert_eq!(store.credentials.as_deref(), Some(b"S3cret".as_slice()));
         assert!(!format!("{store:?}").contains("credentials"));
-        let invalid = |file: &str| format!("cannot read the credentials in {file}: not UTF-8");
-        let found = store.failure("b", "a", &format!("cluster-witness: {}", invalid("-")));
-        assert_eq!(found.what, invalid(file.to_str().unwrap()));
+        let status = EXIT_INVALID_CREDENTIALS.into();
+        let invalid = RemoteError::Failed(status, "cluster-witness: not UTF-8".to_owned());
+        let found = store.failure("b", "a", &invalid);
+        assert_eq!(
+            found.what,
+            format!("cannot read the credentials in {}: not UTF-8", file.display())
+        );
         assert_eq!(found.nodes, ["a"]);
         for witness in ["nas", "http://nas/web"] {
             assert!(options.target(witness).unwrap_err().what.starts_with("only a bucket"));
