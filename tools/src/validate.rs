@@ -25,7 +25,7 @@ use confdb::{Problem, Severity, dump};
 use serde_json::json;
 
 use self::options::{Input, Options, Parsed};
-use self::temporary::Temporary;
+use self::temporary::{Temporary, TemporaryError};
 pub use crate::loader::Environment;
 use crate::loader::{LOADERS, LoadError, LoadedConfig, exposure, problem_line};
 
@@ -176,17 +176,15 @@ fn store(
     source: &LoadedConfig,
     copied: Option<&Path>,
     temporary: &mut Temporary,
-) -> Result<(), String> {
+) -> Result<(), TemporaryError> {
     if !temporary.is_wanted() {
         return Ok(());
     }
     let text = match copied {
-        Some(path) => crate::loader::read_complete(path).map_err(|error| error.to_string()),
-        None => dump::to_xml(&source.tree, source.root)
-            .map(String::into_bytes)
-            .map_err(|error| error.to_string()),
+        Some(path) => crate::loader::read_complete(path).map_err(TemporaryError::Read)?,
+        None => dump::to_xml(&source.tree, source.root)?.into_bytes(),
     };
-    temporary.write(&text?)
+    temporary.write(&text)
 }
 
 fn print_problems(

@@ -33,6 +33,8 @@ mod follower;
 mod peer;
 
 use std::collections::{BTreeSet, VecDeque};
+use std::io;
+use std::sync::Arc;
 use std::time::Duration;
 
 use runtime::planted;
@@ -69,13 +71,13 @@ pub(crate) struct Ring {
 }
 
 /// Result of writing a sector and reading all blocks afterwards.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Access {
     pub write_started: Duration,
     pub read_started: Duration,
     pub read_finished: Duration,
     /// The first sectors of the blocks 1 to 16, or the error.
-    pub sectors: Result<Vec<Vec<u8>>, String>,
+    pub sectors: Result<Vec<Vec<u8>>, Arc<io::Error>>,
 }
 
 /// Actions for the caller, in this order.

@@ -302,7 +302,7 @@ impl Qdiskd {
                 }
                 (self.errors, self.last_access) = (0, now);
             }
-            Err(why) => self.failed(why)?,
+            Err(why) => self.failed(&why.to_string())?,
         }
         let took = access.read_finished.saturating_sub(access.write_started);
         if took > self.config.interval {

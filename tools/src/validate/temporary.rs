@@ -2,10 +2,27 @@
 //! unless `-n` is given, and an existing file is replaced only with `-o`.
 
 use std::fs::{self, File, OpenOptions};
-use std::io::Write;
+use std::io::{self, Write};
 use std::path::PathBuf;
 
+use confdb::TreeError;
+
 use super::options::Options;
+
+/// Why the validated text is not in the temporary file.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum TemporaryError {
+    #[error("Error: cannot create {}: {source}", path.display())]
+    Create { path: PathBuf, source: io::Error },
+    #[error("Error: cannot create a temporary file in {}", directory.display())]
+    CreateIn { directory: PathBuf },
+    #[error("Error: cannot write {}: {source}", path.display())]
+    Write { path: PathBuf, source: io::Error },
+    #[error(transparent)]
+    Read(io::Error),
+    #[error(transparent)]
+    Dump(#[from] TreeError),
+}
 
 #[derive(Debug)]
 pub(super) struct Temporary {
@@ -16,14 +33,16 @@ pub(super) struct Temporary {
 }
 
 impl Temporary {
-    pub(super) fn new(options: &Options) -> Result<Self, String> {
+    pub(super) fn new(options: &Options) -> Result<Self, TemporaryError> {
         let keep = options.keep;
         if let Some(path) = &options.temporary {
             let mut how = OpenOptions::new();
             how.write(true).create(true);
             let how = if options.overwrite { how.truncate(true) } else { how.create_new(true) };
             let name = path.display().to_string();
-            let file = how.open(path).map_err(|why| format!("Error: cannot create {name}: {why}"));
+            let file = how
+                .open(path)
+                .map_err(|source| TemporaryError::Create { path: path.clone(), source });
             return Ok(Self { open: Some((path.clone(), file?)), name, keep });
         }
         if !options.verbose && !keep {
@@ -31,9 +50,9 @@ impl Temporary {
         }
         // The name has the form that `mktemp` generates.
         let made = tempfile::Builder::new().prefix("tmp.").rand_bytes(10).tempfile();
-        let (file, path) = made.and_then(|file| Ok(file.keep()?)).map_err(|_| {
-            format!("Error: cannot create a temporary file in {}", std::env::temp_dir().display())
-        })?;
+        let (file, path) = made
+            .and_then(|file| Ok(file.keep()?))
+            .map_err(|_| TemporaryError::CreateIn { directory: std::env::temp_dir() })?;
         let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
         Ok(Self { open: Some((path, file)), name, keep })
     }
@@ -46,10 +65,9 @@ impl Temporary {
         self.open.is_some()
     }
 
-    pub(super) fn write(&mut self, text: &[u8]) -> Result<(), String> {
+    pub(super) fn write(&mut self, text: &[u8]) -> Result<(), TemporaryError> {
         let Some((path, file)) = &mut self.open else { return Ok(()) };
-        let path = path.display();
-        file.write_all(text).map_err(|why| format!("Error: cannot write {path}: {why}"))
+        file.write_all(text).map_err(|source| TemporaryError::Write { path: path.clone(), source })
     }
 }
 

@@ -4,7 +4,7 @@
 
 use std::io;
 use std::path::PathBuf;
-use std::sync::mpsc;
+use std::sync::{Arc, mpsc};
 use std::thread;
 
 use confdb::cluster::quorum_disk::Policy;
@@ -73,7 +73,7 @@ fn work(
                 if sectors.is_err() {
                     disk = None;
                 }
-                let sectors = sectors.map_err(|why| why.to_string());
+                let sectors = sectors.map_err(Arc::new);
                 let read_finished = clock::now();
                 Report::Accessed(Access { write_started, read_started, read_finished, sectors })
             }

@@ -138,7 +138,7 @@ impl World {
             write_started: Duration::ZERO,
             read_started: Duration::ZERO,
             read_finished: Duration::ZERO,
-            sectors: Err(String::new()),
+            sectors: Ok(Vec::new()),
         };
         let host = |_| Host {
             election: None,
@@ -292,7 +292,7 @@ impl World {
                 access.read_finished = now;
                 let mut access = access.clone();
                 if !is_good {
-                    access.sectors = Err("input/output error".to_owned());
+                    access.sectors = Err(std::io::Error::other("input/output error").into());
                 }
                 election.on_access(now, &access);
             }
