@@ -1,14 +1,17 @@
 //! The real witnesses: buckets through `object_store`, and `cluster-witness serve`.
 
 mod bucket;
+mod resolver;
 mod server;
 mod transport;
 
 use std::error::Error;
+use std::time::Duration;
 
 use reqwest::{ClientBuilder, redirect};
 
 use self::bucket::Bucket;
+use self::resolver::Resolver;
 use self::server::Server;
 use super::credentials::Credentials;
 use super::register::{Register, StoreError, Version};
@@ -16,6 +19,9 @@ use super::{Address, Kind};
 
 /// Maximum length of a store's own words in a message, in characters.
 const MAX_REASON: usize = 300;
+
+/// Time for a connection. The addresses of a name share it, so a silent one does not use it all.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// One of the two objects that a cluster has in a store.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -92,6 +98,9 @@ fn cause<'a>(error: &'a (dyn Error + 'static)) -> &'a (dyn Error + 'static) {
 /// the environment. It trusts the certificates of the system, or those of `SSL_CERT_FILE`.
 fn http_client(url: &str) -> ClientBuilder {
     let builder = ClientBuilder::new().no_proxy().redirect(redirect::Policy::none());
+    // With HTTP/2, a timeout would end only its stream, and leave a dead connection in use.
+    let builder = builder.http1_only();
+    let builder = builder.connect_timeout(CONNECT_TIMEOUT).dns_resolver(Resolver::default());
     // Without TLS, the host needs no certificates.
     if url.starts_with("http:") { builder.tls_certs_only([]) } else { builder }
 }
