@@ -22,6 +22,10 @@ pub enum StoreError {
     Foreign,
     #[error("the record is larger than the limit of {MAX_RECORD} bytes")]
     TooLarge,
+    #[error("it limits the rate of requests")]
+    Throttled,
+    #[error("it does not implement conditional writes")]
+    NoConditions,
     /// A session refuses to write. No register returns this.
     #[error("node {0} has found another record at the same address")]
     Split(u32),

@@ -21,7 +21,7 @@ use tracing::{info, warn};
 
 pub use self::split::{Detector, Stamp};
 use super::register::{Register, StoreError, Version};
-use super::rule::{Arbiter, Claim, Memory, Record, Request};
+use super::rule::{Arbiter, Claim, Memory, Record, Request, Standing};
 use super::seal::{self, Key};
 use super::watch;
 
@@ -30,6 +30,9 @@ pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Interval of the read and the write that show whether the witness works.
 pub const PROBE_INTERVAL: Duration = Duration::from_secs(60);
+
+/// The same interval while a claim waits because its topic is missing.
+const MISSING_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Backoff after the first failure. It doubles up to [`MAX_BACKOFF`].
 const MIN_BACKOFF: Duration = Duration::from_millis(50);
@@ -124,6 +127,11 @@ impl State {
     fn saved(&self) -> Saved {
         let Memory { id, generation } = self.arbiter.memory();
         Saved { id, generation, keys: self.keys.clone(), split: self.split.peer }
+    }
+
+    fn probe_interval(&self) -> Duration {
+        let is_waiting = self.arbiter.claims().any(|it| *it.2 == Standing::Missing);
+        if is_waiting { MISSING_INTERVAL } else { PROBE_INTERVAL }
     }
 
     /// Fails during a split, unless a present claim has the consent of an operator.
@@ -285,7 +293,7 @@ impl Session {
                 continue;
             }
             let result = self.access(register, environment.random()).await;
-            probe_at = Instant::now() + PROBE_INTERVAL;
+            probe_at = Instant::now() + self.lock().probe_interval();
             if result == Err(StoreError::Conflict) && conflicts < MAX_CONFLICTS {
                 conflicts += 1;
                 self.lock().arbiter.on_failure();

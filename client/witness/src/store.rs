@@ -23,6 +23,10 @@ const MAX_REASON: usize = 300;
 /// Time for a connection. The addresses of a name share it, so a silent one does not use it all.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(4);
 
+/// The body with which the server reports a missing object. A proxy without a route has the same
+/// status.
+pub const EMPTY_PAGE: &str = "nothing is stored here\n";
+
 /// One of the two objects that a cluster has in a store.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Object {

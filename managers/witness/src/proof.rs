@@ -16,7 +16,7 @@ use witness::credentials::Credentials;
 use witness::register::{Register, StoreError, Version};
 use witness::session::in_time;
 use witness::store::{Object, Store};
-use witness::{Address, AddressError, Kind};
+use witness::{Address, AddressError};
 
 /// Number of writers in a race. Each has a connection of its own.
 const WRITERS: usize = 8;
@@ -27,8 +27,8 @@ const RACES: usize = 5;
 /// `SeaweedFS` the pauses grow to several seconds, and the losers all try again at the same time.
 const RACE_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Google Cloud Storage allows one write per second to an object.
-const GOOGLE_INTERVAL: Duration = Duration::from_millis(1100);
+/// Pause after a throttled write. Google Cloud Storage and R2 allow one per second to an object.
+const THROTTLE_DELAY: Duration = Duration::from_millis(1100);
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Options {
@@ -56,6 +56,11 @@ pub(crate) enum Fault {
     OtherStore,
     #[error("it accepted {0}; use a store with conditional writes, and no proxy that drops them")]
     Accepted(&'static str),
+    #[error(
+        "it refused all writes of a race, as Ceph does if it misreads a quoted ETag; \
+         run one test at a time, or use another store"
+    )]
+    NoWinner,
     #[error("a read did not return the last write; run one test at a time, and use no cache")]
     StaleRead,
 }
@@ -65,6 +70,8 @@ const fn remedy(error: &StoreError) -> &'static str {
         StoreError::Conflict => "run one test at a time",
         StoreError::Denied(_) => "check the file of --credentials, and its rights in the bucket",
         StoreError::Foreign | StoreError::TooLarge => "check that the address is that of a witness",
+        StoreError::NoConditions => "use another store, or cluster-witness serve",
+        StoreError::Throttled => "repeat the test later",
         StoreError::Split(_) | StoreError::Unavailable(_) => {
             "check the address, the network and the store"
         }
@@ -98,8 +105,7 @@ pub(crate) fn run(options: &Options) -> Result<(), ProofError> {
     let proof = async {
         let connect = |_| Store::new(&address, Object::Test, &credentials).map(Arc::new);
         let writers = (0..WRITERS).map(connect).collect::<Result<_, _>>()?;
-        let interval = if address.kind == Kind::Google { GOOGLE_INTERVAL } else { Duration::ZERO };
-        Proof { writers, interval }.run(options.expect.as_deref()).await
+        Proof { writers }.run(options.expect.as_deref()).await
     };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(ProofError::Start)?;
@@ -125,10 +131,28 @@ fn new_token() -> String {
     format!("{:032x}", u128::from_le_bytes(random.expose()))
 }
 
+/// Writes a new token, and returns it. Repeats a throttled write, which says nothing about its
+/// condition.
+async fn write_token<R: Register>(
+    store: Arc<R>,
+    replaces: Option<Version>,
+) -> Result<String, StoreError> {
+    let token = new_token();
+    let attempts = async {
+        loop {
+            match store.write(token.clone().into(), replaces.clone()).await {
+                Err(StoreError::Throttled) => sleep(THROTTLE_DELAY).await,
+                result => return result,
+            }
+        }
+    };
+    let late = StoreError::Unavailable(format!("no reply within {} s", RACE_TIMEOUT.as_secs()));
+    timeout(RACE_TIMEOUT, attempts).await.or(Err(late))??;
+    Ok(token)
+}
+
 struct Proof<R> {
     writers: Vec<Arc<R>>,
-    /// Pause before each step that writes.
-    interval: Duration,
 }
 
 impl<R: Register> Proof<R> {
@@ -147,9 +171,8 @@ impl<R: Register> Proof<R> {
         for (replaces, what) in
             [(None, "the creation of an existing object"), (stale, "a stale write")]
         {
-            sleep(self.interval).await;
-            match in_time(self.writers[0].write(new_token().into(), replaces)).await {
-                Ok(()) => return Err(Fault::Accepted(what)),
+            match write_token(Arc::clone(&self.writers[0]), replaces).await {
+                Ok(_) => return Err(Fault::Accepted(what)),
                 Err(StoreError::Conflict) => {}
                 Err(other) => return Err(other.into()),
             }
@@ -185,19 +208,13 @@ impl<R: Register> Proof<R> {
 
     /// Lets all writers replace one version, and returns the token of the only winner.
     async fn race(&self, version: Option<&Version>) -> Result<String, Fault> {
-        sleep(self.interval).await;
-        let write = |store: Arc<R>| {
-            let (token, version) = (new_token(), version.cloned());
-            async move { store.write(token.clone().into(), version).await.map(|()| token) }
-        };
-        let late = StoreError::Unavailable(format!("no reply within {} s", RACE_TIMEOUT.as_secs()));
-        let mut results = timeout(RACE_TIMEOUT, self.on_all(write)).await.or(Err(late))?;
+        let mut results = self.on_all(|store| write_token(store, version.cloned())).await;
         results.retain(|it| *it != Err(StoreError::Conflict));
         if results.iter().flatten().count() > 1 {
             return Err(Fault::Accepted("several writes that replace the same version"));
         }
         let mut winners = results.into_iter().collect::<Result<Vec<_>, _>>()?;
-        winners.pop().ok_or(Fault::Store(StoreError::Conflict))
+        winners.pop().ok_or(Fault::NoWinner)
     }
 }
 

@@ -211,6 +211,18 @@ async fn of_two_sides_one_wins_in_two_round_trips() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_waiting_node_finds_a_returned_record_within_seconds() {
+    let [a, _b] = cluster().await;
+    let text = a.host.store().text.take();
+    a.claim(2, &[&a]);
+    seconds(1).await;
+    assert_eq!(a.standing(), Standing::Missing);
+    a.host.store().text = text;
+    seconds(6).await;
+    assert_eq!(a.standing(), Standing::Granted);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_lost_reply_grants_nothing_until_the_next_write() {
     let [a, b] = cluster().await;
     a.host.store().lost_replies = 2;

@@ -142,7 +142,9 @@ fn failure(error: &Error, credentials: &Credentials) -> StoreError {
     let (cause, line) = (cause(error), |reason: &str| one_line(&credentials.hide(reason)));
     match cause.downcast_ref() {
         Some(StoreError::Denied(reason)) => StoreError::Denied(line(reason)),
-        Some(StoreError::TooLarge) => StoreError::TooLarge,
+        Some(why @ (StoreError::TooLarge | StoreError::Throttled | StoreError::NoConditions)) => {
+            why.clone()
+        }
         _ => StoreError::Unavailable(line(&cause.to_string())),
     }
 }

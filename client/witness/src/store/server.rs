@@ -3,7 +3,7 @@
 use reqwest::header::{ETAG, IF_MATCH, IF_NONE_MATCH};
 use reqwest::{Client, Response, StatusCode};
 
-use super::{Object, cause, http_client, one_line};
+use super::{EMPTY_PAGE, Object, cause, http_client, one_line};
 use crate::Address;
 use crate::register::{MAX_RECORD, StoreError, Version};
 
@@ -53,7 +53,13 @@ impl Server {
         let response = self.client.get(&self.url).send().await?;
         let etag = response.headers().get(ETAG).and_then(|it| it.to_str().ok()).map(str::to_owned);
         match response.status() {
-            StatusCode::NOT_FOUND => content(response).await.map(|_| None),
+            StatusCode::NOT_FOUND => {
+                if content(response).await? == EMPTY_PAGE.as_bytes() {
+                    Ok(None)
+                } else {
+                    Err(StoreError::Unavailable("404 Not Found, and not from a witness".to_owned()))
+                }
+            }
             StatusCode::OK => {
                 Ok(Some((content(response).await?, Version { etag, generation: None })))
             }

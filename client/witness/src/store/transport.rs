@@ -55,14 +55,22 @@ fn code(page: &str) -> &str {
     code.map(|it| it.0).filter(|it| it.chars().all(char::is_alphanumeric)).unwrap_or_default()
 }
 
-/// Lets the replies pass that mean a missing object or a conflict.
+/// Lets the replies pass that mean a missing object or a conflict. The status alone does not show
+/// that: a proxy without a route also replies 404, and Azure replies 409 for an immutable object.
 fn check(status: StatusCode, code: &str) -> Result<(), StoreError> {
-    let reply = || format!("{status} {code}");
+    let reply = || format!("{status} {code}").trim_end().to_owned();
     match (status.as_u16(), code) {
         (404, "NoSuchBucket" | "ContainerNotFound") => {
             Err(StoreError::Unavailable("the bucket does not exist: create it".to_owned()))
         }
-        (404 | 409 | 412, _) => Ok(()),
+        (404, "NoSuchKey" | "BlobNotFound")
+        | (409, "ConditionalRequestConflict" | "OperationAborted" | "BlobAlreadyExists")
+        | (412, "PreconditionFailed" | "ConditionNotMet" | "") => Ok(()),
+        (429, _) | (_, "SlowDown") => Err(StoreError::Throttled),
+        (501, _) => Err(StoreError::NoConditions),
+        (_, "RequestTimeTooSkewed") => {
+            Err(StoreError::Unavailable(format!("{}: correct the clock of this host", reply())))
+        }
         (401 | 403, _) | (_, "ExpiredToken" | "InvalidToken") => Err(StoreError::Denied(reply())),
         (300..=399, _) | (_, "AuthorizationHeaderMalformed") => {
             Err(StoreError::Unavailable(format!("{}: wrong region or endpoint", reply())))

@@ -2,6 +2,8 @@
 
 use std::sync::Mutex;
 
+use tokio::time::Instant;
+
 use super::*;
 
 #[derive(Clone, Copy, PartialEq, Debug)]
@@ -72,7 +74,7 @@ impl Register for Fake {
 
 fn proof(defect: Defect) -> Proof<Fake> {
     let store = Arc::new(Fake { defect, history: Mutex::new(vec![b"earlier".to_vec()]) });
-    Proof { writers: vec![store; WRITERS], interval: Duration::ZERO }
+    Proof { writers: vec![store; WRITERS] }
 }
 
 #[tokio::test(start_paused = true)]
@@ -88,10 +90,41 @@ async fn each_defect_of_a_store_fails_the_proof() {
         (Defect::WritesWhatItRefuses, Fault::StaleRead),
         (Defect::CachesReads, Fault::StaleRead),
         (Defect::FailsInsteadOfRefusing, unavailable("500")),
-        (Defect::RefusesAll, Fault::Store(StoreError::Conflict)),
+        (Defect::RefusesAll, Fault::NoWinner),
         (Defect::Hangs, unavailable("no reply within 60 s")),
     ] {
         assert_eq!(proof(defect).run(None).await, Err(fault), "{defect:?}");
+    }
+}
+
+/// A store that throttles all requests to write for a second after each write.
+struct Throttling(Fake, tokio::sync::Mutex<Instant>);
+
+impl Register for Throttling {
+    async fn read(&self) -> Result<Option<(Vec<u8>, Version)>, StoreError> {
+        self.0.read().await
+    }
+
+    async fn write(&self, content: Vec<u8>, replaces: Option<Version>) -> Result<(), StoreError> {
+        let mut allowed_at = self.1.lock().await;
+        if Instant::now() < *allowed_at {
+            return Err(StoreError::Throttled);
+        }
+        self.0.write(content, replaces).await?;
+        *allowed_at = Instant::now() + Duration::from_secs(1);
+        Ok(())
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_throttled_write_is_repeated_and_is_no_refusal() {
+    for (defect, fault) in [
+        (Defect::None, None),
+        (Defect::IgnoresCreation, Some(Fault::Accepted("the creation of an existing object"))),
+    ] {
+        let fake = Fake { defect, history: Mutex::new(vec![b"earlier".to_vec()]) };
+        let store = Arc::new(Throttling(fake, Instant::now().into()));
+        assert_eq!(Proof { writers: vec![store; WRITERS] }.run(None).await.err(), fault);
     }
 }
 

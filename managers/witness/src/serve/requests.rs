@@ -12,7 +12,7 @@ use hyper::header::{CACHE_CONTROL, CONTENT_TYPE, ETAG, IF_MATCH, IF_NONE_MATCH};
 use hyper::{HeaderMap, Method, Request, Response, StatusCode};
 use tokio::time::timeout;
 use witness::seal::hash;
-use witness::store::Object;
+use witness::store::{EMPTY_PAGE, Object};
 
 use super::directory::{Directory, Entry, Failure};
 
@@ -46,7 +46,7 @@ async fn execute(
     let entry = entry(head.uri.path()).ok_or((StatusCode::BAD_REQUEST, usage.to_owned()))?;
     if head.method == Method::GET {
         let text = directory.read(entry).await.map_err(|it| refusal(&it))?;
-        text.map(Some).ok_or((StatusCode::NOT_FOUND, "nothing is stored here".to_owned()))
+        text.map(Some).ok_or((StatusCode::NOT_FOUND, EMPTY_PAGE.trim_end().to_owned()))
     } else if head.method == Method::PUT {
         let late = (StatusCode::REQUEST_TIMEOUT, "the request arrived too slowly".to_owned());
         let text = timeout(BODY_TIMEOUT, receive(body, entry.max_size())).await.or(Err(late))??;

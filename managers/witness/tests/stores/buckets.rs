@@ -42,6 +42,14 @@ fn requests_follow_no_redirect_and_use_only_the_proxy_of_the_file() {
     assert!(requests.try_recv().unwrap().starts_with(&format!("CONNECT {store} ")));
 }
 
+#[test]
+fn the_404_of_a_proxy_is_no_empty_witness() {
+    let (proxy, requests) = responder("404 Not Found".to_owned());
+    let server = Place { url: format!("http://{proxy}/web"), ..Place::default() };
+    assert!(server.test(&[]).unwrap_err().contains("not from a witness"));
+    assert!(requests.try_iter().all(|it| it.starts_with("GET ")));
+}
+
 mod long {
     use std::fs;
     use std::path::Path;

@@ -85,7 +85,7 @@ async fn no_set_of_lines_reaches_a_metadata_address_without_the_request() {
             chosen.map(|it| *it.1).collect::<Vec<_>>().join("\n")
         };
         let files = (0..1 << lines.len()).map(subset).chain(["{}", complete].map(str::to_owned));
-        let stub = Stub::new(404, "");
+        let stub = Stub::new(404, "<Code>NoSuchKey</Code>");
         for file in files.filter(|it| Credentials::read_from(it.as_bytes()).is_ok()) {
             match stub.bucket(url, &file) {
                 Ok(bucket) => assert_eq!(bucket.read().await, Ok(None)),
@@ -133,7 +133,17 @@ async fn replies_have_their_meaning_and_show_no_secret() {
         (401, "sig=secret", denied("401 Unauthorized")),
         (404, "NoSuchBucket", unavailable("the bucket does not exist: create it")),
         (307, "Moved", unavailable("307 Temporary Redirect Moved: wrong region or endpoint")),
-        (503, "SlowDown", unavailable("503 Service Unavailable SlowDown")),
+        (404, "", unavailable("404 Not Found")),
+        (409, "BlobImmutableDueToPolicy", unavailable("409 Conflict BlobImmutableDueToPolicy")),
+        (412, "LeaseIdMissing", unavailable("412 Precondition Failed LeaseIdMissing")),
+        (
+            403,
+            "RequestTimeTooSkewed",
+            unavailable("403 Forbidden RequestTimeTooSkewed: correct the clock of this host"),
+        ),
+        (429, "", StoreError::Throttled),
+        (503, "SlowDown", StoreError::Throttled),
+        (501, "NotImplemented", StoreError::NoConditions),
         (500, &"a".repeat(MAX_RECORD), StoreError::TooLarge),
         (200, &"a".repeat(MAX_RECORD), StoreError::TooLarge),
     ] {
