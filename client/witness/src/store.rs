@@ -53,7 +53,7 @@ pub struct Store(Client);
 #[derive(Debug)]
 enum Client {
     Server(Server),
-    Bucket(Bucket),
+    Bucket(Box<Bucket>),
 }
 
 impl Store {
@@ -71,7 +71,7 @@ impl Store {
         Ok(Self(match address.kind {
             Kind::Server => Client::Server(Server::new(address, object)?),
             Kind::S3 | Kind::Azure | Kind::Google => {
-                Client::Bucket(Bucket::new(address, object, credentials)?)
+                Client::Bucket(Box::new(Bucket::new(address, object, credentials)?))
             }
         }))
     }

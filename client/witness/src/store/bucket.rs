@@ -1,5 +1,7 @@
 //! The client of S3, Azure Blob and Google Cloud Storage.
 
+use std::sync::{Arc, Mutex};
+
 use object_store::aws::AmazonS3Builder;
 use object_store::azure::{AzureConfigKey, MicrosoftAzureBuilder};
 use object_store::client::HttpConnector;
@@ -14,7 +16,10 @@ use crate::register::{MAX_RECORD, StoreError, Version};
 use crate::{Address, Kind};
 
 pub(super) struct Bucket {
-    store: Box<dyn ObjectStore>,
+    /// The client, unless the store has refused its credentials.
+    store: Mutex<Option<Arc<dyn ObjectStore>>>,
+    http: Transport,
+    address: Address,
     path: Path,
     credentials: Credentials,
 }
@@ -159,28 +164,50 @@ impl Bucket {
     }
 
     fn over(
-        http: impl HttpConnector,
+        http: Transport,
         address: &Address,
         object: Object,
         credentials: &Credentials,
     ) -> Result<Self, StoreError> {
         check(address.kind, credentials)?;
         check_place(address, credentials)?;
+        let path = Path::from(format!("{}/{}", address.path, object.name()));
+        let (address, credentials) = (address.clone(), credentials.clone());
+        let bucket = Self { store: Mutex::default(), http, address, path, credentials };
+        bucket.store()?;
+        Ok(bucket)
+    }
+
+    fn store(&self) -> Result<Arc<dyn ObjectStore>, StoreError> {
+        let Self { address, credentials, .. } = self;
+        let mut kept = self.store.lock().expect("no holder has panicked");
+        if let Some(store) = &*kept {
+            return Ok(Arc::clone(store));
+        }
         let store = match address.kind {
-            Kind::Azure => azure(address, credentials, http),
-            Kind::Google => google(address, credentials, http),
-            Kind::S3 | Kind::Server => s3(address, credentials, http),
+            Kind::Azure => azure(address, credentials, self.http.clone()),
+            Kind::Google => google(address, credentials, self.http.clone()),
+            Kind::S3 | Kind::Server => s3(address, credentials, self.http.clone()),
         };
         let invalid = |why: Error| one_line(&credentials.hide(&cause(&why).to_string()));
         let store =
             store.map_err(|why| StoreError::Denied(format!("invalid: {}", invalid(why))))?;
-        let path = Path::from(format!("{}/{}", address.path, object.name()));
-        Ok(Self { store, path, credentials: credentials.clone() })
+        Ok(Arc::clone(kept.insert(store.into())))
+    }
+
+    /// Converts an error. After a refusal it drops the client, which keeps its token for up to an
+    /// hour, also one that it has signed while the clock was wrong.
+    fn on_error(&self, error: &Error) -> StoreError {
+        let failure = failure(error, &self.credentials);
+        if matches!(failure, StoreError::Denied(_)) {
+            *self.store.lock().expect("no holder has panicked") = None;
+        }
+        failure
     }
 
     pub(super) async fn read(&self) -> Result<Option<(Vec<u8>, Version)>, StoreError> {
-        let failed = |why| failure(&why, &self.credentials);
-        let found = match self.store.get_opts(&self.path, GetOptions::default()).await {
+        let failed = |why| self.on_error(&why);
+        let found = match self.store()?.get_opts(&self.path, GetOptions::default()).await {
             Err(Error::NotFound { .. }) => return Ok(None),
             other => other.map_err(failed)?,
         };
@@ -200,8 +227,8 @@ impl Bucket {
         let mode = replaces.map_or(PutMode::Create, |Version { etag, generation }| {
             PutMode::Update(UpdateVersion { e_tag: etag, version: generation })
         });
-        let written = self.store.put_opts(&self.path, content.into(), mode.into()).await;
-        written.map(drop).map_err(|why| failure(&why, &self.credentials))
+        let written = self.store()?.put_opts(&self.path, content.into(), mode.into()).await;
+        written.map(drop).map_err(|why| self.on_error(&why))
     }
 }
 

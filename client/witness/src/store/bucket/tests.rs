@@ -2,7 +2,6 @@
 //! client, so these tests open no socket.
 
 use std::pin::Pin;
-use std::sync::{Arc, Mutex};
 
 use object_store::client::{HttpClient, HttpError, HttpRequest, HttpResponse, HttpService};
 
@@ -154,6 +153,16 @@ async fn replies_have_their_meaning_and_show_no_secret() {
             assert_eq!(bucket.write(vec![1], None).await, Err(expected.clone()), "{url}");
             assert_eq!(stub.hosts().len(), 2, "a request was repeated");
         }
+    }
+}
+
+#[tokio::test]
+async fn only_a_refusal_discards_the_client_with_its_token() {
+    for (status, is_kept) in [(401, false), (500, true)] {
+        let bucket = Stub::new(status, "").bucket("gs://b/web", GOOGLE).unwrap();
+        let first = bucket.store().unwrap();
+        bucket.read().await.unwrap_err();
+        assert_eq!(Arc::ptr_eq(&first, &bucket.store().unwrap()), is_kept);
     }
 }
 
