@@ -102,8 +102,7 @@ fn a_node_starts_with_an_old_disk_or_other_settings() {
             a.put(1, number).await.unwrap();
         }
         cluster.restore_disk(3, &copy);
-        // The disk does not record that its last entry is committed.
-        assert_eq!(restart(cluster, 3).await.get_local(&1).unwrap().value, 10);
+        assert_eq!(restart(cluster, 3).await.get_local(&1).unwrap().value, 11);
         cluster.partition(&[3]);
         cluster.wipe(3);
         cluster.set_voters(3, &[3, 4]);
