@@ -30,7 +30,9 @@ fn message<M: Message + Default>(bytes: &[u8]) -> Option<Vec<u8>> {
 fn snapshot(bytes: &[u8]) -> Option<Vec<u8>> {
     let mut parts = Parts::default();
     bytes.chunks(5).for_each(|part| parts.push(part));
-    Some(checksum::encode(&parts.decode::<Snapshot>()?))
+    // A mutation rarely has the right checksum, and should reach the fields without it.
+    let snapshot = parts.decode::<Snapshot>().or_else(|| Snapshot::decode(bytes).ok())?;
+    Some(checksum::encode(&snapshot))
 }
 
 /// Reads a backup, and writes it again.
