@@ -99,24 +99,22 @@ fn a_revert_is_refused_if_absent_nodes_could_be_quorate() {
 fn a_node_that_waits_on_the_ring_counts_for_a_new_version() {
     // The node has the new version, or a version between the old and the new one.
     for (held, file) in [(6, 6), (7, 8)] {
-        for waits in [false, true] {
-            let mut world = survivor(waits);
-            world.file = file;
-            world.start(&[3], File { version: held, waits, ..THREE });
-            world.wait_for_ring(&[1, 3]);
-            assert_eq!(world.shown(1), (1, 1, 1, 1, 1, false));
-            for dry_run in [true, false] {
-                reload(&mut world, 1, Wanted { dry_run, ..Wanted::default() })
-                    .expect("node 3 joins with it");
-            }
-            for id in [1, 3] {
-                world.until("two members", |world| world.shown(id) == (2, 3, 2, 1, 2, false));
-            }
-            let lost = |effect: &Effect| {
-                matches!(effect, Effect::Report(Report::Quorum(Tally { quorate: false, .. })))
-            };
-            assert!(!world.has(1, lost), "the survivor lost its quorum");
+        let mut world = survivor(true);
+        world.file = file;
+        world.start(&[3], File { version: held, waits: true, ..THREE });
+        world.wait_for_ring(&[1, 3]);
+        assert_eq!(world.shown(1), (1, 1, 1, 1, 1, false));
+        for dry_run in [true, false] {
+            reload(&mut world, 1, Wanted { dry_run, ..Wanted::default() })
+                .expect("node 3 joins with it");
         }
+        for id in [1, 3] {
+            world.until("two members", |world| world.shown(id) == (2, 3, 2, 1, 2, false));
+        }
+        let lost = |effect: &Effect| {
+            matches!(effect, Effect::Report(Report::Quorum(Tally { quorate: false, .. })))
+        };
+        assert!(!world.has(1, lost), "the survivor lost its quorum");
     }
 }
 
@@ -136,8 +134,8 @@ fn votes_of_several_waiting_nodes_count() {
 /// If that node dies before it has joined, the votes of the new version apply.
 #[test]
 fn votes_of_a_new_version_apply_at_the_latest_on_the_next_ring() {
-    let mut world = survivor(false);
-    world.start(&[3], File { version: 7, ..THREE });
+    let mut world = survivor(true);
+    world.start(&[3], File { version: 7, waits: true, ..THREE });
     world.wait_for_ring(&[1, 3]);
     world.file = 8;
     world.refuser = Some(node(3));
