@@ -40,7 +40,7 @@ create_hosts() {
     mkdir -p "$WORK/shared"
     trap '[ $? = 0 ] || print_logs' EXIT
     ip link add lan up type bridge
-    local host root address=11
+    local host root tree layer address=11
     for host in "${HOSTS[@]}"; do
         ip netns add "$host"
         ip link add "$host" up master lan type veth peer eth0 netns "$host"
@@ -51,8 +51,12 @@ create_hosts() {
     done
     for host in "${HOSTS[@]}"; do
         root=$WORK/$host
-        mkdir "$root" "$root.upper" "$root.work"
-        mount -t overlay overlay -o "lowerdir=/,upperdir=$root.upper,workdir=$root.work" "$root"
+        # An overlay lacks the mounts below it, and tests/system has its packages in those.
+        for tree in / /etc /usr; do
+            layer=$root.layers/${tree//\//_}
+            mkdir -p "$root" "$layer"/{upper,work}
+            mount -t overlay overlay -o "lowerdir=$tree,upperdir=$layer/upper,workdir=$layer/work" "$root$tree"
+        done
         # The overlay only hides these files of this machine.
         rm -rf "${STORED[@]/#/$root/}" "$root"/{etc/hosts,etc/default/clusterd,var/log/cluster}
         mkdir -p "$root"/{etc/cluster,etc/corosync,etc/ssh,srv,shared}
