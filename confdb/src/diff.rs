@@ -135,6 +135,7 @@ pub fn restart_needed(
             what: format!("{was} -> {is} needs a restart: {why}"),
             expected: change.old,
             misspelled: false,
+            hazard: None,
         });
     }
     problems.extend(nodes.into_iter().filter_map(|node| effect::own_node(old, new, node)));

@@ -8,10 +8,12 @@ use core::fmt;
 
 use serde::Serialize;
 
+use crate::hazard::Hazard;
 use crate::position::Position;
 pub use crate::tree::error::TreeError;
 
-/// Maximum number of problems per severity. Further ones are only counted.
+/// Maximum number of problems per severity. Further ones are only counted, except for unsafe
+/// settings: a hidden one would not be refused.
 pub const MAX_PROBLEMS: usize = 256;
 
 /// Maximum length of a quoted value in characters.
@@ -23,6 +25,9 @@ const MAX_QUOTE_LEN: usize = 64;
 pub enum Severity {
     /// The configuration cannot be used.
     Error,
+    /// The configuration can be used, but a version that adds this problem is refused: see
+    /// [`Hazard`].
+    Unsafe,
     /// The configuration can be used, but violates the schema, so `ccs_config_validate` fails.
     Schema,
     /// The configuration is valid, but probably not as intended.
@@ -50,6 +55,9 @@ pub struct Problem {
     /// Whether an attribute is misspelled, and `expected` is the intended name.
     #[serde(skip)]
     pub misspelled: bool,
+    /// Set if and only if the severity is [`Severity::Unsafe`].
+    #[serde(skip)]
+    pub hazard: Option<Hazard>,
 }
 
 impl fmt::Display for Problem {
@@ -61,6 +69,7 @@ impl fmt::Display for Problem {
         f.write_str(": ")?;
         match self.severity {
             Severity::Error => {}
+            Severity::Unsafe => f.write_str("unsafe: ")?,
             // A node starts despite schema violations, so they are shown as warnings.
             Severity::Schema | Severity::Warning => f.write_str("warning: ")?,
         }
@@ -85,13 +94,15 @@ pub(crate) struct Problems {
     source: String,
     list: Vec<Problem>,
     errors: usize,
+    hazards: usize,
     schema: usize,
     warnings: usize,
 }
 
 impl Problems {
     pub(crate) fn new(source: &str) -> Self {
-        Self { source: source.to_owned(), list: Vec::new(), errors: 0, schema: 0, warnings: 0 }
+        let (source, list) = (source.to_owned(), Vec::new());
+        Self { source, list, errors: 0, hazards: 0, schema: 0, warnings: 0 }
     }
 
     /// Adds a problem. The limit applies to each severity, so that many warnings cannot hide an
@@ -110,11 +121,12 @@ impl Problems {
     ) {
         let count = match severity {
             Severity::Error => &mut self.errors,
+            Severity::Unsafe => &mut self.hazards,
             Severity::Schema => &mut self.schema,
             Severity::Warning => &mut self.warnings,
         };
         *count = count.saturating_add(1);
-        if *count > MAX_PROBLEMS {
+        if *count > MAX_PROBLEMS && severity != Severity::Unsafe {
             return;
         }
         self.list.push(Problem {
@@ -126,13 +138,15 @@ impl Problems {
             what: fault.what,
             expected: fault.expected,
             misspelled: fault.misspelled,
+            hazard: fault.hazard,
         });
     }
 
-    /// Whether the next problem with this severity will be shown.
+    /// Whether the next problem with this severity is within the limit.
     pub(crate) const fn has_room(&self, severity: Severity) -> bool {
         let count = match severity {
             Severity::Error => self.errors,
+            Severity::Unsafe => self.hazards,
             Severity::Schema => self.schema,
             Severity::Warning => self.warnings,
         };
@@ -166,6 +180,7 @@ impl Problems {
                     what: format!("{more} more {word} are not shown"),
                     expected: None,
                     misspelled: false,
+                    hazard: None,
                 });
             }
         }
@@ -192,12 +207,13 @@ pub(crate) struct Fault {
     what: String,
     expected: Option<String>,
     misspelled: bool,
+    hazard: Option<Hazard>,
 }
 
 impl Fault {
     /// A problem without an expected value.
     pub(crate) fn new(what: impl Into<String>) -> Self {
-        Self { what: what.into(), expected: None, misspelled: false }
+        Self { what: what.into(), expected: None, misspelled: false, hazard: None }
     }
 
     /// An invalid value, with a description of the valid ones.
@@ -209,6 +225,11 @@ impl Fault {
     /// Marks a misspelled attribute, with the intended name.
     pub(crate) fn meant(self, name: &str) -> Self {
         Self { misspelled: true, ..self.expected(name) }
+    }
+
+    /// Marks an unsafe setting.
+    pub(crate) fn risking(self, hazard: Hazard) -> Self {
+        Self { hazard: Some(hazard), ..self }
     }
 
     /// Adds the expected value.

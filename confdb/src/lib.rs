@@ -35,6 +35,7 @@ pub mod directory;
 pub mod dump;
 pub mod edit;
 pub mod error;
+mod hazard;
 pub mod ldif;
 pub mod link_overlap;
 pub mod load;
@@ -54,6 +55,7 @@ pub mod xpath;
 
 pub use cluster::{Cluster, Reading};
 pub use error::{Problem, Severity, TreeError};
+pub use hazard::Hazard;
 pub use load::Configuration;
 pub use path::Path;
 pub use replica::Replica;

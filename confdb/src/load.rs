@@ -11,8 +11,11 @@ pub mod normalize;
 pub mod text;
 pub mod xml;
 
+use std::collections::BTreeMap;
+
 use crate::cluster::Cluster;
 use crate::error::Problem;
+use crate::hazard::Hazard;
 use crate::tree::Tree;
 pub use crate::validate::{configuration, with_overlay};
 
@@ -35,8 +38,32 @@ pub struct Configuration {
     pub tree: Tree,
     /// Typed values with defaults.
     pub cluster: Cluster,
-    /// Warnings and schema violations, in the order of the text.
+    /// Unsafe settings, schema violations and warnings, in the order of the text.
     pub warnings: Vec<Problem>,
+}
+
+impl Configuration {
+    /// The unsafe settings, in the order of the text.
+    pub fn hazards(&self) -> impl Iterator<Item = &Problem> {
+        self.warnings.iter().filter(|problem| problem.hazard.is_some())
+    }
+
+    /// The unsafe settings that `before` does not have, or has less often.
+    #[must_use]
+    pub fn hazards_since(&self, before: &Self) -> Vec<Problem> {
+        let mut known: BTreeMap<Option<&Hazard>, usize> = BTreeMap::new();
+        for problem in before.hazards() {
+            *known.entry(problem.hazard.as_ref()).or_default() += 1;
+        }
+        let mut added = Vec::new();
+        for problem in self.hazards() {
+            match known.get_mut(&problem.hazard.as_ref()) {
+                Some(count) if *count > 0 => *count -= 1,
+                Some(_) | None => added.push(problem.clone()),
+            }
+        }
+        added
+    }
 }
 
 /// Parses a `cluster.conf` or a `corosync.conf`. `source` is the file name for error messages.

@@ -18,6 +18,7 @@ pub const fn refusal_for_program(why: &NotReloaded) -> Option<&'static str> {
         NotReloaded::Unreadable(_)
         | NotReloaded::NotYet { .. }
         | NotReloaded::Unchanged
+        | NotReloaded::Unsafe(_)
         | NotReloaded::Restart(_)
         | NotReloaded::Size { .. }
         | NotReloaded::NotCurrent

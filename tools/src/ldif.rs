@@ -276,7 +276,8 @@ fn finish(
 }
 
 fn warn(tool: &str, warnings: &[Problem], streams: &mut Streams<'_>) -> io::Result<()> {
-    let warnings = warnings.iter().filter(|problem| problem.severity == Severity::Warning);
+    let warnings =
+        warnings.iter().filter(|it| matches!(it.severity, Severity::Unsafe | Severity::Warning));
     warnings.into_iter().try_for_each(|problem| writeln!(streams.err, "{tool}: {problem}"))
 }
 

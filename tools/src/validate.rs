@@ -202,7 +202,8 @@ fn print_problems(
         terminal.print_error(why);
         return Ok(exit::NOT_NEWER);
     }
-    let refuses = |problem: &&Problem| problem.severity != Severity::Warning;
+    // A node validates its file before it starts, and an unsafe setting has a safe meaning there.
+    let refuses = |it: &&Problem| matches!(it.severity, Severity::Error | Severity::Schema);
     let valid = !source.problems.iter().any(|problem| refuses(&problem));
     if options.json {
         let problems = &source.problems;

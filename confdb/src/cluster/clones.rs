@@ -4,6 +4,7 @@
 use super::reader::Reader;
 use super::services::is_enabled;
 use crate::error::Fault;
+use crate::hazard::Hazard;
 use crate::resources::clones::{is_single_node, needs_pacemaker};
 use crate::tree::Handle;
 
@@ -13,12 +14,17 @@ pub(super) fn check(reader: &mut Reader<'_>, clone: Handle, object: Handle, from
     let kind = tree.name(object);
     let value = |name: &str| Some(tree.key(from, name)?.value.to_string().trim().to_owned());
     let promoted = || tree.children_named(clone, "ocf").next();
-    let fault = if !is_enabled(tree, clone, "promotable") {
-        is_single_node(kind, value).then(|| {
-            Fault::new(format!("only one node may use this {kind}, and a clone runs on several"))
-                .expected("a separate service for it, which runs with the clone")
-        })
-    } else if object == clone && promoted().is_none() {
+    if !is_enabled(tree, clone, "promotable") {
+        if is_single_node(kind, value) {
+            let what = format!("only one node may use this {kind}, and a clone runs on several");
+            let fault =
+                Fault::new(what).expected("a separate service for it, which runs with the clone");
+            let name = reader.text(Some(clone), "name").unwrap_or_default();
+            reader.hazard(Hazard::ClonedResource(name), Some(object), None, fault);
+        }
+        return;
+    }
+    let fault = if object == clone && promoted().is_none() {
         let fault = Fault::new("a promotable clone has no agent to promote");
         Some(fault.expected("an ocf resource; the type drbd needs no clone"))
     } else {

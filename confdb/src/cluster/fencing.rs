@@ -1,6 +1,6 @@
 //! Warnings about fence devices that exist, but would fail to fence a node.
 //!
-//! These checks report warnings only. The wiring of a device is not in the configuration, and a
+//! These checks report no errors. The wiring of a device is not in the configuration, and a
 //! cluster that has run with it must still start.
 
 pub mod limits;
@@ -14,6 +14,7 @@ use std::collections::BTreeMap;
 
 use super::reader::Reader;
 use crate::error::{Fault, quoted};
+use crate::hazard::Hazard;
 use crate::tree::{Handle, Tree};
 
 /// Agents of devices inside the node, which lose power together with it (BMC, iLO, IPMI).
@@ -107,7 +108,7 @@ pub(super) fn check(reader: &mut Reader<'_>, cluster: Handle) {
     all.take(typos::MAX_DEVICES).for_each(|device| typos::device(reader, device));
     typos::nodes(reader, cluster);
     limits::check(reader);
-    shared_ports(reader);
+    shared_ports(reader, &devices);
     trust::check(reader, &devices, &uses);
     only_on_node_power(reader, &uses);
     methods_without_power_off(reader, cluster, &devices);
@@ -150,9 +151,9 @@ fn ports_that_stay_on(reader: &mut Reader<'_>, used: &[MethodDevice]) {
         let is_off = |other: &MethodDevice| {
             other.port == it.port && power_off::can_power_off(&other.agent, other.action.as_deref())
         };
-        if it.port.is_some() && !used.iter().any(is_off) {
+        if let Some(port) = it.port.clone().filter(|_| !used.iter().any(is_off)) {
             let fault = Fault::new(power_off::NEVER_OFF).expected("a device that does so");
-            reader.warning(Some(it.device), None, fault);
+            reader.hazard(Hazard::PortStaysOn(port), Some(it.device), None, fault);
         }
     }
 }
@@ -166,7 +167,8 @@ fn misread_attributes(reader: &mut Reader<'_>, device: Handle) {
                     is off";
         let fault = Fault::new(what)
             .expected("no method attribute, so that the agent checks the power state");
-        reader.warning(Some(device), Some("method"), fault);
+        let hazard = Hazard::PowerCycle(text(tree, device, "name").unwrap_or_default());
+        reader.hazard(hazard, Some(device), Some("method"), fault);
     }
     if text(tree, device, "option").is_some() {
         let fault =
@@ -176,7 +178,7 @@ fn misread_attributes(reader: &mut Reader<'_>, device: Handle) {
 }
 
 /// Warns if two nodes use the same port of a device: fencing one would switch off the other.
-fn shared_ports(reader: &mut Reader<'_>) {
+fn shared_ports(reader: &mut Reader<'_>, devices: &BTreeMap<String, Handle>) {
     let tree = reader.tree();
     for (device, first) in port_conflicts(tree) {
         let other = text(tree, first, "name").unwrap_or_default();
@@ -185,7 +187,13 @@ fn shared_ports(reader: &mut Reader<'_>) {
             "{} uses the same port of this device: fencing one node would switch off the other",
             quoted(&other)
         );
-        reader.warning(Some(device), key, Fault::new(what).expected("the port of this node"));
+        let hazard = Hazard::SharedPort(target(tree, device, devices).unwrap_or_default());
+        reader.hazard(
+            hazard,
+            Some(device),
+            key,
+            Fault::new(what).expected("the port of this node"),
+        );
     }
 }
 

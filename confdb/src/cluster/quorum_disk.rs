@@ -8,6 +8,7 @@ use core::time::Duration;
 use super::Cluster;
 use super::reader::Reader;
 use crate::error::Fault;
+use crate::hazard::Hazard;
 use crate::tree::Handle;
 
 /// Highest node id with a block on the disk.
@@ -271,15 +272,13 @@ fn check(reader: &mut Reader<'_>, quorumd: Handle, disk: &QuorumDisk, total: u32
 
 fn check_votes(reader: &mut Reader<'_>, quorumd: Handle, disk: &QuorumDisk, cluster: &Cluster) {
     let Cluster { voting, nodes, .. } = cluster;
-    let mut warn = |what: String, expected: String| {
-        let fault = Fault::new(what);
-        let fault = if expected.is_empty() { fault } else { fault.expected(expected) };
-        reader.warning(Some(quorumd), None, fault);
-    };
     if voting.device_votes.is_some() {
         let what = "a cluster has one quorum device: remove either quorumd or the device in quorum";
-        warn(what.to_owned(), String::new());
+        reader.hazard(Hazard::TwoQuorumDevices, Some(quorumd), None, Fault::new(what));
     }
+    let mut warn = |what: String, expected: String| {
+        reader.warning(Some(quorumd), None, Fault::new(what).expected(expected));
+    };
     if voting.two_node {
         let what = "the quorum disk has no effect with two_node: each node is quorate without it";
         warn(what.to_owned(), "no two_node, and expected_votes=\"3\"".to_owned());

@@ -10,6 +10,7 @@ use super::original_paths::restore_paths;
 use super::schema::attributes::{Attribute, Values};
 use crate::boolean;
 use crate::error::{Fault, Location, Problem, Problems, Severity};
+use crate::hazard::Hazard;
 use crate::path::Path;
 use crate::tree::{Handle, Tree};
 
@@ -167,6 +168,17 @@ impl<'t> Reader<'t> {
 
     pub(super) fn warning(&mut self, object: Option<Handle>, key: Option<&str>, fault: Fault) {
         self.report(Severity::Warning, object, key, fault);
+    }
+
+    /// Reports an unsafe setting: a node starts with it, but a version that adds it is refused.
+    pub(super) fn hazard(
+        &mut self,
+        hazard: Hazard,
+        object: Option<Handle>,
+        key: Option<&str>,
+        fault: Fault,
+    ) {
+        self.report(Severity::Unsafe, object, key, fault.risking(hazard));
     }
 
     fn report(

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use super::clones;
 use super::reader::Reader;
 use crate::error::Fault;
+use crate::hazard::Hazard;
 use crate::resources::{self, primary};
 use crate::tree::{Handle, Tree};
 
@@ -107,7 +108,8 @@ fn exclusive(
     let what = format!(
         "{used} is part of service {other} already: two nodes would use it at the same time"
     );
-    reader.warning(Some(object), None, Fault::new(what).expected("one service for both"));
+    let fault = Fault::new(what).expected("one service for both");
+    reader.hazard(Hazard::SharedResource(used), Some(object), None, fault);
 }
 
 /// Warns if two services mount different file systems at the same place.

@@ -17,6 +17,7 @@ use super::nodes::ClusterNode;
 use super::reader::Reader;
 use super::schema::cman as rows;
 use crate::error::Fault;
+use crate::hazard::Hazard;
 use crate::tree::Handle;
 
 /// Votes and quorum rules.
@@ -196,7 +197,8 @@ fn check_expected(reader: &mut Reader<'_>, cman: Option<Handle>, voting: &Voting
             "\"{expected}\" is less than the votes of all nodes, {sum}: two partitions that start \
              separately can both be quorate"
         );
-        reader.warning(cman, key, Fault::new(what).expected(format!("a number from {sum}")));
+        let fault = Fault::new(what).expected(format!("a number from {sum}"));
+        reader.hazard(Hazard::LowExpectedVotes, cman, key, fault);
     } else if expected / 2 + 1 > sum
         && voting.device_votes.is_none()
         && reader.tree().find(&quorum_device()).is_empty()

@@ -279,6 +279,7 @@ pub(super) fn own_node(
         ),
         expected: Some(format!("name=\"{}\" nodeid=\"{me}\"", mine.name)),
         misspelled: false,
+        hazard: None,
     })
 }
 

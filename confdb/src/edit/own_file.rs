@@ -68,6 +68,7 @@ pub fn include(conf: &[u8], source: &str, part: &[u8]) -> Result<Vec<u8>, Vec<Pr
             what: what.to_owned(),
             expected: Some("<files> with groups".to_owned()),
             misspelled: false,
+            hazard: None,
         }]
     };
     let root = part.tree().children(Handle::ROOT).first().copied();

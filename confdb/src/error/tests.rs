@@ -10,6 +10,7 @@ fn problem(severity: Severity, line: Option<u32>) -> Problem {
         what: Fault::value("abc", "a number from 0 to 255").what,
         expected: None,
         misspelled: false,
+        hazard: None,
     }
 }
 

@@ -32,13 +32,22 @@ struct File {
     version: u64,
     disallowed: bool,
     waits: bool,
+    /// The text has an unsafe setting.
+    is_unsafe: bool,
 }
 
 /// The two-node cluster of listing 1.
 const TWO: File = File { nodes: 2, two_node: true, expected: Some(1), ..THREE };
 /// The same with three nodes and no vote settings.
-const THREE: File =
-    File { nodes: 3, two_node: false, expected: None, version: 5, disallowed: false, waits: false };
+const THREE: File = File {
+    nodes: 3,
+    two_node: false,
+    expected: None,
+    version: 5,
+    disallowed: false,
+    waits: false,
+    is_unsafe: false,
+};
 
 /// Nodes on a perfect network.
 struct World {
@@ -240,14 +249,15 @@ fn text(version: u64) -> Vec<u8> {
 
 /// Configuration text for a file. The list of nodes is the same for every file, and only the vote
 /// settings differ. The nodes get their configuration from the file, not from the text.
-fn text_of(File { nodes, two_node, expected, version, waits, .. }: File) -> Vec<u8> {
+fn text_of(File { nodes, two_node, expected, version, waits, is_unsafe, .. }: File) -> Vec<u8> {
     let entry = |id: u32| format!("<clusternode name=\"iscsi{id}\" nodeid=\"{id}\"/>");
     let entries: String = (1..=4).map(entry).collect();
     let [two_node, waits] = [two_node, waits].map(u32::from);
     let votes = nodes + 10 * two_node + 20 * waits + 100 * expected.unwrap_or(0);
     let cman = match votes {
+        _ if is_unsafe => "<cman expected_votes=\"1\"/>".to_owned(),
         3 => String::new(),
-        votes => format!("<cman expected_votes=\"{votes}\"/>"),
+        votes => format!("<cman expected_votes=\"{}\"/>", 1000 + votes),
     };
     format!(
         "<cluster name=\"iscsicluster\" config_version=\"{version}\">{cman}\
@@ -310,6 +320,7 @@ fn config(id: u32, boot: u64, last: RingSeq, file: File) -> Config {
 }
 
 mod departing;
+mod hazards;
 mod links;
 mod lookup;
 mod managers;

@@ -11,6 +11,7 @@
 //! Edits find their elements by position, so they fit only the text that they were made for. If
 //! another administrator was faster, the daemon refuses them, because their version is not new.
 
+use std::convert::identity;
 use std::fs::File;
 use std::io::{self, Write};
 use std::os::fd::AsRawFd;
@@ -176,16 +177,20 @@ impl Editor {
 
     /// Problems of the configuration that the edits have caused.
     pub(super) fn new_problems(&self) -> Vec<Problem> {
-        let problems = |text: &[u8]| match configuration(CONF, text) {
-            Ok(read) => read.warnings,
-            Err(problems) => problems,
+        let old = configuration(CONF, &self.original);
+        let new = configuration(CONF, self.text().as_bytes());
+        let hazards = match (&old, &new) {
+            (Ok(old), Ok(new)) => new.hazards_since(old),
+            (_, _) => Vec::new(),
         };
-        let mut new = problems(self.text().as_bytes());
-        for old in problems(&self.original) {
+        let [old, mut new] = [old, new].map(|it| it.map_or_else(identity, |read| read.warnings));
+        new.retain(|it| it.hazard.is_none());
+        for old in old {
             if let Some(same) = new.iter().position(|it| it.what == old.what) {
                 new.remove(same);
             }
         }
+        new.extend(hazards);
         new
     }
 

@@ -27,6 +27,7 @@ pub(crate) fn warnings(config: &LoadedConfig, file: Option<&Path>) -> Vec<Proble
         what,
         expected: None,
         misspelled: false,
+        hazard: None,
     };
     has_no_key
         .then(health::access::no_key_warning)

@@ -49,6 +49,7 @@ pub(super) fn problems(
             what: overlap.to_string(),
             expected: None,
             misspelled: false,
+            hazard: None,
         }
     };
     overlaps(&links).into_iter().map(problem).collect()

@@ -56,6 +56,7 @@ pub(super) const fn reloaded_reason(why: &NotReloaded) -> Reason {
         NotReloaded::NotNewer { .. } | NotReloaded::Unchanged => Reason::NotNewer,
         NotReloaded::Busy { .. } | NotReloaded::Interrupted => Reason::TryAgain,
         NotReloaded::NotYet { .. }
+        | NotReloaded::Unsafe(_)
         | NotReloaded::Restart(_)
         | NotReloaded::NotQuorate
         | NotReloaded::CostsQuorum(_)

@@ -10,6 +10,9 @@ use confdb::diff::Difference;
 use confdb::replica::version::{number, shown};
 use confdb::{Problem, Severity};
 
+/// Maximum number of unsafe settings that a refusal lists.
+const MAX_HAZARDS_SHOWN: usize = 16;
+
 /// Options of a reload request.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Wanted {
@@ -17,7 +20,7 @@ pub struct Wanted {
     pub least: u64,
     /// Only report what would change.
     pub dry_run: bool,
-    /// Reload even if the members lose quorum by it, or have none.
+    /// Reload even if the members lose quorum by it or have none, or if it adds unsafe settings.
     pub force: bool,
 }
 
@@ -55,6 +58,8 @@ pub enum NotReloaded {
     Unreadable(String),
     /// The configuration is invalid. The list contains all problems.
     Invalid(Vec<Problem>),
+    /// The configuration adds these unsafe settings.
+    Unsafe(Vec<Problem>),
     /// The configuration is older than the requested version.
     NotYet {
         found: u64,
@@ -114,6 +119,7 @@ impl fmt::Display for NotReloaded {
         match self {
             Self::Unreadable(why) | Self::Restart(why) | Self::CostsQuorum(why) => f.write_str(why),
             Self::Invalid(problems) => f.write_str(&errors(problems)),
+            Self::Unsafe(added) => f.write_str(&hazards(added)),
             Self::NotYet { found, wanted } => {
                 write!(f, "the configuration has version {found}, {wanted} is wanted")
             }
@@ -167,4 +173,14 @@ pub(in super::super) fn errors(problems: &[Problem]) -> String {
     let errors = problems.iter().filter(|problem| problem.severity == Severity::Error);
     let lines: Vec<String> = errors.map(Problem::to_string).collect();
     lines.join("\n")
+}
+
+/// Formats the refusal of these unsafe settings, one per line.
+fn hazards(added: &[Problem]) -> String {
+    let line = |problem: &Problem| match &problem.expected {
+        Some(expected) => format!("\n{problem}; expected: {expected}"),
+        None => format!("\n{problem}"),
+    };
+    let lines: String = added.iter().take(MAX_HAZARDS_SHOWN).map(line).collect();
+    format!("this version adds unsafe settings:{lines}")
 }

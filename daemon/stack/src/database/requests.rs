@@ -119,7 +119,7 @@ impl Database {
         // A proposal would be sent to all nodes present, and each of them could refuse it.
         let there: Vec<NodeId> = ids.filter(|id| self.replica.status(id.get()).is_some()).collect();
         let terms = self.terms(running.as_ref(), new, force);
-        self.check_restart(running.as_ref(), new, there, terms)?;
+        self.check_change(running.as_ref(), new, there, terms)?;
         let edition = self.check_proposal(new, text, terms)?;
         let terms = self.terms_for(terms, &edition);
         self.trying.insert(request, (difference(running.as_ref(), new, text), terms));
@@ -174,7 +174,7 @@ impl Database {
     ) -> Result<Vec<String>, NotReloaded> {
         let running = self.running();
         let terms = self.terms(running.as_ref(), new, force);
-        self.check_restart(running.as_ref(), new, [self.me], terms)?;
+        self.check_change(running.as_ref(), new, [self.me], terms)?;
         let edition = self.check_proposal(new, text, terms)?;
         self.replica.propose(edition, text, terms).map_err(not_proposed)?;
         Ok(warnings(new))
@@ -198,9 +198,9 @@ impl Database {
         ProposalOptions { forced, guarded: true, keeps_votes: same }
     }
 
-    /// Rejects a configuration if this side has no quorum, or if the given nodes would have to
-    /// restart to use it.
-    fn check_restart(
+    /// Rejects a configuration if this side has no quorum, if it adds unsafe settings, or if the
+    /// given nodes would have to restart to use it. Every proposal passes here, whatever its source.
+    fn check_change(
         &self,
         running: Option<&Configuration>,
         new: &Configuration,
@@ -211,6 +211,13 @@ impl Database {
         // The members check that the change does not make a second partition quorate.
         if !self.may_propose && !terms.forced && !self.is_corosync() {
             return Err(NotReloaded::NotQuorate);
+        }
+        // Tools such as `pvecm` distribute a corosync.conf before they reload it. After a refusal,
+        // the nodes would only take it one by one, as they restart.
+        let before = running.filter(|_| !terms.forced && !self.is_corosync());
+        let added = before.map(|before| new.hazards_since(before)).unwrap_or_default();
+        if !added.is_empty() {
+            return Err(NotReloaded::Unsafe(added));
         }
         review::check(running, new, nodes).map_err(|why| NotReloaded::Restart(why.to_string()))
     }

@@ -7,7 +7,6 @@ use std::num::NonZeroU32;
 use std::path::Path;
 
 use client::{Connection, NodeState};
-use confdb::cluster::fencing::port_conflicts;
 use confdb::diff::restart_needed;
 use confdb::load::normalize::normalize;
 use confdb::load::{Configuration, configuration};
@@ -182,7 +181,8 @@ fn accept(findings: Vec<Finding>, force: bool) -> Vec<Finding> {
     findings.into_iter().map(|it| if force { it.into_warning() } else { it }).collect()
 }
 
-/// Converts the problems of a text. With `is_lenient`, only errors and typos prevent the change.
+/// Converts the problems of a text. With `is_lenient`, only errors, unsafe settings and typos
+/// prevent the change.
 fn validate(
     tree: &Tree,
     problems: Vec<Problem>,
@@ -190,15 +190,11 @@ fn validate(
     words: Words,
     is_lenient: bool,
 ) -> Vec<Finding> {
-    // With a shared port, one node would be switched off for another.
-    let shared = port_conflicts(tree).into_iter().map(|(device, _)| tree.path(device).to_string());
-    let shared: Vec<String> = shared.collect();
     findings(tree, problems, here, |it| {
-        let is_shared = shared.iter().any(|device| it.path.starts_with(device));
         let is_strict = ["cluster.rm", "cluster.alerts"].iter().any(|to| it.path.starts_with(to));
         let has_no_effect = it.severity == Severity::Schema || is_strict;
         let is_new = words == Words::New;
-        is_new && it.misspelled || !is_lenient && (is_shared || is_new && has_no_effect)
+        it.severity == Severity::Unsafe || is_new && (it.misspelled || !is_lenient && has_no_effect)
     })
 }
 
