@@ -13,6 +13,14 @@ fetch() {
 until_shown() { until fetch / && grep -q "$1" page; do sleep 0.2; done; }
 # section ID: stores a section of that page in a file with this name.
 section() { tr -d '\n' <page | sed "s/.*<section id=\"$1\">//; s,</section>.*,," >"$1"; }
+# Stores the form of that page in the file "form", as a browser sends it.
+store_form() {
+    python3 - >form <<'END'
+import html, re, urllib.parse
+fields = re.findall('type="hidden" name="([^"]*)" value="([^"]*)"', open("page", encoding="utf-8").read())
+print(urllib.parse.urlencode([(name, html.unescape(value).replace("\n", "\r\n")) for name, value in fields]))
+END
+}
 start_monitor() {
     timeout 60 cluster-monitor >/dev/null 2>&1 &
     until_shown 'id="services"'
@@ -116,11 +124,7 @@ cp job second
 cluster service add "$(printf 'a\nb')" --script "$PWD/second" >/dev/null
 log_in
 fetch '/act?do=stop&service=service:a%0Ab'
-python3 - >form <<'END'
-import html, re, urllib.parse
-fields = re.findall('type="hidden" name="([^"]*)" value="([^"]*)"', open("page", encoding="utf-8").read())
-print(urllib.parse.urlencode([(name, html.unescape(value).replace("\n", "\r\n")) for name, value in fields]))
-END
+store_form
 fetch /act -d @form
 until fetch / && section operator && grep -q ' done<\| FAILED<' operator; do sleep 0.2; done
 lacks FAILED operator
@@ -215,7 +219,37 @@ gives 0 'stopped and removed' cluster service remove www
 # A service fails between the question of the button Stop and its answer.
 log_in
 fetch '/act?do=stop&service=service:www'
+store_form
 sed -i 's/^stop) /&exit 1; /' job
 gives 1 'failed' cluster service disable www
-gives 22 403 fetch /act -w '%{http_code}' -d 'do=stop&service=service:www'
+gives 22 403 fetch /act -w '%{http_code}' -d @form
 gives 0 failed clustat
+
+# Somebody else moves a service between the question of the button Move and its answer.
+log_in
+fetch '/act?do=move&service=service:www'
+has 'moves from iscsi1 to iscsi2' page
+store_form
+cluster service move www >/dev/null
+gives 22 403 fetch /act -w '%{http_code}' -d @form
+fetch '/act?do=move&service=service:www'
+store_form
+fetch /act -d @form
+fetch /act -d @form
+until_shown ' done<\| FAILED<'
+section operator
+has 'service:www runs on iscsi1' operator
+gives 0 '1 action' echo "$(grep -o ', by ' page | wc -l) action"
+
+# A question is open while the service runs on the second node.
+log_in
+cluster service move www >/dev/null
+fetch '/act?do=move&service=service:www'
+store_form
+
+# The second node has just lost its power.
+until_shown 'iscsi2 does not respond'
+section services
+has ' unknown<' services
+lacks 'act?do=' page
+gives 22 403 fetch /act -w '%{http_code}' -d @form

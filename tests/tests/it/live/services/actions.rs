@@ -20,10 +20,13 @@ new=$(sed -n 's/^set-cookie: \([^;]*\);.*/\1/p' /root/answer)
 test -z "$new" || echo "$new" >/root/cookie
 "#;
 
-/// Sends the form of an action, and waits until the page shows its success.
-fn act(hosts: &Machines, form: &str, sentence: &str) {
-    let sent = hosts.run_ok(0, &format!("browse POST /act '{form}'"));
-    assert!(sent.starts_with("HTTP/1.0 303 "), "{form}: {sent}");
+/// Confirms the question of an action, and waits until the page shows its success.
+fn act(hosts: &Machines, query: &str, sentence: &str) {
+    let question = hosts.run_ok(0, &format!("browse GET '/act?{query}'"));
+    let (_, form) = question.split_once("name=\"fields\" value=\"").expect("it has a form");
+    let form = form.split('"').next().unwrap_or_default().replace("&amp;", "&");
+    let sent = hosts.run_ok(0, &format!("browse POST /act '{form}&sure=yes'"));
+    assert!(sent.starts_with("HTTP/1.0 303 "), "{query}: {sent}");
     let done = format!("<bdi>{sentence}</bdi></strong>: <span class=\"good\">");
     hosts.until(0, &format!("browse GET / | grep -F '{done}'"));
 }
@@ -90,7 +93,7 @@ fn an_operator_runs_all_actions_in_the_browser() {
     let query = hosts.run_ok(0, "head -n 1 /root/query").trim().replace("&amp;", "&");
     let question = hosts.run_ok(0, &format!("browse GET '/act?{query}'"));
     assert!(question.contains("I have made sure that"), "{question}");
-    act(&hosts, &format!("{query}&sure=yes"), "Confirm that iscsi2 is off");
+    act(&hosts, &query, "Confirm that iscsi2 is off");
     hosts.until(0, "systemctl is-active page");
 
     let log = hosts.run_ok(0, "journalctl -u cluster-actions -o cat");

@@ -1,6 +1,7 @@
 //! Faults of release 0.4, each on hosts of its own, so that one failure hides no other. The cases
 //! are in `gate/isolated.sh`.
 
+use lab::Lab;
 use lab::power::need;
 
 use super::super::{hosts, start};
@@ -9,17 +10,20 @@ use crate::live::script;
 /// The service may start on the second node, and then returns to the first one.
 const SETTLE: &str = "until clustat | grep -q 'www  *iscsi1  *started'; do sleep 0.1; done";
 
-/// Runs the case whose comment begins with `title` on the first host.
 fn run(title: &str, needs_cluster: bool) {
     let lab = hosts(None);
     let _rack = needs_cluster.then(|| start(&lab));
+    run_case(&lab, title, if needs_cluster { SETTLE } else { "" });
+}
+
+/// Runs the case whose comment begins with `title` on the first host, after the line `settle`.
+fn run_case(lab: &Lab, title: &str, settle: &str) {
     let source = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
     let variables = format!("cd '{}'; SOURCE='{source}'", lab.scratch().display());
     let (common, _) = script("gate/cases.sh").split_once("\n\n").expect("it has parts");
     let (functions, cases) = script("gate/isolated.sh").split_once("\n\n").expect("it has parts");
     let comment = format!("# {title}");
     let case = cases.split("\n\n").find(|it| it.starts_with(&comment)).expect("the case exists");
-    let settle = if needs_cluster { SETTLE } else { "" };
     let ran = lab.run(0, &[variables.as_str(), common, functions, settle, case].join("\n"));
     assert_eq!(ran.code, Some(0), "{title}\n{}{}", ran.stdout, ran.stderr);
 }
@@ -54,6 +58,22 @@ fn the_removal_of_a_service_does_not_confirm_its_failed_stop() {
 #[ignore = "root"]
 fn the_button_stop_does_not_confirm_a_failed_stop() {
     on_cluster("A service fails between the question");
+}
+
+#[test]
+#[ignore = "root"]
+fn the_button_move_does_not_undo_another_move() {
+    on_cluster("Somebody else moves a service");
+}
+
+#[test]
+#[ignore = "root"]
+fn the_page_marks_a_silent_node_and_runs_no_action() {
+    let lab = hosts(None);
+    let rack = start(&lab);
+    run_case(&lab, "A question is open", SETTLE);
+    let _ = rack.off(1);
+    run_case(&lab, "The second node has just lost its power", "");
 }
 
 #[test]
