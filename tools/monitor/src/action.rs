@@ -60,7 +60,7 @@ impl Action {
         })
     }
 
-    /// The fields that [`Self::from_fields`] reads. The target of a move is not among them.
+    /// The fields that [`Self::from_fields`] reads.
     #[must_use]
     pub fn fields(&self) -> Vec<(&'static str, String)> {
         let (word, subject) = match self {
@@ -76,6 +76,9 @@ impl Action {
         let mut fields = vec![("do", word.to_owned()), subject];
         if let Self::Confirm { incarnation, .. } = self {
             fields.push(("incarnation", incarnation.to_string()));
+        }
+        if let Self::Move { to: Some(node), .. } = self {
+            fields.push(("to", node.clone()));
         }
         fields
     }
@@ -214,7 +217,7 @@ impl Action {
         view.acting.then(|| Self::Maintenance { on: !view.services.policies().maintenance })
     }
 
-    /// Whether the page offers this action in the present state, with any target.
+    /// Whether the page offers this action in the present state.
     pub fn is_offered(&self, state: &ClusterState) -> bool {
         let nodes = state.picture().into_iter().flat_map(|picture| &picture.nodes);
         let mut offered: Vec<Self> = nodes.filter_map(|node| Self::for_node(state, node)).collect();
@@ -224,9 +227,14 @@ impl Action {
             offered.extend(Self::for_clone(view, name, &instances.collect::<Vec<_>>()));
             let own = services.iter().filter(|it| it.name == name);
             offered.extend(own.flat_map(|it| Self::for_service(view, it)));
+            if offered.contains(&Self::Move { service: name.to_owned(), to: None }) {
+                let own = services.iter().filter(|it| it.name == name);
+                let to = |node| Self::Move { service: name.to_owned(), to: Some(node) };
+                offered.extend(own.flat_map(|it| targets(view, it)).map(to));
+            }
             offered.extend(Self::for_cluster(view));
         }
-        offered.iter().any(|it| it.fields() == self.fields())
+        offered.contains(self)
     }
 }
 

@@ -24,7 +24,7 @@ use tracing::{info, warn};
 
 pub use self::socket::ActionSocket;
 use crate::action::Action;
-use crate::operators::{ActionResult, Entry, Sessions};
+use crate::operators::{ActionResult, Busy, Entry, Sessions};
 use crate::password::{self, HashedPassword, MAX_LENGTH, PasswordError};
 use crate::watcher::unix_time;
 
@@ -65,11 +65,13 @@ pub enum Request {
     Session {
         session: String,
     },
-    /// Start an action. The reply does not wait for its result.
+    /// Start an action. The reply does not wait for its result. A repeated request has no effect.
     Act {
         session: String,
         client: String,
         action: Action,
+        /// Id of the question that the operator has confirmed.
+        question: i64,
     },
 }
 
@@ -176,7 +178,9 @@ impl ActionService {
                     Reply::Done
                 }
                 Request::Session { session } => self.session(&session),
-                Request::Act { session, client, action } => self.act(&session, &client, action),
+                Request::Act { session, client, action, question } => {
+                    self.act(&session, &client, action, question)
+                }
             },
             Err(why) => Reply::Refused(why.to_string()),
         }
@@ -255,17 +259,19 @@ impl ActionService {
         Reply::Session(Session { ends, records: operators.records().cloned().collect() })
     }
 
-    fn act(self: Arc<Self>, token: &str, client: &str, action: Action) -> Reply {
+    fn act(self: Arc<Self>, token: &str, client: &str, action: Action, question: i64) -> Reply {
         let number = {
             let (mut operators, now) = (self.operators(), Instant::now());
             if operators.remaining(token, now).is_none() {
                 return Reply::NoSession;
             }
             let (client, action) = (client.to_owned(), action.clone());
-            let record = Entry { number: 0, at: unix_time(), client, action, result: None };
+            let record =
+                Entry { number: 0, question, at: unix_time(), client, action, result: None };
             match operators.begin(token, record, now) {
                 Ok(number) => number,
-                Err(why) => return Reply::Refused(why.to_string()),
+                Err(Busy::SameAction) => return Reply::Done,
+                Err(why @ Busy::TooManyActions) => return Reply::Refused(why.to_string()),
             }
         };
         let client = client.to_owned();
@@ -280,7 +286,7 @@ impl ActionService {
             } else {
                 warn!(node, service, error = %text, "{what}: FAILED: {text}");
             }
-            self.operators().end(number, result);
+            self.operators().end(number, result, unix_time());
         });
         Reply::Done
     }

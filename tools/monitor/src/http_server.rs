@@ -198,8 +198,8 @@ async fn service(server: &Server, visit: &Visit, query: &str) -> Reply {
     let resources = configured(server, visit, Some(service.clone())).await;
     let state = server.watcher.state();
     match page::details::render(&state, &service, resources.as_deref(), &permission, unix_time()) {
-        Some(page) => respond(StatusCode::OK, "text/html; charset=utf-8", page),
-        None => text(StatusCode::NOT_FOUND, "there is no such service, or its state is unknown\n"),
+        Ok(page) => respond(StatusCode::OK, "text/html; charset=utf-8", page),
+        Err(page) => respond(StatusCode::NOT_FOUND, "text/html; charset=utf-8", page),
     }
 }
 

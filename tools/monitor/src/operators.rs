@@ -66,7 +66,9 @@ struct Session {
 pub struct Entry {
     /// Set by [`Sessions::begin`].
     pub number: u64,
-    /// Begin, Unix time.
+    /// Id of the question that the operator has confirmed.
+    pub question: i64,
+    /// Unix time of the result, or of the begin while it runs.
     pub at: i64,
     /// Address of the operator.
     pub client: String,
@@ -94,7 +96,8 @@ pub(crate) struct Sessions {
 /// Why an action cannot begin now.
 #[derive(PartialEq, Eq, Debug, thiserror::Error)]
 pub(crate) enum Busy {
-    #[error("this is running already")]
+    /// The action runs, or its form has arrived before.
+    #[error("this has begun already")]
     SameAction,
     #[error("{MAX_RUNNING} actions are running; wait for one of them")]
     TooManyActions,
@@ -176,11 +179,14 @@ impl Sessions {
         mut record: Entry,
         now: Instant,
     ) -> Result<u64, Busy> {
-        let running = || self.records.iter().filter(|record| record.result.is_none());
-        if running().any(|other| other.action == record.action) {
+        let is_repeated = |other: &Entry| {
+            other.action == record.action
+                && (other.result.is_none() || other.question == record.question)
+        };
+        if self.records.iter().any(is_repeated) {
             return Err(Busy::SameAction);
         }
-        if running().count() >= MAX_RUNNING {
+        if self.records.iter().filter(|record| record.result.is_none()).count() >= MAX_RUNNING {
             return Err(Busy::TooManyActions);
         }
         if let Some(session) = self.sessions.get_mut(token) {
@@ -197,9 +203,10 @@ impl Sessions {
         Ok(self.last_number)
     }
 
-    pub(crate) fn end(&mut self, number: u64, result: ActionResult) {
+    /// `at` is the Unix time.
+    pub(crate) fn end(&mut self, number: u64, result: ActionResult, at: i64) {
         if let Some(record) = self.records.iter_mut().find(|record| record.number == number) {
-            record.result = Some(result);
+            (record.result, record.at) = (Some(result), at);
         }
     }
 

@@ -12,6 +12,7 @@ pub(crate) mod details;
 pub(crate) mod forms;
 mod nodes;
 mod operator;
+pub(crate) mod question;
 mod services;
 
 use fence::shell::control::View;
@@ -21,9 +22,9 @@ use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use maud::{DOCTYPE, Markup, html};
 
-pub(crate) use self::operator::Permission;
+pub(crate) use self::operator::{Permission, address};
 use crate::fence_events;
-use crate::judgement::Judgement;
+use crate::judgement::{Judgement, UNKNOWN};
 use crate::state::{Away, ClusterState, Event};
 
 pub(crate) const STYLE: &str = include_str!("page/page.css");
@@ -88,54 +89,78 @@ pub(crate) fn render(
     let clock = LocalTime(zone);
     // Nobody operates a wall.
     let access = if layout == Layout::Wall { &Permission::Off } else { access };
-    let acts = access.is_operator();
     let judgement = Judgement::of(state, now);
+    let acts = access.may_act(&judgement);
     let severity = judgement.headline.severity;
-    let cluster = state.picture().map_or("cluster", |picture| &picture.status.cluster);
-    let markup = html! {
-        (DOCTYPE)
-        html lang="en" class=[(layout == Layout::Wall).then_some("wall")] {
-            head {
-                meta charset="utf-8";
-                meta name="viewport" content="width=device-width, initial-scale=1";
-                title {
-                    @if let Some(worse) = clusters::title(state, severity) { (worse) }
-                    @else { (severity.sign()) " " (cluster) ": " (judgement.headline.text) }
-                }
-                link rel="stylesheet" href="page.css";
-                script src="page.js" defer {}
-                noscript { meta http-equiv="refresh" content="5"; }
-            }
-            body {
-                p #silent role="alert" hidden {
-                    (Severity::Critical.sign())
-                    " The monitor does not respond. Last update: "
-                    span #since {} "."
-                }
-                main {
-                    (clusters::alarms(state, severity, now))
-                    (headline(cluster, &judgement, now, &operator::access(access, &clock)))
-                    (operator::section(access, state, &clock))
-                    (services::section(state.services(), &judgement, now, &clock, acts))
-                    (clusters::section(state, now))
-                    (attention(state, &judgement, now, &clock))
-                    (nodes::section(state, &judgement.problems, &judgement.services, &clock, acts))
-                    @if let Some(picture) = state.picture() { (votes(picture)) }
-                    (events(state, &clock))
-                    (fence_history(state.fencing(), &clock))
-                    @if let Some(picture) = state.picture() { (ring(picture)) }
-                }
-                (footer(state, now, &clock))
-            }
-        }
+    let content = html! {
+        (clusters::alarms(state, severity, now))
+        (headline(state, &judgement, now, &operator::access(access, "./", &clock)))
+        (operator::section(access, state, &judgement, now, &clock))
+        (services::section(state.services(), &judgement, now, &clock, acts))
+        (clusters::section(state, now))
+        (attention(state, &judgement, now, &clock))
+        (nodes::section(state, &judgement, &clock, acts))
+        (witness(state, &judgement))
+        @if let Some(picture) = state.picture() { (votes(picture, &judgement)) }
+        (events(state, &clock))
+        (operator::history(access, now, &clock))
+        (fence_history(state.fencing(), &clock))
+        @if let Some(picture) = state.picture() { (ring(picture)) }
     };
-    markup.into_string()
+    let own = || format!("{} {}: {}", severity.sign(), name(state), judgement.headline.text);
+    let title = clusters::title(state, severity).unwrap_or_else(own);
+    LivePage { title, layout, content }.render(state, now, &clock)
 }
 
-fn footer(state: &ClusterState, now: i64, clock: &LocalTime<'_>) -> Markup {
+fn name(state: &ClusterState) -> &str {
+    state.picture().map_or("cluster", |picture| &picture.status.cluster)
+}
+
+/// A page that refreshes itself. If that fails, a warning covers it.
+struct LivePage {
+    title: String,
+    layout: Layout,
+    content: Markup,
+}
+
+impl LivePage {
+    fn render(&self, state: &ClusterState, now: i64, clock: &LocalTime<'_>) -> String {
+        let time = html! { (clock.show(now)) " (" (zone_name(now, clock.0)) ")" };
+        let markup = html! {
+            (DOCTYPE)
+            html lang="en" class=[(self.layout == Layout::Wall).then_some("wall")] {
+                head {
+                    meta charset="utf-8";
+                    meta name="viewport" content="width=device-width, initial-scale=1";
+                    title { (self.title) }
+                    link rel="stylesheet" href="page.css";
+                    script src="page.js" defer {}
+                    noscript { meta http-equiv="refresh" content="5"; }
+                }
+                body {
+                    div #outdated role="alert" {
+                        p {
+                            strong {
+                                (Severity::Critical.sign()) " OUTDATED: the state of "
+                                bdi { (name(state)) } " is unknown"
+                            }
+                            "The monitor does not respond. This page is from " (time)
+                            ". Try the page of another node."
+                        }
+                    }
+                    main { (self.content) }
+                    (footer(state, &time))
+                }
+            }
+        };
+        markup.into_string()
+    }
+}
+
+fn footer(state: &ClusterState, time: &Markup) -> Markup {
     html! {
         footer {
-            p #time { "As of " (clock.show(now)) " (" (zone_name(now, clock.0)) ")" }
+            p #time { "As of " (time) }
             @if let Some(picture) = state.picture() {
                 p {
                     "Seen by " bdi { (picture.status.me.name) }
@@ -153,12 +178,12 @@ fn zone_name(now: i64, zone: &TimeZone) -> String {
 }
 
 /// The most serious problem: what, for how long, why, and what to do.
-fn headline(cluster: &str, judgement: &Judgement, now: i64, access: &Markup) -> Markup {
+fn headline(state: &ClusterState, judgement: &Judgement, now: i64, access: &Markup) -> Markup {
     let Headline { severity, text, since } = &judgement.headline;
     let first = judgement.problems.first().filter(|_| *severity < Severity::Note);
     html! {
         header #headline .(severity.class()) role="status" {
-            h1 { bdi { (cluster) } }
+            h1 { bdi { (name(state)) } }
             p.what {
                 span aria-hidden="true" { (severity.sign()) } " "
                 strong { (severity.word()) ":" } " " (text)
@@ -209,11 +234,29 @@ fn attention(
     }
 }
 
-fn votes(picture: &Picture) -> Markup {
+/// The witness, as in `cluster status`.
+fn witness(state: &ClusterState, judgement: &Judgement) -> Markup {
+    let Some((witness, picture)) = state.witness().zip(state.picture()) else {
+        return Markup::default();
+    };
+    let (severity, text) = if judgement.is_blind() {
+        (Severity::Warning, UNKNOWN.to_owned())
+    } else {
+        let worst = witness.problems(picture).iter().map(|it| it.severity).min();
+        let otherwise = if witness.is_up() { Severity::Good } else { Severity::Warning };
+        (worst.unwrap_or(otherwise), witness.summary(picture))
+    };
+    html! { section #witness { p { strong { "Witness" } " " (labelled(severity, &text)) } } }
+}
+
+fn votes(picture: &Picture, judgement: &Judgement) -> Markup {
     let quorum = &picture.status.quorum;
     html! {
         section #votes {
             h2 { "Votes" }
+            @if let Some(obstacle) = judgement.obstacle() {
+                p { (labelled(Severity::Warning, "These numbers may be old: ")) (obstacle.what) }
+            }
             dl {
                 div { dt { "here" } dd { (quorum.present) } }
                 div { dt { "needed" } dd { (quorum.needed) } }

@@ -46,6 +46,7 @@ fn forms_keep_names_as_they_are() {
     let name = || HOSTILE.to_owned();
     for action in [
         Action::Move { service: name(), to: None },
+        Action::Move { service: name(), to: Some(name()) },
         Action::Restart { service: name() },
         Action::Start { service: name() },
         Action::Stop { service: name() },

@@ -13,7 +13,7 @@ for it; do
 done
 printf '<%s>' "$@""#;
 
-fn set_password(dir: &Path, password: &str) {
+pub(crate) fn set_password(dir: &Path, password: &str) {
     let few = NonZeroU32::new(10).expect("it is not zero");
     let stored = HashedPassword::with_rounds(password, few).expect("random numbers");
     stored.write(&dir.join("password")).expect("the directory is writable");
@@ -68,7 +68,7 @@ async fn actions_need_a_session_and_report_their_result() {
     let service = TestService::start().await;
     let act = |session: &str, action: &Action| {
         let (session, client) = (session.to_owned(), "192.0.2.9".to_owned());
-        service.ask(Request::Act { session, client, action: action.clone() })
+        service.ask(Request::Act { session, client, action: action.clone(), question: 1 })
     };
     let restart = Action::Restart { service: HOSTILE.to_owned() };
     assert_eq!(act("", &restart).await, Reply::NoSession);

@@ -7,17 +7,25 @@ use super::*;
 use crate::action_service::tests::{PASSWORD, TestService};
 use crate::hooks::Hooks;
 use crate::state::ClusterState;
-use crate::state::tests::{domain, picture, services};
+use crate::state::tests::{HOSTILE, domain, picture, scenes, services};
 
 /// A server on a free port of loopback, without a daemon. Actions are enabled if the service that
 /// runs them listens in `run_dir`.
 pub(crate) async fn start(state: ClusterState, run_dir: &Path) -> SocketAddr {
+    start_changeable(state, run_dir).await.0
+}
+
+/// Also returns the watcher, to change the state.
+pub(crate) async fn start_changeable(
+    state: ClusterState,
+    run_dir: &Path,
+) -> (SocketAddr, Arc<Watcher>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port is free");
     let at = listener.local_addr().expect("it has one");
     let (watcher, _) = Watcher::new(Hooks::default());
     *watcher.state() = state;
-    tokio::spawn(Server::new(watcher, run_dir.to_owned()).serve(listener));
-    at
+    tokio::spawn(Server::new(Arc::clone(&watcher), run_dir.to_owned()).serve(listener));
+    (at, watcher)
 }
 
 async fn server() -> SocketAddr {
@@ -118,6 +126,83 @@ fn browser(at: SocketAddr, line: &str, cookie: &str, form: &str) -> Vec<u8> {
     .into_bytes()
 }
 
+/// The hidden fields of a page, as a browser sends them: each line break is CR LF.
+fn form_of(page: &str) -> String {
+    let inputs = page.split("type=\"hidden\" name=\"").skip(1).map(|it| {
+        let parts: Vec<&str> = it.split('"').collect();
+        (parts[0], parts[2].replace("&amp;", "&").replace('\n', "\r\n"))
+    });
+    form_urlencoded::Serializer::new(String::new()).extend_pairs(inputs).finish()
+}
+
+/// Logs in with these further fields, and returns the reply and its cookie.
+async fn log_in(at: SocketAddr, fields: &str) -> (String, String) {
+    let form = format!("password={}&{fields}", PASSWORD.replace(' ', "+"));
+    let reply = ask(at, &browser(at, "POST /login", "", &form)).await;
+    let (_, cookie) = reply.split_once("set-cookie: ").expect("it has a session");
+    let cookie = cookie.split(';').next().expect("it has a value").to_owned();
+    (reply, cookie)
+}
+
+#[tokio::test]
+async fn no_action_runs_with_another_effect_than_the_one_that_was_shown() {
+    let service = TestService::start().await;
+    let (at, watcher) = start_changeable(scenes::healthy(), &service.dir).await;
+    let (_, cookie) = log_in(at, "").await;
+    let send = async |line: &str, form: &str| ask(at, &browser(at, line, &cookie, form)).await;
+    let www = "service=service:www";
+    let of_www = ["move", "restart", "stop"].map(|verb| format!("do={verb}&{www}"));
+    let others = [format!("do=move&{www}&to=iscsi3"), "do=standby&node=iscsi1".to_owned()];
+    let changes: [fn(&mut ClusterState); 3] =
+        [|state| scenes::move_to(state, "service:www", 2), scenes::silence, scenes::lose_quorum];
+    for query in of_www.iter().chain(&others) {
+        for change in changes {
+            *watcher.state() = scenes::healthy();
+            let form = form_of(&send(&format!("GET /act?{query}"), "").await);
+            assert!(form.contains("effect"), "{query}");
+            change(&mut watcher.state());
+            let reply = send("POST /act", &form).await;
+            assert!(reply.contains("Nothing was done"), "{query}: {reply}");
+        }
+        *watcher.state() = scenes::healthy();
+        let unseen = send("POST /act", query).await;
+        assert!(unseen.contains("Nothing was done"), "{query}: {unseen}");
+    }
+    assert!(!send("GET /", "").await.contains(", by "), "no action has begun");
+}
+
+#[tokio::test]
+async fn a_repeated_form_leads_to_the_result_of_the_first_one() {
+    let service = TestService::start().await;
+    let (at, watcher) = start_changeable(scenes::healthy(), &service.dir).await;
+    let (_, cookie) = log_in(at, "").await;
+    let send = async |line: &str, form: &str| ask(at, &browser(at, line, &cookie, form)).await;
+    let form = form_of(&send("GET /act?do=restart&service=service:www", "").await);
+    let is_accepted = async || send("POST /act", &form).await.starts_with("HTTP/1.1 303 ");
+    assert!(is_accepted().await && is_accepted().await);
+    while !send("GET /", "").await.contains(" done<") {}
+    assert!(is_accepted().await, "after its end");
+    scenes::move_to(&mut watcher.state(), "service:www", 2);
+    assert!(is_accepted().await, "after it has changed the state");
+    assert_eq!(send("GET /", "").await.matches(", by ").count(), 1);
+}
+
+#[tokio::test]
+async fn a_log_in_leads_only_to_pages_of_this_server() {
+    let service = TestService::start().await;
+    let at = start(ClusterState::default(), &service.dir).await;
+    for (next, expected) in [
+        ("service%3Fname%3Dx", "service?name=x"),
+        ("fencing", "fencing"),
+        ("//example.com/", "./"),
+        ("https://example.com/act%3F", "./"),
+        ("act%3F%0D%0Ax:+y", "./"),
+    ] {
+        let (reply, _) = log_in(at, &format!("next={next}")).await;
+        assert!(reply.contains(&format!("location: {expected}\r\n")), "{next}: {reply}");
+    }
+}
+
 #[tokio::test]
 async fn operators_log_in_act_and_log_out() {
     let service = TestService::start().await;
@@ -164,19 +249,15 @@ async fn operators_log_in_act_and_log_out() {
     let member = format!("{unsure}&sure=yes");
     assert!(send("POST /act", cookie, &member).await.contains("not possible now"));
 
-    assert!(send("POST /act", cookie, standby).await.starts_with("HTTP/1.1 303 "));
+    assert!(send("POST /act", cookie, &form_of(&question)).await.starts_with("HTTP/1.1 303 "));
     while !send("GET /", cookie, "").await.contains("&lt;standby&gt;&lt;--&gt;&lt;iscsi3&gt;") {}
 
-    // Browsers send each line break in a field as CR LF.
-    let start = crate::action::Action::Start { service: "a\nb".to_owned() };
-    let question = page::forms::question(&ClusterState::default(), &start);
-    let inputs = question.split("type=\"hidden\" name=\"").skip(1).map(|it| {
-        let parts: Vec<&str> = it.split('"').collect();
-        (parts[0], parts[2].replace("&amp;", "&").replace('\n', "\r\n"))
-    });
-    let form = form_urlencoded::Serializer::new(String::new()).extend_pairs(inputs).finish();
+    // The name of the service has a line break.
+    let restart = crate::action::Action::Restart { service: format!("service:{HOSTILE}") };
+    let request = browser(at, &format!("GET /{}", page::address(&restart)), cookie, "");
+    let form = form_of(&ask(at, &request).await);
     assert!(send("POST /act", cookie, &form).await.starts_with("HTTP/1.1 303 "));
-    assert!(send("GET /", cookie, "").await.contains("Start a\nb"));
+    assert!(send("GET /", cookie, "").await.contains("<strong><bdi>Restart service:&lt;script"));
     assert!(send("POST /logout", cookie, "").await.contains("Max-Age=0"));
     assert!(send("GET /", cookie, "").await.contains(">Log in</a>"));
 }

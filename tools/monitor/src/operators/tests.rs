@@ -6,7 +6,7 @@ const SECOND: Duration = Duration::from_secs(1);
 /// The record of a restart.
 fn restart(name: &str) -> Entry {
     let action = Action::Restart { service: name.to_owned() };
-    Entry { number: 0, at: 5, client: "a".to_owned(), action, result: None }
+    Entry { number: 0, question: 0, at: 5, client: "a".to_owned(), action, result: None }
 }
 
 #[test]
@@ -70,18 +70,23 @@ fn sessions_end_after_a_time_without_actions_and_are_limited() {
 #[test]
 fn an_action_runs_once_at_a_time() {
     let (mut operators, now) = (Sessions::default(), Instant::now());
-    let begin = |operators: &mut Sessions, name: &str| operators.begin("t", restart(name), now);
+    let begin = |operators: &mut Sessions, name: &str| {
+        let question = i64::try_from(operators.last_number).expect("it is small");
+        operators.begin("t", Entry { question, ..restart(name) }, now)
+    };
     assert_eq!(begin(&mut operators, "first"), Ok(1));
     assert_eq!(begin(&mut operators, "first"), Err(Busy::SameAction));
     let done = || ActionResult { success: true, text: "Success".to_owned() };
     for number in 2..50 {
         assert_eq!(begin(&mut operators, "other"), Ok(number));
-        operators.end(number, done());
+        operators.end(number, done(), 6);
     }
     assert_eq!(operators.records().count(), MAX_RECORDS);
-    operators.end(1, done());
+    operators.end(1, done(), 7);
+    let repeated = operators.begin("t", restart("first"), now);
+    assert_eq!(repeated, Err(Busy::SameAction), "the form of a finished action has arrived again");
     let last = operators.records().last().expect("there are some");
-    assert_eq!((last.number, last.result.as_ref()), (1, Some(&done())), "it was kept");
+    assert_eq!((last.number, last.at, last.result.as_ref()), (1, 7, Some(&done())), "it was kept");
     for name in 0..MAX_RUNNING {
         assert!(begin(&mut operators, &name.to_string()).is_ok());
     }

@@ -2,7 +2,7 @@
 //! The page of the fence devices shares the list of resources.
 
 use control::{ServiceView, checks_text, restarts_text};
-use form_urlencoded::Serializer;
+use health::picture::is_there;
 use health::services::split_instance;
 use health::{Service, duration};
 use jiff::tz::TimeZone;
@@ -10,83 +10,121 @@ use maud::{Markup, html};
 use services::is_due_to_start;
 use services::policy::{Policy, Recovery};
 
-use super::forms::form_page;
+use super::forms::{back_button, form_page};
 use super::operator::{self, Permission};
-use super::{LocalTime, labelled};
+use super::services::is_checked;
+use super::{Layout, LivePage, LocalTime, headline, labelled};
 use crate::action::Action;
-use crate::judgement::Judgement;
+use crate::judgement::{self, Judgement, is_unknown};
 use crate::state::ClusterState;
 
 const SHOWN_EVENTS: usize = 20;
 
-/// A link to the page of a service. Its type is only shown if it is not the usual one.
-pub(super) fn link(name: &str) -> Markup {
-    let path = "service?";
-    let address =
-        Serializer::for_suffix(path.to_owned(), path.len()).append_pair("name", name).finish();
-    html! { a href=(address) { bdi { (name.strip_prefix("service:").unwrap_or(name)) } } }
+fn address(name: &str) -> String {
+    operator::with_query("service", [("name", name.to_owned())])
 }
 
-/// Renders the page; `None` if there is no such service. `now` is the Unix time.
+/// A link to the page of a service. Its type is only shown if it is not the usual one.
+pub(super) fn link(name: &str) -> Markup {
+    html! { a href=(address(name)) { bdi { (name.strip_prefix("service:").unwrap_or(name)) } } }
+}
+
+/// Renders the page. `now` is the Unix time.
+///
+/// # Errors
+/// The page for a service that does not exist, or whose state is unknown.
 pub(crate) fn render(
     state: &ClusterState,
     name: &str,
     resources: Option<&[String]>,
     permission: &Permission,
     now: i64,
-) -> Option<String> {
-    let (view, judgement, zone) =
-        (state.services()?, Judgement::of(state, now), TimeZone::system());
-    let is_part = |part: &str| part == name || split_instance(part).is_some_and(|it| it.0 == name);
-    let parts: Vec<&Service> = judgement.services.iter().filter(|it| is_part(&it.name)).collect();
-    let (first, policies) = (parts.first()?, view.services.policies());
+) -> Result<String, String> {
+    let (judgement, zone) = (Judgement::of(state, now), TimeZone::system());
+    let (clock, here) = (LocalTime(&zone), address(name));
+    let page = |body: Markup| {
+        let content = html! {
+            (headline(state, &judgement, now, &operator::access(permission, &here, &clock)))
+            section #service { h2.name { bdi { (name) } } (body) (back_button()) }
+        };
+        let title = format!("{} {name}", judgement.headline.severity.sign());
+        LivePage { title, layout: Layout::Desk, content }.render(state, now, &clock)
+    };
+    let parts = Vec::from_iter(judgement.services.iter().filter(|it| is_part(&it.name, name)));
+    let Some((view, first)) = state.services().zip(parts.first()) else {
+        return Err(page(html! { p { "There is no such service, or its state is unknown." } }));
+    };
+    let (policies, acts) = (view.services.policies(), permission.may_act(&judgement));
     let clone = policies.clones.get(name).map(|clone| &clone.instance);
     let policy = clone.or(policies.services.get(&first.name));
-    let events = view.services.events().iter().rev().filter(|it| is_part(&it.service));
-    let events = events.filter(|it| !is_due_to_start(&view.services, it));
-    let content = html! {
+    Ok(page(html! {
         @for service in &parts {
             @if clone.is_some() { h2 { bdi { (service.name) } } }
             (condition(service, &duration(now - service.since(&judgement.times))))
-            (failures(view, &service.name, now))
-            @if permission.is_operator() {
-                (operator::buttons(&Action::for_service(view, service)))
-            }
+            (failures(view, service, now))
+            @if acts { (operator::buttons(&Action::for_service(view, service))) }
         }
-        @if clone.is_some() && permission.is_operator() {
+        @if clone.is_some() && acts {
             h2 { "All instances" }
             (operator::buttons(&Action::for_clone(view, name, &parts)))
         }
         h2 { "Resources" }
-        (resource_list(resources, permission))
+        (resource_list(resources, permission, &here))
         @if let Some(policy) = policy { h2 { "Rules" } (rules(view, policy)) }
-        @if clone.is_none() {
-            h2 { "Nodes" }
-            ul {
-                @for (node, why) in view.explain(name).nodes {
-                    li {
-                        bdi { (node) } ": "
-                        @if first.owner.as_ref() == Some(&node) { "has it now" }
-                        @else if why.is_empty() { "can run it" }
-                        @else { (why) }
-                    }
+        @if clone.is_none() { h2 { "Nodes" } (nodes(state, view, &judgement, first)) }
+        h2 { "Events" }
+        (events(view, name, &clock))
+    }))
+}
+
+/// Whether `part` is the service with this name, or an instance of the clone with this name.
+fn is_part(part: &str, name: &str) -> bool {
+    part == name || split_instance(part).is_some_and(|(clone, _)| clone == name)
+}
+
+/// For each node, whether it can run the service.
+fn nodes(
+    state: &ClusterState,
+    view: &ServiceView,
+    judgement: &Judgement,
+    service: &Service,
+) -> Markup {
+    let absent = |name: &String| {
+        state.picture()?.nodes.iter().find(|node| node.name == *name && !is_there(node))
+    };
+    html! {
+        ul #candidates {
+            @for (node, why) in view.explain(&service.name).nodes {
+                li {
+                    bdi { (node) } ": "
+                    @if let Some(doubt) = judgement.doubt(&node) { "unknown: " (doubt.what) }
+                    @else if let Some(node) = absent(&node) { (judgement.node_state(node).1) }
+                    @else if service.owner.as_ref() == Some(&node) { "has it now" }
+                    @else if !why.is_empty() { (why) }
+                    @else if !view.acting { "cannot run it without quorum" }
+                    @else { "can run it" }
                 }
             }
         }
-        h2 { "Events" }
+    }
+}
+
+fn events(view: &ServiceView, name: &str, clock: &LocalTime<'_>) -> Markup {
+    let events = view.services.events().iter().rev().filter(|it| is_part(&it.service, name));
+    let events = events.filter(|it| !is_due_to_start(&view.services, it));
+    let policies = view.services.policies();
+    html! {
         ol {
             @for event in events.take(SHOWN_EVENTS) {
                 li {
-                    (LocalTime(&zone).show(i64::try_from(event.at).unwrap_or_default())) " "
+                    (clock.show(i64::try_from(event.at).unwrap_or_default())) " "
                     (event.state)
                     @if let Some(node) = event.node { " (" bdi { (policies.name(node)) } ")" }
                     @if !control::is_start(event) && !event.why.is_empty() { ": " (event.why) }
                 }
             }
         }
-        p { a.button href="./" { "Back to the cluster" } }
-    };
-    Some(form_page(name, &content))
+    }
 }
 
 /// Renders the page of the fence devices. `devices` is `None` if they cannot be read.
@@ -97,19 +135,20 @@ pub(crate) fn fence_devices(devices: Option<&[String]>, permission: &Permission)
         } @else if devices.is_none() && !permission.is_operator() {
             p { "Only operators who have logged in can see them." }
         } @else {
-            (resource_list(devices, permission))
+            (resource_list(devices, permission, "fencing"))
         }
-        p { a.button href="./" { "Back to the cluster" } }
+        (back_button())
     };
     form_page("Fence devices", &content)
 }
 
-fn resource_list(resources: Option<&[String]>, permission: &Permission) -> Markup {
+/// `here` is the relative address of the page.
+fn resource_list(resources: Option<&[String]>, permission: &Permission, here: &str) -> Markup {
     html! {
         @if let Some(resources) = resources {
             ul #resources { @for resource in resources { li { bdi { (resource) } } } }
         } @else if *permission == Permission::Visitor {
-            p { a href="login" { "Log in" } " to see its units and other resources." }
+            p { (operator::log_in_link(here)) " to see its units and other resources." }
         } @else if *permission == Permission::Off {
             p { "Unknown: only root can read them. On a node: cluster service list" }
         } @else {
@@ -118,19 +157,21 @@ fn resource_list(resources: Option<&[String]>, permission: &Permission) -> Marku
     }
 }
 
-fn failures(view: &ServiceView, name: &str, now: i64) -> Markup {
+fn failures(view: &ServiceView, service: &Service, now: i64) -> Markup {
     html! {
-        @if let Some(text) = checks_text(view, name) { p { "Checks: " (text) } }
-        @if let Some(text) = restarts_text(view, name, now) { p { "Restarts: " (text) } }
+        @if let Some(text) = checks_text(view, &service.name) {
+            p { "Checks: " @if is_checked(view, service) { (text) } @else { "no current result" } }
+        }
+        @if let Some(text) = restarts_text(view, &service.name, now) { p { "Restarts: " (text) } }
     }
 }
 
 fn condition(service: &Service, lasts: &str) -> Markup {
     html! {
         p {
-            strong { (labelled(service.severity(), &service.state)) }
+            strong { (labelled(judgement::severity(service), &service.state)) }
             @if let Some(node) = &service.owner { " on " bdi { (node) } }
-            ", for " (lasts)
+            @if !is_unknown(service) { ", for " (lasts) }
             @if service.frozen { ", frozen" }
         }
         @if !service.is_running() { p { "Why: " (service.reason) } }

@@ -4,26 +4,26 @@
 use client::Node;
 use fence::shell::control::View;
 use health::picture::{Picture, is_there};
-use health::{Problem, Service, Severity, node_state};
+use health::{Service, Severity};
 use maud::{Markup, html};
 
 use super::{LocalTime, details, labelled, operator};
 use crate::action::Action;
+use crate::judgement::{Judgement, UNKNOWN};
 use crate::state::ClusterState;
 
 pub(super) fn section(
     state: &ClusterState,
-    problems: &[Problem],
-    services: &[Service],
+    judgement: &Judgement,
     clock: &LocalTime<'_>,
     acts: bool,
 ) -> Markup {
     let Some(picture) = state.picture() else { return Markup::default() };
-    let view = state.fencing();
+    let (view, services) = (state.fencing(), &judgement.services);
     let action = |node| if acts { Action::for_node(state, node) } else { None };
     let has_paths = !picture.status.ways.is_empty();
     let mut nodes: Vec<&Node> = picture.nodes.iter().collect();
-    nodes.sort_by_key(|node| health::nodes::state(node).0);
+    nodes.sort_by_key(|node| judgement.node_state(node).0);
     html! {
         section #nodes {
             h2 { "Nodes" }
@@ -44,11 +44,11 @@ pub(super) fn section(
                 tbody {
                     @for node in nodes {
                         tr {
-                            (identity(node, picture, problems))
+                            (identity(node, picture, judgement))
                             @if !services.is_empty() {
                                 td data-label="Services" { div { (hosted(node, state, services)) } }
                             }
-                            (cells(node, picture, has_paths, view, clock))
+                            (cells(node, picture, judgement, view, clock))
                             @if acts {
                                 td data-label="Action" {
                                     @match action(node) {
@@ -66,9 +66,9 @@ pub(super) fn section(
     }
 }
 
-fn identity(node: &Node, picture: &Picture, problems: &[Problem]) -> Markup {
+fn identity(node: &Node, picture: &Picture, judgement: &Judgement) -> Markup {
     let own = node.id == picture.status.me.id;
-    let (severity, state) = node_state(node, problems);
+    let (severity, state) = judgement.node_state(node);
     html! {
         th scope="row" {
             bdi { (node.name) } " " small { "id " (node.id) @if own { ", this node" } }
@@ -95,7 +95,7 @@ fn hosted(node: &Node, state: &ClusterState, services: &[Service]) -> Markup {
 fn cells(
     node: &Node,
     picture: &Picture,
-    has_paths: bool,
+    judgement: &Judgement,
     view: Option<&View>,
     clock: &LocalTime<'_>,
 ) -> Markup {
@@ -104,22 +104,25 @@ fn cells(
         td data-label="Member since" {
             @match node.joined { Some(joined) => (clock.show(joined)), None => "\u{2013}" }
         }
-        @if has_paths { td data-label="Packets" { div { (path(node, picture)) } } }
-        @if let Some(view) = view { td data-label="Fencing" { (fence(node, view)) } }
+        @if !picture.status.ways.is_empty() {
+            td data-label="Packets" { div { (path(node, picture, judgement)) } }
+        }
+        @if let Some(view) = view { td data-label="Fencing" { (fence(node, view, judgement)) } }
         td data-label="Address" {
             div { @for address in &node.addresses { span.address { (address) } " " } }
         }
     }
 }
 
-fn path(node: &Node, picture: &Picture) -> Markup {
-    let Some(path) = picture.way(node.id).filter(|_| is_there(node)) else {
+fn path(node: &Node, picture: &Picture, judgement: &Judgement) -> Markup {
+    let Some(path) = picture.way(node.id).filter(|_| is_there(node) && !judgement.is_blind())
+    else {
         return html! { "\u{2013}" };
     };
     html! {
         @if path.copies || path.unheard {
             (labelled(Severity::Warning, "by unicast copies: multicast or a port is blocked"))
-        } @else if !path.answers {
+        } @else if !path.answers || judgement.is_silent(&node.name) {
             (labelled(Severity::Warning, "no reply to the last probe"))
         } @else {
             "direct"
@@ -128,8 +131,14 @@ fn path(node: &Node, picture: &Picture) -> Markup {
     }
 }
 
-fn fence(node: &Node, view: &View) -> Markup {
+fn fence(node: &Node, view: &View, judgement: &Judgement) -> Markup {
     let Some(known) = view.domain.nodes().get(&node.id) else { return html! { "\u{2013}" } };
+    // Without quorum, the fence domain does not change.
+    let is_current = view.acting
+        && is_there(node)
+        && !view.domain.unresponsive().contains(&node.id)
+        && !judgement.is_blind()
+        && !judgement.is_silent(&node.name);
     let (severity, words) = match &known.victim {
         Some(victim) if victim.attempt > 0 => (Severity::Critical, "fencing failed, retrying"),
         Some(_) if known.work.is_some() => (Severity::Warning, "being fenced"),
@@ -138,7 +147,8 @@ fn fence(node: &Node, view: &View) -> Markup {
             (Severity::Note, "proven to be off")
         }
         None if !known.trouble.is_empty() => (Severity::Warning, "fencing would fail"),
-        None if known.joined => (Severity::Good, "ready"),
+        None if known.joined && is_current => (Severity::Good, "ready"),
+        None if known.joined => (Severity::Warning, UNKNOWN),
         None => (Severity::Warning, "cannot fence others"),
     };
     labelled(severity, words)

@@ -1,47 +1,64 @@
-// Refreshes the page every two seconds. Only the parts that have changed are replaced, so that open
-// details, selected text and the scroll position are kept. Shows a warning while the monitor does not
-// respond.
+// Refreshes the page every two seconds, and marks it as outdated if that fails. Only the nodes that
+// have changed are replaced, so that a click, the focus, selected text and open details are kept.
 "use strict";
 (() => {
-  const silent = document.getElementById("silent");
-  let shown = new Map();
-  let answered = new Date();
+  const INTERVAL = 2000;
+  const TIMEOUT = 8000;
+  const root = document.documentElement;
+  let answered = Date.now();
 
-  const parts = (page) => [...page.querySelector("main").children, page.getElementById("time")];
-  const remember = (page) => new Map(parts(page).map((part) => [part.id, part.outerHTML]));
+  function update(old, fresh) {
+    const children = [...fresh.childNodes];
+    const isAlike = old.cloneNode().isEqualNode(fresh.cloneNode())
+      && old.childNodes.length === children.length;
+    if (isAlike) [...old.childNodes].forEach((child, index) => update(child, children[index]));
+    else old.replaceWith(fresh);
+  }
 
-  function renew(page) {
-    const fresh = remember(page);
-    const open = new Set([...document.querySelectorAll("details[open]")].map((it) => it.id));
-    const same = [...fresh.keys()].join() === [...shown.keys()].join();
-    const changed = same ? parts(page).filter((it) => shown.get(it.id) !== fresh.get(it.id)) : [];
-    if (same) {
-      changed.forEach((part) => document.getElementById(part.id).replaceWith(part));
-    } else {
-      document.querySelector("main").replaceWith(page.querySelector("main"));
-      document.getElementById("time").replaceWith(page.getElementById("time"));
+  // Identifies a control by its purpose. Its place may belong to another action after an update.
+  const purpose = (it) => `${it.closest("[id]")?.id} ${it.tagName} ${it.getAttribute("href")}`;
+
+  function show(page) {
+    const focused = document.activeElement;
+    const wanted = purpose(focused);
+    for (const details of document.querySelectorAll("details[open]")) {
+      page.getElementById(details.id)?.setAttribute("open", "");
     }
-    open.forEach((id) => document.getElementById(id)?.setAttribute("open", ""));
+    for (const part of ["#outdated", "main", "footer"]) {
+      update(document.querySelector(part), page.querySelector(part));
+    }
+    if (!focused.isConnected) {
+      const controls = [...document.querySelectorAll("a, button, summary")];
+      controls.find((it) => purpose(it) === wanted)?.focus({ preventScroll: true });
+    }
     document.title = page.title;
-    shown = fresh;
+    root.dataset.state = "current";
+    answered = Date.now();
   }
 
-  async function look() {
-    if (document.hidden) return;
+  function markOutdated() {
+    root.dataset.state = "outdated";
+    document.title = document.querySelector("#outdated strong").textContent;
+  }
+
+  async function refresh() {
+    // The computer may have slept. Hidden tabs get their timers late, which is no fault.
+    if (!document.hidden && Date.now() - answered > INTERVAL + TIMEOUT) markOutdated();
     try {
-      const answer = await fetch("./" + location.search, { cache: "no-store", signal: AbortSignal.timeout(8000) });
-      if (!answer.ok) throw new Error(answer.statusText);
-      renew(new DOMParser().parseFromString(await answer.text(), "text/html"));
-      answered = new Date();
-      silent.hidden = true;
+      const options = { cache: "no-store", signal: AbortSignal.timeout(TIMEOUT) };
+      const text = await (await fetch(location.href, options)).text();
+      const page = new DOMParser().parseFromString(text, "text/html");
+      // A proxy may answer with a page of its own.
+      if (page.getElementById("outdated")) show(page);
+      else markOutdated();
     } catch {
-      document.getElementById("since").textContent = answered.toLocaleString();
-      silent.hidden = false;
+      markOutdated();
     }
   }
 
-  shown = remember(document);
-  document.addEventListener("visibilitychange", look);
-  const again = () => look().finally(() => setTimeout(again, 2000));
-  setTimeout(again, 2000);
+  root.dataset.state = "current";
+  document.addEventListener("visibilitychange", refresh);
+  document.addEventListener("freeze", markOutdated);
+  const repeat = () => refresh().finally(() => setTimeout(repeat, INTERVAL));
+  setTimeout(repeat, INTERVAL);
 })();

@@ -1,6 +1,6 @@
 //! The services as large tiles, those with a problem first. A clone has one tile, after the other
-//! services, and a promotable one shares it with its primary. Without quorum, a note says that the
-//! states are old.
+//! services, and a promotable one shares it with its primary. Without quorum, a note says that
+//! only this side is known.
 
 use std::collections::BTreeMap;
 
@@ -11,9 +11,9 @@ use services::shell::control::ServiceView;
 
 use super::{LocalTime, details, labelled, operator};
 use crate::action::Action;
-use crate::judgement::Judgement;
+use crate::judgement::{self, Judgement, is_unknown};
 
-/// For this many seconds, a service that works shows why it was started.
+/// For this many seconds, a service that works shows why it was last stopped or moved.
 const NEWS: i64 = 86_400;
 
 pub(super) fn section(
@@ -52,7 +52,7 @@ pub(super) fn section(
             @if !addresses.is_empty() { p.addresses { bdi { (addresses.join(", ")) } } }
             (roles) (failures) (operator::buttons(&offered(actions)))
         };
-        tiles.push((severity, tile(service, severity, &lasts, reason, &footer)));
+        tiles.push((severity, tile(service, severity, &lasts, reason.as_deref(), &footer)));
     }
     for (name, instances) in &clones {
         tiles.extend(clone_tile(
@@ -67,7 +67,9 @@ pub(super) fn section(
     html! {
         section #services {
             h2 { "Services" }
-            @if !view.acting { p { "State when this node last had quorum." } }
+            @if !view.acting {
+                p { "This node has no quorum, and does not know what runs elsewhere." }
+            }
             ul.tiles { @for (_, tile) in tiles { (tile) } }
             (operator::buttons(&offered(Vec::from_iter(Action::for_cluster(view)))))
         }
@@ -92,6 +94,8 @@ fn roles(
         p {
             @if let Some(node) = primary.owner.as_ref().filter(|_| primary.is_running()) {
                 "primary: " bdi { (node) } "; "
+            } @else if is_unknown(primary) {
+                "primary unknown; "
             } @else {
                 "no primary; "
             }
@@ -139,14 +143,16 @@ fn clone_tile(
 /// The severity of a service including its health checks and restarts, and the lines about these.
 fn failures(view: &ServiceView, service: &Service, now: i64) -> (Severity, Markup) {
     let restarts = view.services.recent_restarts(&service.name, now).unwrap_or_default();
+    let verdict = view.services.check_verdict(&service.name).filter(|_| is_checked(view, service));
     let loops = service.wanted && restarts.crash_loop.is_some();
-    let (severity, why) = match view.services.check_verdict(&service.name) {
+    let (severity, why) = match verdict {
         Some(CheckOutcome::Fails(why)) => (Severity::Critical, Some(why)),
         Some(CheckOutcome::Unknown(why)) => (Severity::Warning, Some(why)),
         Some(CheckOutcome::Passes | CheckOutcome::Pending) | None if loops => {
             (Severity::Warning, None)
         }
-        Some(CheckOutcome::Passes | CheckOutcome::Pending) | None => (Severity::Good, None),
+        Some(CheckOutcome::Pending) => (Severity::Note, Some("no result yet".to_owned())),
+        Some(CheckOutcome::Passes) | None => (Severity::Good, None),
     };
     let lines = html! {
         @if let Some(why) = why { p.why { "Check: " (why) } }
@@ -154,15 +160,22 @@ fn failures(view: &ServiceView, service: &Service, now: i64) -> (Severity, Marku
             p.why { "Restarts: " (text) }
         }
     };
-    (severity.min(service.severity()), lines)
+    (severity.min(judgement::severity(service)), lines)
 }
 
-/// Why the service is in its state, unless the headline explains it, or it has worked for long.
-fn reason<'s>(service: &'s Service, explained: &[String], lasts: i64) -> Option<&'s str> {
+/// Whether the last result of the health checks of a service is still valid.
+pub(super) fn is_checked(view: &ServiceView, service: &Service) -> bool {
+    view.acting && service.is_running()
+}
+
+/// Why the service is in its state, unless the headline explains it. The reason of a service that
+/// works is history: it is left out after a first start, and when it is old.
+fn reason(service: &Service, explained: &[String], lasts: i64) -> Option<String> {
     match service.severity() {
-        Severity::Good => (lasts < NEWS).then_some(&service.reason),
+        Severity::Good => (lasts < NEWS && service.last_owner.is_some())
+            .then(|| format!("Last change: {}", service.reason)),
         Severity::Critical | Severity::Warning | Severity::Note => {
-            (!explained.contains(&service.name)).then_some(&service.summary)
+            (!explained.contains(&service.name)).then(|| format!("Why: {}", service.summary))
         }
     }
 }
@@ -185,15 +198,9 @@ fn tile(
                 @if let Some(node) = &service.owner { "on " bdi { (node) } }
                 @else if let Some(node) = &service.last_owner { "last on " bdi { (node) } }
                 @else { "on no node" }
-                ", for " (lasts)
+                @if !is_unknown(service) { ", for " (lasts) }
             }
-            @if let Some(reason) = reason {
-                // The reason of a service that works is history, and no alarm.
-                p.why {
-                    @if severity == Severity::Good { "Before its start: " } @else { "Why: " }
-                    (reason)
-                }
-            }
+            @if let Some(reason) = reason { p.why { (reason) } }
             (footer)
         }
     }

@@ -1,15 +1,29 @@
 use ::services::shell::control::ServiceView;
 use client::HistoryEvent;
 
+use super::question::Question;
 use super::*;
+use crate::action::Action;
+use crate::action_service::Session;
+use crate::operators::{ActionResult, Entry};
 use crate::state::tests::{HOSTILE, domain, loss, picture, services};
 
 const NOW: i64 = 1_795_171_200;
 
 mod browser;
+mod questions;
+mod unknown;
 
 fn shown(state: &ClusterState) -> String {
     render(state, NOW, &TimeZone::UTC, Layout::Desk, &Permission::Off)
+}
+
+fn operator() -> Permission {
+    Permission::Operator(Session::default())
+}
+
+fn question(state: &ClusterState, action: &Action) -> String {
+    Question::new(state, action.clone(), NOW).render(1, None)
 }
 
 /// The headline, the services, and everything below them.
@@ -155,9 +169,6 @@ fn the_query_selects_the_layout() {
 
 #[test]
 fn operators_see_results_and_buttons_with_escaped_names() {
-    use crate::action::Action;
-    use crate::action_service::Session;
-    use crate::operators::{ActionResult, Entry};
     let mut state = ClusterState::default();
     let _ = state.update(NOW, picture(loss), true);
     let _ = state.update_fencing(NOW, Some(crate::state::tests::failed_fencing()));
@@ -165,6 +176,7 @@ fn operators_see_results_and_buttons_with_escaped_names() {
     let text = HOSTILE.to_owned();
     let record = Entry {
         number: 1,
+        question: 1,
         at: NOW,
         client: text.clone(),
         action: Action::Restart { service: text.clone() },
@@ -183,7 +195,7 @@ fn operators_see_results_and_buttons_with_escaped_names() {
     let link = "act?do=restart&amp;service=service%3A%3Cscript%3Ealert%281%29%3C%2Fscript%3E%22";
     assert!(page.contains(link), "{page}");
     assert_eq!(page.matches("<script").count(), 1, "{page}");
-    let question = forms::question(&state, &Action::Start { service: HOSTILE.to_owned() });
+    let question = question(&state, &Action::Start { service: HOSTILE.to_owned() });
     assert!(!question.contains("<script"), "{question}");
 }
 
@@ -200,7 +212,7 @@ fn services_are_shown_with_node_state_and_reason() {
     }
     view.acting = false;
     let _ = state.update_services(NOW, Some(view));
-    assert!(shown(&state).contains("when this node last had quorum"));
+    assert!(shown(&state).contains("does not know what runs elsewhere"));
 }
 
 /// Fencing fails, so the service cannot be recovered. The page shows that with and without quorum
@@ -258,7 +270,6 @@ fn a_manager_that_hangs_is_unknown_and_problems_of_files_are_shown() {
 
 #[test]
 fn a_clone_has_one_tile_and_questions_name_the_other_services() {
-    use crate::action::Action;
     let state = crate::state::tests::scenes::with_clone();
     let now = Timestamp::now().as_second();
     let page = render(&state, now, &TimeZone::UTC, Layout::Desk, &Permission::Visitor);
@@ -278,7 +289,7 @@ fn a_clone_has_one_tile_and_questions_name_the_other_services() {
     ] {
         let fields = action.fields().into_iter().map(|(key, value)| (key.to_owned(), value));
         assert_eq!(Action::from_fields(&fields.collect()).as_ref(), Some(&action));
-        let question = forms::question(&state, &action);
+        let question = question(&state, &action);
         assert!(action.is_offered(&state) && question.contains(expected), "{question}");
     }
     assert!(!Action::Maintenance { on: false }.is_offered(&state));
@@ -289,9 +300,8 @@ fn a_clone_has_one_tile_and_questions_name_the_other_services() {
         assert!(page.contains(part), "{part}: {page}");
     }
     assert!(details("clone:cache").unwrap().contains("clone:cache@iscsi3"));
-    assert_eq!(details("service:none"), None);
-    let operator = Permission::Operator(crate::action_service::Session::default());
-    let page = details::render(&state, "vm:build", None, &operator, now).unwrap();
+    assert!(details("service:none").unwrap_err().contains("no such service"));
+    let page = details::render(&state, "vm:build", None, &operator(), now).unwrap();
     assert!(page.contains("Unknown: the configuration cannot be read"), "{page}");
 }
 
@@ -323,6 +333,38 @@ fn a_promotable_clone_has_one_tile_with_its_roles() {
     assert!(!events.iter().any(|it| it.contains("stopped: it starts by itself")), "{events:?}");
     let (tile, _) = change(&|_| Change::Standby(2, true));
     assert!(tile.contains("tile warning") && tile.contains("no secondary"), "{tile}");
+}
+
+#[test]
+fn a_result_leaves_the_top_of_the_page() {
+    let below_headline = |success: Option<bool>, age: i64| {
+        let record = Entry {
+            number: 1,
+            question: 1,
+            at: NOW - age,
+            client: String::new(),
+            action: Action::Restart { service: "x".to_owned() },
+            result: success.map(|success| ActionResult { success, text: String::new() }),
+        };
+        let access = Permission::Operator(Session { ends: NOW, records: vec![record] });
+        let mut state = ClusterState::default();
+        let _ = state.update(NOW, picture(|_, _| {}), true);
+        let page = render(&state, NOW, &TimeZone::UTC, Layout::Desk, &access);
+        assert_eq!(page.matches("Restart x").count(), 1, "it is listed once: {page}");
+        page.find("Restart x") < page.find("id=\"nodes\"")
+    };
+    assert!(below_headline(Some(true), 5) && !below_headline(Some(true), 60));
+    assert!(below_headline(Some(false), 60) && !below_headline(Some(false), 600));
+    assert!(below_headline(None, 600), "it still runs");
+}
+
+#[test]
+fn a_first_start_needs_no_explanation() {
+    let mut state = ClusterState::default();
+    let _ = state.update(NOW, picture(|_, _| {}), true);
+    let _ = state.update_services(NOW, Some(services(false)));
+    let page = shown(&state);
+    assert!(page.contains(" started<") && !page.contains("starts by itself"), "{page}");
 }
 
 #[test]

@@ -4,6 +4,8 @@
 //! Skipped with a message where Chromium or ChromeDriver is missing. `SCREENSHOTS=DIR` keeps
 //! pictures of each page.
 
+mod operation;
+
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::os::unix::process::CommandExt;
@@ -82,7 +84,10 @@ struct Browser {
 }
 
 impl Browser {
-    fn start(driver: &Path, chromium: &Path) -> Self {
+    fn start() -> Self {
+        let programs = program("chromedriver").zip(program("chromium"));
+        let (driver, chromium) =
+            kit::need_ok(programs.ok_or("apt install chromium chromium-driver"));
         let profile = tempfile::tempdir().expect("the temporary directory is writable");
         let mut driver = Command::new(driver)
             .arg("--port=0")
@@ -118,7 +123,8 @@ impl Browser {
         let options = json!({ "binary": chromium, "args": flags });
         let wanted = json!({
             "capabilities": { "alwaysMatch": {
-                "goog:chromeOptions": options, "goog:loggingPrefs": { "browser": "ALL" }
+                "goog:chromeOptions": options, "goog:loggingPrefs": { "browser": "ALL" },
+                "acceptInsecureCerts": true
             } }
         });
         let mut browser =
@@ -182,13 +188,23 @@ impl Browser {
 
     /// Waits until the page shows a text.
     fn wait_for(&self, text: &str) {
-        let script = "const [text, done] = arguments; const shown = () => \
-                      document.body.innerText.includes(text); const look = () => \
-                      shown() ? done() : setTimeout(look, 50); look()";
-        let request = json!({ "script": script, "args": [text] });
+        self.wait_until(&format!("document.body.innerText.includes({})", json!(text)));
+    }
+
+    /// Waits until an expression of JavaScript is true.
+    fn wait_until(&self, condition: &str) {
+        let script = format!(
+            "const [done] = arguments; \
+             const look = () => ({condition}) ? done() : setTimeout(look, 50); look()"
+        );
+        let request = json!({ "script": script, "args": [] });
         // The script ends with an error if the browser loads the next page in the meantime.
         let is_shown = |_| self.try_ask("POST", "/execute/async", &request)["error"].is_null();
-        assert!((0..4).any(is_shown), "{text}: {}", self.run("return document.body.innerText"));
+        assert!((0..4).any(is_shown), "{condition}: {}", self.text());
+    }
+
+    fn text(&self) -> String {
+        self.run("return document.body.innerText").as_str().expect("it is a text").to_owned()
     }
 
     /// Path of the commands for the first element that matches.
@@ -332,8 +348,6 @@ fn operate(browser: &Browser, [address, dead, clone]: [&str; 3]) {
 #[tokio::test]
 #[ignore = "package chromium"]
 async fn the_most_serious_problem_is_seen_first() {
-    let programs = program("chromedriver").zip(program("chromium"));
-    let (driver, chromium) = kit::need_ok(programs.ok_or("apt install chromium chromium-driver"));
     let service = TestService::start().await;
     let mut pages = Vec::new();
     for mut scene in scenes() {
@@ -341,7 +355,7 @@ async fn the_most_serious_problem_is_seen_first() {
         pages.push((format!("http://{at}/"), scene));
     }
     let check = move || {
-        let browser = Browser::start(&driver, &chromium);
+        let browser = Browser::start();
         let mut wrong = Vec::new();
         for (address, scene) in &pages {
             for ((width, height), query) in

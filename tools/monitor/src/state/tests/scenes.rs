@@ -3,10 +3,13 @@
 
 use client::HistoryEvent;
 use client::proto::{self, Departure};
+use control::Witness;
 use control::forecast::{Change, forecast};
 use health::Severity;
+use health::picture::Picture;
 use jiff::Timestamp;
-use services::machine::{Command, Done, Outcome, Phase, Services};
+use runtime::witness::{Claim, Health, VOTE, WitnessView};
+use services::machine::{Command, Done, Operation, Outcome, Phase, Services};
 use services::policy::{ClusterPolicy, Domain, NodePolicy, Policy};
 use services::shell::control::ServiceView;
 
@@ -151,6 +154,57 @@ fn cluster(broken: Option<&str>, lost: Loss) -> ClusterState {
     state
 }
 
+pub(crate) fn healthy() -> ClusterState {
+    cluster(None, Loss::None)
+}
+
+/// Applies a change, and lets all its jobs succeed.
+pub(crate) fn apply(state: &mut ClusterState, change: Change) {
+    let after = forecast(state.services().expect("there are services"), &[change]).after;
+    let _ = state.update_services(0, Some(after));
+}
+
+pub(crate) fn move_to(state: &mut ClusterState, service: &str, node: u32) {
+    apply(state, Change::Operate(service.to_owned(), Operation::Relocate { target: Some(node) }));
+}
+
+fn change_picture(state: &mut ClusterState, change: impl FnOnce(&mut Picture)) {
+    let mut picture = state.picture().expect("there is one").clone();
+    change(&mut picture);
+    let _ = state.update(Timestamp::now().as_second(), picture, false);
+}
+
+/// No link reaches `iscsi3`, which is still a member.
+pub(crate) fn silence(state: &mut ClusterState) {
+    change_picture(state, |picture| {
+        for link in &mut picture.status.links {
+            (link.way.answers, link.outages) = (false, 1);
+            link.since = Timestamp::now().as_second() - 3;
+        }
+        picture.nodes.iter_mut().for_each(|node| node.joined = Some(1));
+    });
+}
+
+/// Only `iscsi1` is left.
+pub(crate) fn lose_quorum(state: &mut ClusterState) {
+    change_picture(state, |picture| {
+        (picture.status.quorum.quorate, picture.status.quorum.present) = (false, 1);
+        picture.nodes[1..].iter_mut().for_each(|node| node.state = client::NodeState::Dead);
+    });
+    let view = ServiceView { acting: false, ..state.services().expect("there are some").clone() };
+    let _ = state.update_services(0, Some(view));
+}
+
+/// Adds a witness that lists all nodes as current.
+pub(crate) fn add_witness(state: &mut ClusterState, health: Health) {
+    let url = Some("s3://vault/alpha".to_owned());
+    let mut view = WitnessView { url, votes: true, health, ..WitnessView::default() };
+    view.identities = (1..=3).map(|id| (id, 7)).collect();
+    let claim = Claim { copies: view.identities.clone(), term: 1 };
+    view.recorded.insert(VOTE.to_owned(), claim);
+    state.set_witness(Some(Witness { view: Ok(view) }));
+}
+
 /// The healthy cluster with a clone, two services that run together, and a node in standby.
 pub(crate) fn with_clone() -> ClusterState {
     let mut state = cluster(None, Loss::None);
@@ -221,7 +275,9 @@ pub(crate) fn scenes() -> Vec<Scene> {
         elsewhere: "",
     };
     let good = "OK: all 6 services run";
-    let healthy = || cluster(None, Loss::None);
+    let (mut silent, mut witness) = (healthy(), healthy());
+    silence(&mut silent);
+    add_witness(&mut witness, Health::Working);
     let mut several = healthy();
     add_clusters(&mut several);
     let dead = cluster(Some("service:www"), Loss::None);
@@ -229,6 +285,8 @@ pub(crate) fn scenes() -> Vec<Scene> {
     let lost = "nfs-home";
     vec![
         scene("healthy", healthy(), good, "mail", "iscsi1"),
+        scene("witness", witness, good, "mail", "iscsi1"),
+        scene("silent-node", silent, "WARNING: iscsi3 does not respond", lost, "iscsi3"),
         scene("clone", with_clone(), "OK: 8 of 9 services run", "mail", "iscsi1"),
         scene("dead-service", dead, "PROBLEM: service:www is not", "www", "iscsi1"),
         scene(
