@@ -3,7 +3,7 @@
 
 # The live tests of CI. They need no host with systemd, no server and no earlier release.
 ci_live='test(/^live::(access|admission|callbacks|cman|conflicts|demo|device|errors|groups|identity|logs|modes)::/)
-    | test(/^live::(objects|quorum_loss|replicas|stored|transcripts|versions)::/)
+    | test(/^live::(last_quorum|objects|quorum_loss|replicas|stored|transcripts|versions)::/)
     | test(/^live::(fencing|files|locks|services)::[^:]+$/)'
 # Simulations and searches that take minutes.
 searches='test(/(^|::)long::/) - test(/^live::/) - kind(test) | test(/^(planted|run)::every_planted_bug_is_found$/)'

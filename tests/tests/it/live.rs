@@ -34,6 +34,7 @@ mod input;
 mod invalid_clients;
 mod keys;
 mod large;
+mod last_quorum;
 mod last_release;
 mod life;
 mod limits;

@@ -2,6 +2,7 @@
 //! Debian's package `corosync`.
 
 mod effects;
+mod last_quorum;
 mod ownership;
 mod startup;
 

@@ -1,0 +1,112 @@
+//! Nodes that restart apart from the others obey the record of their last quorum.
+
+use std::fmt::Write;
+use std::fs;
+use std::path::PathBuf;
+
+use lab::{Lab, Setup};
+
+fn start(nodes: usize) -> Lab {
+    let mut text = "<cluster name=\"some\" config_version=\"1\"><totem token=\"1000\"/>".to_owned();
+    if nodes == 2 {
+        text += "<cman two_node=\"1\" expected_votes=\"1\"/>";
+    }
+    text += "<clusternodes>";
+    for n in 1..=nodes {
+        let _ = write!(text, "<clusternode name=\"iscsi{n}\" nodeid=\"{n}\"/>");
+    }
+    let mut lab = Lab::new(&Setup::new(&format!("{text}</clusternodes></cluster>"), nodes));
+    lab.start_all();
+    lab
+}
+
+fn record(lab: &Lab, host: usize) -> PathBuf {
+    lab.home(host).dir().join(format!("lib/last_quorum_{}", host + 1))
+}
+
+fn ok(lab: &Lab, host: usize, line: &str) {
+    let ran = lab.run(host, line);
+    assert_eq!(ran.code, Some(0), "{line}: {ran:?}\n{}", lab.log(host));
+}
+
+fn stop(lab: &mut Lab, host: usize) {
+    lab.terminate(host);
+    lab.ended(host);
+}
+
+/// Starts these hosts, and returns whether they are quorate.
+fn start_apart(lab: &mut Lab, hosts: &[usize]) -> bool {
+    for &host in hosts {
+        lab.start(host, &[]);
+    }
+    lab.agree(hosts);
+    let mut daemon = lab.connect(hosts[0]).expect("it runs");
+    daemon.status().expect("it answers").quorum.quorate
+}
+
+/// The command that the status recommends instead of a wait for node 1.
+pub(super) fn remedy(lab: &Lab, host: usize) -> String {
+    let waits = lab.connect(host).expect("it runs").status().expect("it answers").waits;
+    let wait = waits.iter().find(|wait| wait.starts_with("node 1 ("));
+    let command = wait.and_then(|wait| wait.rsplit(": ").next());
+    command.unwrap_or_else(|| panic!("no wait for node 1: {waits:?}")).to_owned()
+}
+
+#[test]
+#[ignore = "root"]
+fn nodes_that_restart_apart_wait_for_one_that_is_quorate_alone() {
+    for (change, leave) in
+        [(":", "cman_tool -w leave remove"), ("cman_tool votes -v 3", "cman_tool -w leave")]
+    {
+        let mut lab = start(3);
+        ok(&lab, 0, change);
+        for (host, rest) in [(2, &[0, 1][..]), (1, &[0])] {
+            ok(&lab, host, leave);
+            lab.ended(host);
+            lab.agree(rest);
+        }
+        ok(&lab, 0, "cman_tool wait -q -t 5");
+        lab.cut(0);
+        assert!(!start_apart(&mut lab, &[1, 2]), "{change}; {leave}");
+        ok(&lab, 2, &format!("{} && cman_tool wait -q -t 5", remedy(&lab, 2)));
+    }
+}
+
+#[test]
+#[ignore = "root"]
+fn a_node_of_a_pair_starts_alone_only_after_a_clean_leave_of_the_other() {
+    let mut lab = start(2);
+    lab.cut(0);
+    lab.agree(&[1]);
+    lab.written(1, &record(&lab, 1), |_| record(&lab, 1).exists());
+    lab.kill(1);
+    assert!(!start_apart(&mut lab, &[1]));
+    lab.heal(0);
+    lab.agree(&[0, 1]);
+    stop(&mut lab, 0);
+    lab.agree(&[1]);
+    stop(&mut lab, 1);
+    assert!(start_apart(&mut lab, &[1]));
+}
+
+#[test]
+#[ignore = "root"]
+fn a_damaged_record_is_no_permission_and_one_of_another_cluster_no_obstacle() {
+    let mut lab = start(2);
+    stop(&mut lab, 0);
+    lab.agree(&[1]);
+    stop(&mut lab, 1);
+    fs::write(record(&lab, 1), "").expect("the directory is ours");
+    assert!(!start_apart(&mut lab, &[1]));
+    lab.logged(1, "last_quorum_2 is damaged");
+    ok(&lab, 1, &format!("{} && cman_tool wait -q -t 5", remedy(&lab, 1)));
+    stop(&mut lab, 1);
+    assert!(start_apart(&mut lab, &[1]));
+    stop(&mut lab, 1);
+    assert!(!start_apart(&mut lab, &[0]));
+    stop(&mut lab, 0);
+    let file = lab.home(0).config().to_owned();
+    let renamed = fs::read_to_string(&file).expect("it exists").replace("\"some\"", "\"other\"");
+    fs::write(file, renamed).expect("the directory is ours");
+    assert!(start_apart(&mut lab, &[0]));
+}
