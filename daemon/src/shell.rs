@@ -17,6 +17,7 @@ mod directory_updates;
 mod disk;
 mod event;
 mod heap;
+mod last_quorum;
 mod logging;
 mod lookup;
 mod ready;
@@ -40,6 +41,7 @@ use self::clock::Clock;
 use self::corosync::Corosync;
 use self::directory::follower::Follower;
 use self::event::LoopEvent;
+use self::last_quorum::Recorder;
 use self::logging::Logging;
 use self::ready::Readiness;
 use self::report::{Line, Reporter};
@@ -52,7 +54,7 @@ use crate::ipc::translate::context::LinkEvent;
 use crate::ipc::translate::context::{NetworkStatus, ShellStatus};
 use crate::net::{Arrival, Limiter, Look, PathEvent};
 use crate::stack::command::{Command, RequestId, SessionId};
-use crate::stack::effect::{Effect, Exit, Reply};
+use crate::stack::effect::{Effect, Exit, Reply, Report};
 use crate::stack::{Arbiter, LinkedStack};
 
 /// Session id for requests of the shell itself. No program has this id.
@@ -97,6 +99,8 @@ pub struct Shell {
     readiness: Readiness,
     /// `None` in an embedded node, whose program owns the subscriber.
     logging: Option<Logging>,
+    /// `None` in an embedded node, and without a configuration.
+    recorder: Option<Recorder>,
     follower: Follower,
     /// Configuration of the LDAP directory, while it is proposed to all nodes.
     proposed: Option<(Edition, Vec<u8>)>,
@@ -148,6 +152,9 @@ impl Shell {
         if !self.embedded {
             heap::keep_free_memory();
         }
+        if let Some(recorder) = &self.recorder {
+            self.stack.restore_last_quorum(recorder.stored().clone());
+        }
         self.start_corosync();
         self.readiness.ready();
         self.sources.directory.set_pace(self.follower.pace());
@@ -160,6 +167,9 @@ impl Shell {
             self.wait_for_packets().await;
         }
         self.sources.net.flush();
+        if let Some(recorder) = self.recorder.take() {
+            recorder.finish();
+        }
         self.summarize();
         let end = self.end.unwrap_or(End::Left);
         if self.outgrown && self.stopping.is_none() && end == End::Left {
@@ -372,6 +382,11 @@ impl Shell {
             match self.stack.poll(now, &mut self.sources.net) {
                 Effect::Send { .. } => {}
                 Effect::Store(seq) => self.sources.disk.store(seq),
+                Effect::StoreQuorum(stored) => {
+                    if let Some(recorder) = &mut self.recorder {
+                        recorder.store(stored);
+                    }
+                }
                 Effect::Reply { to: corosync::PROPOSAL, reply } => {
                     self.on_file_proposed(now, &reply);
                 }
@@ -391,10 +406,7 @@ impl Shell {
                 Effect::Notify { to: OWN, .. } => {}
                 Effect::Notify { to, notice } => self.sources.ipc.notify(to, &notice),
                 Effect::NotifyAll { to, notice } => self.sources.ipc.notify_all(&to, &notice),
-                Effect::Report(report) => {
-                    self.reporter.lines(&report).iter().for_each(log);
-                    self.readiness.shows(self.reporter.state());
-                }
+                Effect::Report(report) => self.report(&report),
                 Effect::File(job) => self.file(job),
                 Effect::Debug(on) => self.logging.iter().for_each(|log| log.set_debug(on)),
                 Effect::Admit(admitted) => self.sources.ipc.admit(&admitted),
@@ -403,6 +415,16 @@ impl Shell {
             }
         }
         None
+    }
+
+    fn report(&mut self, report: &Report) {
+        self.reporter.lines(report).iter().for_each(log);
+        self.readiness.shows(self.reporter.state());
+        if matches!(report, Report::Synchronized { .. })
+            && let Some(wait) = self.last_quorum_wait()
+        {
+            warn!(target: "QUORUM", "waiting for {wait}");
+        }
     }
 
     /// Logs the network traffic and its losses in one line.
@@ -458,6 +480,8 @@ impl Shell {
             .chain(lost)
             .chain(names.outdated())
             .chain(self.reporter.waits())
+            .chain(self.last_quorum_wait())
+            .chain(self.record_trouble())
             .collect()
     }
 

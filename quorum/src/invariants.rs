@@ -11,7 +11,7 @@ use crate::votes::Votes;
 /// quorum.
 pub(crate) fn check(count: &Count, needed: u64, verdict: &Tally) {
     assert!(needed > 0, "zero votes are never a quorum");
-    let may = count.total >= needed && verdict.why != DecidingRule::WaitingForAll;
+    let may = count.total >= needed && !verdict.why.is_waiting();
     assert!(verdict.quorate == may, "verdict {verdict} from {count:?}");
     assert!(verdict.present == Votes::saturated(count.total), "verdict {verdict} from {count:?}");
     assert!(verdict.needed == Votes::saturated(needed), "verdict {verdict}, {needed} needed");
@@ -29,6 +29,6 @@ pub(crate) fn check(count: &Count, needed: u64, verdict: &Tally) {
             count.members <= 2 && needed == 1,
             "two-node mode asks for {needed} votes of {count:?}"
         ),
-        DecidingRule::WaitingForAll => {}
+        DecidingRule::WaitingForAll | DecidingRule::WaitingForLastQuorum => {}
     }
 }

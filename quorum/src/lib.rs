@@ -14,7 +14,8 @@
 //! ```
 //!
 //! Losing members therefore never lowers the quorum, and a minority that remains is not quorate
-//! (quorum loss). Only `leave remove` and an operator lower the quorum.
+//! (quorum loss). Only `leave remove` and an operator lower the quorum. A node does not forget that
+//! when it restarts: see [`last_quorum`].
 //!
 //! ```
 //! use std::collections::BTreeMap;
@@ -59,6 +60,7 @@ mod invariants;
 mod message;
 mod planted;
 mod quorum;
+mod record;
 mod rule;
 mod votes;
 pub mod witness;
@@ -71,7 +73,10 @@ pub use message::{Message, State};
 #[cfg(feature = "planted")]
 pub use planted::Planted;
 pub use quorum::what_if::{FaultTolerance, WhatIfStep};
-pub use quorum::{Departure, Difference, Output, Quorum, Rivals, Tally, handover, losses, restart};
+pub use quorum::{
+    Departure, Difference, Output, Quorum, Rivals, Tally, handover, last_quorum, losses, restart,
+};
+pub use record::{Record, Stored};
 pub use rule::DecidingRule;
 pub use rule::tie::TieBreaker;
 pub use votes::Votes;

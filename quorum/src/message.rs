@@ -224,9 +224,7 @@ impl State {
         for number in [self.floor, self.present, self.rules_digest, self.last_quorate] {
             bytes.extend(number.to_be_bytes());
         }
-        for (node, votes) in &self.vote_table {
-            put(bytes, [node.get(), votes.get()]);
-        }
+        encode_vote_table(&self.vote_table, bytes);
     }
 
     /// Decodes a state. Its vote table extends to the end of the message.
@@ -236,7 +234,7 @@ impl State {
         if flags & !(TWO_NODE | QUORATE | WAIT_FOR_ALL | LOWERS_EXPECTED | WITNESS) != 0 {
             return Err(bad("flags", flags.into()));
         }
-        let mut state = Self {
+        Ok(Self {
             votes: own,
             expected,
             two_node: flags & TWO_NODE != 0,
@@ -252,18 +250,29 @@ impl State {
             present: rest.try_get_u64()?,
             rules_digest: rest.try_get_u64()?,
             last_quorate: rest.try_get_u64()?,
-            vote_table: BTreeMap::new(),
-        };
-        while rest.has_remaining() {
-            let id = rest.try_get_u32()?;
-            let node = NodeId::new(id).ok_or(bad("node", 0))?;
-            if state.vote_table.last_key_value().is_some_and(|(&last, _)| last >= node) {
-                return Err(bad("node out of order", id));
-            }
-            state.vote_table.insert(node, votes(rest)?);
-        }
-        Ok(state)
+            vote_table: decode_vote_table(rest)?,
+        })
     }
+}
+
+pub(crate) fn encode_vote_table(table: &BTreeMap<NodeId, Votes>, bytes: &mut Vec<u8>) {
+    for (node, votes) in table {
+        put(bytes, [node.get(), votes.get()]);
+    }
+}
+
+/// Decodes all remaining bytes.
+pub(crate) fn decode_vote_table(rest: &mut &[u8]) -> Result<BTreeMap<NodeId, Votes>, MessageError> {
+    let mut table = BTreeMap::new();
+    while rest.has_remaining() {
+        let id = rest.try_get_u32()?;
+        let node = NodeId::new(id).ok_or(bad("node", 0))?;
+        if table.last_key_value().is_some_and(|(&last, _)| last >= node) {
+            return Err(bad("node out of order", id));
+        }
+        table.insert(node, votes(rest)?);
+    }
+    Ok(table)
 }
 
 fn expected(rest: &mut &[u8]) -> Result<Votes, MessageError> {

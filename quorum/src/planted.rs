@@ -41,12 +41,14 @@ pub enum Planted {
     WitnessTimeoutIgnored,
     /// Without quorum, each member counts with its own vote table.
     LocalVoteTableCounts,
+    /// A node that starts counts only by its file, as in CMAN.
+    RecordIgnored,
 }
 
 #[cfg(feature = "planted")]
 impl Planted {
     /// All deliberate bugs.
-    pub const ALL: [Self; 7] = [
+    pub const ALL: [Self; 8] = [
         Self::HalfIsEnough,
         Self::JoiningNodeDecides,
         Self::WaitForAllNotRearmed,
@@ -54,5 +56,6 @@ impl Planted {
         Self::WitnessNotAwaited,
         Self::WitnessTimeoutIgnored,
         Self::LocalVoteTableCounts,
+        Self::RecordIgnored,
     ];
 }

@@ -10,6 +10,7 @@ mod deferred;
 mod device;
 pub mod handover;
 mod last_man;
+pub mod last_quorum;
 pub mod losses;
 mod merge;
 mod refused;
@@ -38,6 +39,7 @@ pub use self::change::Rivals;
 use self::corosync::Votequorum;
 use self::deferred::Deferred;
 use self::handover::Handover;
+use self::last_quorum::Memory;
 pub use self::verdict::{Difference, Output, Tally};
 
 /// Whether a change may lower the quorum.
@@ -111,6 +113,7 @@ pub struct Quorum {
     refused: NodeSet,
     votequorum: Votequorum,
     handover: Handover,
+    memory: Memory,
     outputs: VecDeque<Output>,
 }
 
@@ -143,6 +146,7 @@ impl Quorum {
             refused: NodeSet::new(),
             votequorum: Votequorum::default(),
             handover: Handover::default(),
+            memory: Memory::default(),
             outputs: VecDeque::new(),
             config: config.clone(),
         };
@@ -222,7 +226,9 @@ impl Quorum {
     fn request_device_votes(&mut self) {
         let Config { me, expected, expected_without_device, .. } = self.config;
         let is_first = self.electorate.members().first() == Some(&me);
-        if expected > expected_without_device && is_first && !self.mode.waiting {
+        // The request would end a wait, like that of an operator.
+        let is_waiting = self.mode.waiting || self.awaits_recorded_voters();
+        if expected > expected_without_device && is_first && !is_waiting {
             self.outputs.push_back(Output::Multicast(Message::SetExpected(expected)));
         }
     }
@@ -314,6 +320,7 @@ impl Quorum {
         self.losses = self.losses.saturating_add(1);
         self.electorate.set_losses(self.config.me, self.losses);
         self.electorate.depart(&gone.all);
+        self.memory.forget(&gone.left);
         self.void_witness_votes(&gone.witness_votes);
         self.note_recent_quorum();
         self.review_tie();
@@ -388,6 +395,7 @@ impl Quorum {
             }
             Message::SetDeviceVotes(votes) => self.on_device_votes(*votes),
             Message::ForcedExpected(votes) => {
+                self.memory.overrule();
                 self.on_forced(|it| it.force_expected(*votes));
                 Ok(())
             }
@@ -494,7 +502,7 @@ impl Quorum {
         self.mode.waiting &= !self.is_complete();
         let count = self.electorate.count();
         let decision = self.decide(&self.electorate, lowering);
-        let mut decision = self.yield_to_refused(decision, &count);
+        let mut decision = self.obey_records(self.yield_to_refused(decision, &count), count.total);
         let lost = self.verdict.quorate && !decision.is_met_by(count.total);
         self.mode.follows_quorate &= !lost;
         if lost && self.mode.wait_for_all && !planted!(self.config, WaitForAllNotRearmed) {
@@ -518,6 +526,7 @@ impl Quorum {
             self.lost_by_reconfiguration = false;
             self.mode.last_quorate = self.electorate.voting_members();
             self.mode.last_quorate_shared = true;
+            self.remember_quorum();
         }
         if verdict != self.verdict {
             self.verdict = verdict;

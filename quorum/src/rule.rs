@@ -23,6 +23,15 @@ pub enum DecidingRule {
     /// `wait_for_all`: not all nodes have been present together since this node started or lost
     /// quorum.
     WaitingForAll,
+    /// The votes suffice, but absent nodes may be quorate by the record of an earlier quorum.
+    WaitingForLastQuorum,
+}
+
+impl DecidingRule {
+    /// Whether the rule withholds the quorum, however many votes are present.
+    pub(crate) const fn is_waiting(self) -> bool {
+        matches!(self, Self::WaitingForAll | Self::WaitingForLastQuorum)
+    }
 }
 
 impl fmt::Display for DecidingRule {
@@ -33,6 +42,7 @@ impl fmt::Display for DecidingRule {
             Self::TwoNode => "two-node",
             Self::TieBreaker => "tie-breaker",
             Self::WaitingForAll => "waiting for all nodes",
+            Self::WaitingForLastQuorum => "waiting for the last quorum",
         })
     }
 }
@@ -75,7 +85,7 @@ pub(crate) struct Decision {
 impl Decision {
     /// Whether this many votes are a quorum.
     pub(crate) fn is_met_by(&self, total: u64) -> bool {
-        total >= self.needed && self.why != DecidingRule::WaitingForAll
+        total >= self.needed && !self.why.is_waiting()
     }
 }
 

@@ -179,20 +179,20 @@ fn read(path: &Path, max: u64) -> Result<Option<u64>, DiskError> {
 /// Replaces the number in a file atomically: after a crash the file contains the old number or the
 /// new one.
 fn replace(path: &Path, number: u64, format: Format) -> Result<(), DiskError> {
-    exchange(path, &path.with_extension("new"), |spare| overwrite(spare, number, format))
-        .map_err(fail("write", path))
-}
-
-/// Overwrites a file in place, so that its blocks on the disk are used again.
-fn overwrite(path: &Path, number: u64, format: Format) -> io::Result<()> {
     let (text, mode) = match format {
         Format::Plain => (format!("{number}\n"), DEFAULT),
         Format::Checked => (format!("{number} {}\n", !number), PRIVATE),
     };
+    exchange(path, &path.with_extension("new"), |spare| overwrite(spare, text.as_bytes(), mode))
+        .map_err(fail("write", path))
+}
+
+/// Overwrites a file in place, so that its blocks on the disk are used again.
+pub(super) fn overwrite(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
     let mut file =
         OpenOptions::new().write(true).create(true).truncate(false).mode(mode).open(path)?;
-    file.write_all(text.as_bytes())?;
-    file.set_len(u64::try_from(text.len()).unwrap_or(MAX_LENGTH))?;
+    file.write_all(content)?;
+    file.set_len(u64::try_from(content.len()).map_err(io::Error::other)?)?;
     file.sync_all()
 }
 

@@ -458,7 +458,7 @@ impl Reporter {
         }
     }
 
-    fn name(&self, node: NodeId) -> String {
+    pub(super) fn name(&self, node: NodeId) -> String {
         match self.nodes.get(&node) {
             Some((name, _)) => format!("node {node} ({name})"),
             None => format!("node {node}"),

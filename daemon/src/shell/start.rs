@@ -44,6 +44,7 @@ use super::corosync::Corosync;
 use super::directory::Directory;
 use super::directory::follower::Follower;
 use super::disk::{Disk, DiskError, Store};
+use super::last_quorum::Recorder;
 use super::logging::{self, Logging, Plan, SYSLOG};
 use super::lookup::Lookup;
 use super::ready::Readiness;
@@ -154,6 +155,7 @@ struct Prepared {
     boot: u64,
     last: RingSeq,
     store: Option<Store>,
+    recorder: Option<Recorder>,
     logging: Option<Logging>,
     held: StoredConfiguration,
     copy: Option<String>,
@@ -349,6 +351,9 @@ fn prepare(options: &Options, logging: &mut Option<Logging>) -> Result<Prepared,
     settings.further.1.iter().for_each(|why| warn!(target: "TOTEM", "{why}"));
     announce(&settings);
     let held = held(options, &settings, &keys, &text);
+    let key = held.revised.map(|_| &keys.current);
+    let open = || Recorder::open(options, settings.me, &settings.cluster.name, key);
+    let recorder = (!options.no_config).then(open);
     Ok(Prepared {
         settings,
         addresses,
@@ -357,6 +362,7 @@ fn prepare(options: &Options, logging: &mut Option<Logging>) -> Result<Prepared,
         boot,
         last,
         store: Some(store),
+        recorder,
         logging: Some(logging),
         held,
         copy,
@@ -485,6 +491,7 @@ fn open(
         reporter: reporter(&settings, embedded),
         readiness,
         logging: prepared.logging,
+        recorder: prepared.recorder,
         follower: Follower::new(settings.following, prepared.copy),
         proposed: None,
         errors: Limiter::default(),

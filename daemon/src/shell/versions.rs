@@ -138,6 +138,9 @@ impl Shell {
             logging.apply(settings.logging.clone(), settings.subsystems.clone());
         }
         self.follow(settings.following);
+        if let Some(recorder) = &mut self.recorder {
+            recorder.follow_key(&keys.current);
+        }
         let net = &mut self.sources.net;
         settings.further.1.iter().for_each(|why| warn!(target: "TOTEM", "{why}"));
         if let Some(first) = first {

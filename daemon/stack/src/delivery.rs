@@ -43,6 +43,7 @@ impl Stack {
         let (configuration, judges) = self.members.on_ring(now, configuration, &mut self.outbox);
         let Self { ring, members, services, outbox, .. } = self;
         let off = services.lookup.powered_off(&configuration.members);
+        members.voting.set_powered_off(&off);
         let context = &mut Context { now, ring, members, outbox };
         services.managers.announce_to_device(&configuration, off, context);
         if judges.is_empty() || members.is_ending() {

@@ -38,6 +38,8 @@ pub enum Effect {
     },
     /// Write this ring sequence number to stable storage, then answer with `Input::Stored`.
     Store(RingSeq),
+    /// Write this record of the last quorum to stable storage. Only an exit waits for that.
+    StoreQuorum(quorum::Stored),
     /// Reply to a client request.
     Reply {
         /// Request that this reply answers.

@@ -182,6 +182,7 @@ impl Members {
             vec![(ServiceId::Nodes, hello), (ServiceId::Database, self.database.state())];
         let claim = self.database.arbitration.pieces(self.nodes.configured());
         states.extend(claim.into_iter().map(|piece| (ServiceId::Database, piece)));
+        states.extend(self.voting.record_state());
         states.extend(self.voting.release_state().into_iter().map(|it| (ServiceId::Voting, it)));
         states
     }
@@ -364,6 +365,7 @@ impl Members {
     /// Starts to leave if the clients agreed.
     fn begin_leave(&mut self, agreed: Option<Agreed>, outbox: &mut Outbox) {
         if let Some((request, leave)) = agreed {
+            self.voting.prepare_leave(leave.remove, outbox);
             self.nodes.leave(request, leave, outbox);
         }
     }

@@ -320,6 +320,11 @@ impl Nodes {
         admitted.map(|(&id, entry)| (id, entry.incarnation)).collect()
     }
 
+    /// The leave that a node has announced, while it is still on the ring.
+    pub(crate) fn announced_leave(&self, id: NodeId) -> Option<Leave> {
+        self.entries.get(&id)?.leave
+    }
+
     /// Why a node left, if it did.
     pub(crate) fn departure(&self, id: NodeId) -> Option<Departure> {
         self.entries.get(&id)?.departure

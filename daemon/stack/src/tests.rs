@@ -151,6 +151,7 @@ impl World {
                 | Effect::NotifyAll { .. }
                 | Effect::Report(_)
                 | Effect::File(FileJob::Unstage(_))
+                | Effect::StoreQuorum(_)
                 | Effect::Debug(_)
                 | Effect::Admit(_)
                 | Effect::Exit(_)) => self.effects.entry(me).or_default().push(effect),

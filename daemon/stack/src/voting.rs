@@ -7,6 +7,7 @@
 
 mod device;
 mod handover;
+mod last_quorum;
 mod restart;
 
 use std::collections::BTreeMap;
@@ -472,6 +473,7 @@ impl Voting {
         if self.has_shrunk {
             losses::forbid_revert(&mut self.quorum);
         }
+        self.store_record(outbox);
         if self.muted {
             return;
         }

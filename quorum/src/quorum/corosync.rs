@@ -173,6 +173,7 @@ impl Quorum {
     /// Applies a number of expected votes from an operator.
     pub(super) fn on_expected(&mut self, votes: Votes) -> Result<(), Refused> {
         self.check_expected(votes)?;
+        self.memory.overrule();
         self.apply_change(|electorate| electorate.force_expected(votes));
         Ok(())
     }

@@ -68,6 +68,11 @@ impl Quorum {
         }
         self.merge_votequorum(leader, states);
         self.compare_last_quorate(states);
+        if leader.is_some() {
+            self.memory.lift_barrier();
+        } else {
+            self.raise_barrier();
+        }
     }
 
     /// Counts the votes after a merge of these states.

@@ -10,6 +10,7 @@ mod cluster;
 mod corosync;
 mod device;
 mod handover;
+mod last_quorum;
 mod merge;
 mod reconfigure;
 mod rules;

@@ -13,7 +13,8 @@ impl Quorum {
         self.config.rules.wait_for_all.then_some(self.mode.waiting)
     }
 
-    /// Cancels `wait_for_all` on all members as soon as the votes present suffice.
+    /// Cancels `wait_for_all`, and the wait for the last quorum, on all members as soon as the
+    /// votes present suffice.
     pub fn cancel_wait_for_all(&mut self) {
         self.cancels_wait = true;
         self.end_wait_for_all();
@@ -22,8 +23,9 @@ impl Quorum {
     /// Ends `wait_for_all` if an operator cancelled it, or if this node has been quorate until the
     /// present membership. The votes present must suffice.
     pub(super) fn end_wait_for_all(&mut self) {
-        self.cancels_wait &= self.mode.waiting;
-        let resumes = self.take_recent_quorum() && self.mode.waiting;
+        let awaits_voters = self.awaits_recorded_voters();
+        self.cancels_wait &= self.mode.waiting || awaits_voters;
+        let resumes = self.take_recent_quorum() && self.mode.waiting && !awaits_voters;
         if (self.cancels_wait || resumes)
             && self.check_member().is_ok()
             && self.check_votes(&self.electorate).is_ok()

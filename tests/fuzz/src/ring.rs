@@ -26,6 +26,7 @@ pub(crate) const TARGETS: &[Target] = &[
 /// Messages of the quorum, of the configuration and of clients in strict mode.
 const MEMBERS: &[Codec] = &[
     |it| Some(quorum::Message::decode(it).ok()?.encode()),
+    |it| Some(quorum::Stored::decode(it).ok()?.encode()),
     |it| Some(replica::Message::decode(it).ok()?.encode()),
     |it| Some(ReplicaState::decode(it).ok()?.0.encode()),
     client::strict::fuzz::strict_message,

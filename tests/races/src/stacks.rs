@@ -188,6 +188,7 @@ impl<W: Wiring> Node<W> {
             Effect::File(_) | Effect::Exit(_) => panic!("a steady node requests {effect:?}"),
             Effect::Send { .. }
             | Effect::Report(_)
+            | Effect::StoreQuorum(_)
             | Effect::Debug(_)
             | Effect::Admit(_)
             | Effect::Wait(_) => {}

@@ -1,5 +1,5 @@
-//! Disk of a simulated machine: the ring sequence and the configuration files, with slow, stuck,
-//! full and lossy disks.
+//! Disk of a simulated machine: the ring sequence, the last quorum and the configuration files,
+//! with slow, stuck, full and lossy disks.
 //!
 //! A confirmed write survives a crash, except on a lossy disk. A write in progress may or may not
 //! have happened, and a new configuration file may be incomplete.
@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use confdb::replica::{Digest, Edition};
+use quorum::Stored;
 use totem::RingSeq;
 
 use crate::rng::Rng;
@@ -57,6 +58,9 @@ enum Write {
 pub struct Disk {
     pub health: DiskState,
     seq: Option<RingSeq>,
+    last_quorum: Stored,
+    /// A record that is being written.
+    recording: Option<Stored>,
     conf: Text,
     beside: BTreeMap<u64, Text>,
     storing: VecDeque<(u64, RingSeq)>,
@@ -71,6 +75,8 @@ impl Disk {
         Self {
             health: DiskState::Good,
             seq: Some(RingSeq::new(0)),
+            last_quorum: Stored::Absent,
+            recording: None,
             conf,
             beside: BTreeMap::new(),
             storing: VecDeque::new(),
@@ -96,6 +102,24 @@ impl Disk {
     #[must_use]
     pub fn last_store(&self) -> Option<u64> {
         self.storing.back().map(|(ticket, _)| *ticket)
+    }
+
+    /// The record of the last quorum that would survive a crash.
+    #[must_use]
+    pub const fn last_quorum(&self) -> &Stored {
+        &self.last_quorum
+    }
+
+    /// Begins to write a record of the last quorum, instead of one that is still pending.
+    pub fn record(&mut self, stored: Stored) {
+        self.recording = Some(stored);
+    }
+
+    /// Completes the write of a record.
+    pub fn recorded(&mut self) {
+        if let Some(stored) = self.recording.take() {
+            self.last_quorum = stored;
+        }
     }
 
     /// The configuration file that the next start reads.
@@ -174,7 +198,9 @@ impl Disk {
         if written && self.health != DiskState::Full {
             self.seq = storing.back().map_or(self.seq, |(_, seq)| Some(*seq));
             writing.into_iter().for_each(|(_, write)| self.apply(write));
+            self.recorded();
         }
+        self.recording = None;
         if self.health == DiskState::Lossy {
             self.seq = None;
         }

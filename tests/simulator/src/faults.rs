@@ -132,6 +132,8 @@ pub enum Fault {
         node: usize,
         change: VoteChange,
     },
+    /// Replace the file of a stopped node by the first one with these votes.
+    Edit { node: usize, change: VoteChange },
     /// Publish a new configuration in the LDAP directory, which all nodes read at the same moment.
     Directory {
         /// Whether every node proposes the new version, and not only the one that is responsible.
@@ -258,6 +260,7 @@ impl Fault {
             Self::Key { step: KeyStep::Use, .. } => "change of key",
             Self::Reload { .. } => "other configuration",
             Self::Revote { .. } => "other votes configured",
+            Self::Edit { .. } => "file edited while stopped",
             Self::Directory { .. } => "other directory",
             Self::Votes { .. } => "votes set",
             Self::Expected { .. } => "expected votes set",

@@ -208,6 +208,9 @@ impl Node {
             config.last = RingSeq::from_clock(YEAR + now.since(Instant::ORIGIN));
         }
         let mut stack = Box::new(LinkedStack::new(config, self.clock.read(now)));
+        if !plan.releases.last.contains(&index) && !plan.releases.unsupported.contains(&index) {
+            stack.restore_last_quorum(self.disk.last_quorum().clone());
+        }
         let ring = Command::Group(GroupCommand::WatchRing(true));
         for command in [Command::Attach, Command::Watch { on: true, objects: false }, ring] {
             stack.command(self.clock.read(now), self.session.request(), command);

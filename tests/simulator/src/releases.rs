@@ -1,7 +1,8 @@
 //! Nodes of several releases, as during an upgrade that skips one.
 //!
-//! All nodes run the present code. An unsupported node differs only in the release that it
-//! announces. A node of the last release admits it, so it gets the announcement unchanged.
+//! All nodes run the present code, but older ones keep no record of their last quorum. An
+//! unsupported node also announces its release. A node of the last release admits it, so it gets
+//! the announcement unchanged.
 
 use bytes::Bytes;
 use totem::wire::{Packet, Signal};

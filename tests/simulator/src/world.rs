@@ -90,6 +90,10 @@ enum ScheduledEvent {
         boot: u64,
         ticket: u64,
     },
+    /// The disk has had the time to write a record of the last quorum.
+    Recorded {
+        node: usize,
+    },
     Hint {
         to: usize,
         link: usize,
@@ -342,6 +346,7 @@ impl World {
             ScheduledEvent::Read { node } => self.read(node),
             ScheduledEvent::Alarm { node, boot, deadline } => self.alarm(node, boot, deadline),
             ScheduledEvent::Stored { node, boot, ticket } => self.stored(node, boot, ticket),
+            ScheduledEvent::Recorded { node } => self.nodes[node].disk.recorded(),
             ScheduledEvent::Hint { to, link, about } => self.hint(to, link, about),
             ScheduledEvent::Helped { node, boot, done } => self.helped(node, boot, done),
             ScheduledEvent::Say { node } => self.send_burst(node),

@@ -6,6 +6,7 @@
 
 use simulator::campaign::run;
 use simulator::plan::Plan;
+use simulator::plan::draw::restarts::restarted;
 use simulator::plan::draw::votes::{beyond, configured, mismatched, operated, witnessed};
 use simulator::script::replay;
 use simulator::trace::Detail;
@@ -22,8 +23,9 @@ const SEEDS: u64 = 60;
 /// - 428, 1545: a node returns with a newer version, and joins after the remedy in the log.
 /// - 711: two nodes with different expected votes wait for a new version.
 /// - 961: a node without a vote restarts, and has no new count to announce.
+/// - 10333: nodes leave with `remove`, and start again apart from those that stayed.
 /// - 11559: a single member loses a node that is joining, and with it the quorum.
-const REGRESSIONS: [u64; 7] = [281, 428, 634, 711, 961, 1545, 11559];
+const REGRESSIONS: [u64; 8] = [281, 428, 634, 711, 961, 1545, 10333, 11559];
 
 /// Runs the worlds of the selected seeds. A failed one runs again, with a trace.
 fn check(draw: Draw) {
@@ -52,6 +54,11 @@ fn votes_set_during_a_state_transfer_reach_the_joining_node() {
 #[test]
 fn additional_quorum_rules_never_allow_two_quorate_partitions() {
     check(beyond);
+}
+
+#[test]
+fn no_restart_makes_two_partitions_quorate() {
+    check(restarted);
 }
 
 #[test]
@@ -132,6 +139,21 @@ fn the_clean_stop_of_a_node_that_was_never_admitted_costs_no_quorum() {
     assert!(last.is_some_and(|line| line.contains("  quorate: 1 of 1 votes")), "{trace}");
 }
 
+/// Whatever the moment of the second request, at most one of the two may start alone afterwards.
+#[test]
+fn two_nodes_that_leave_together_do_not_both_start_alone() {
+    for (first, second, delay) in (0..12).flat_map(|delay| [(1, 2, delay), (2, 1, delay)]) {
+        let steps = format!(
+            "nodes 1 2; set two-node; run 1s; leave {first}; run {delay}ms; leave {second}; \
+             run 2s; split 1; start 1; start 2; run 3s"
+        );
+        let trace = play(&steps).unwrap_or_else(|why| panic!("{why}"));
+        let (_, apart) = trace.split_once("partition around").expect("the network splits");
+        assert!(apart.matches("  quorate: ").count() <= 1, "{trace}");
+        assert!(apart.contains("waiting for the last quorum"), "{trace}");
+    }
+}
+
 #[cfg(feature = "planted")]
 #[test]
 fn every_deliberate_quorum_bug_is_found() {
@@ -140,13 +162,14 @@ fn every_deliberate_quorum_bug_is_found() {
     use simulator::world::witness::{KEPT, SIDES, STALE};
 
     // The search begins at a seed that has found the bug.
-    let bugs: [(Planted, Draw, &str, u64); 6] = [
+    let bugs: [(Planted, Draw, &str, u64); 7] = [
         (Planted::JoiningNodeDecides, mismatched, JOIN, 41),
         (Planted::WaitForAllNotRearmed, beyond, NAME, 6),
         (Planted::StaleWitnessVoteCounts, witnessed, SIDES, 29),
         (Planted::WitnessNotAwaited, witnessed, KEPT, 0),
         (Planted::WitnessTimeoutIgnored, witnessed, STALE, 334),
         (Planted::LocalVoteTableCounts, operated, NAME, 1),
+        (Planted::RecordIgnored, restarted, NAME, 0),
     ];
     kit::check_bugs(bugs, |(bug, draw, property, first)| {
         kit::find_bug(bug, (first..2_000).chain(0..first), |seed, bug| {

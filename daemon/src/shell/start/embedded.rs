@@ -207,6 +207,7 @@ fn prepare(
         boot,
         last,
         store,
+        recorder: None,
         logging: None,
         held,
         copy: None,

@@ -239,6 +239,7 @@ impl<'a> Waiting<'a> {
                 )
                 | Effect::Send { .. }
                 | Effect::Store(_)
+                | Effect::StoreQuorum(_)
                 | Effect::Report(_)
                 | Effect::Admit(_) => {}
                 Effect::Wait(_) => return stopped,

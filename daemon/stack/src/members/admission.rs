@@ -132,6 +132,7 @@ impl Members {
         let departed = self.nodes.remove_members(|id| takes_part && self.database.is_current(id));
         self.voting.on_departed(now, departed, outbox);
         self.voting.select_rules(states);
+        self.voting.compare_records(&self.missed.introduced(), states);
         let mut members = self.current();
         if !takes_part {
             let votes = members.drain(..).map(|(id, hello)| (id, hello.voting)).collect();
@@ -201,6 +202,9 @@ impl Members {
         self.touch();
         if let Some(exit) = self.nodes.on_message(from, body, outbox)? {
             self.end(exit);
+        }
+        if let Some(leave) = self.nodes.announced_leave(from) {
+            self.voting.on_leave(from, leave.remove, outbox);
         }
         Ok(())
     }

@@ -146,6 +146,7 @@ impl Table {
                 | Effect::Notify { .. }
                 | Effect::NotifyAll { .. }
                 | Effect::File(_)
+                | Effect::StoreQuorum(_)
                 | Effect::Debug(_)
                 | Effect::Admit(_)
                 | Effect::Exit(_)
@@ -326,6 +327,7 @@ fn replies(table: &mut Table) -> Vec<Reply> {
             | Effect::NotifyAll { .. }
             | Effect::Report(_)
             | Effect::File(_)
+            | Effect::StoreQuorum(_)
             | Effect::Debug(_)
             | Effect::Admit(_)
             | Effect::Exit(_)

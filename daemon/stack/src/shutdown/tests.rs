@@ -48,6 +48,7 @@ impl Harness {
                 | Effect::Store(_)
                 | Effect::Report(_)
                 | Effect::File(_)
+                | Effect::StoreQuorum(_)
                 | Effect::Debug(_)
                 | Effect::Admit(_)
                 | Effect::Exit(_)

@@ -244,7 +244,11 @@ impl Running {
                     self.adapter.has_left = true;
                     self.views.close();
                 }
-                Effect::Send { .. } | Effect::Report(_) | Effect::Debug(_) | Effect::Admit(_) => {}
+                Effect::Send { .. }
+                | Effect::Report(_)
+                | Effect::StoreQuorum(_)
+                | Effect::Debug(_)
+                | Effect::Admit(_) => {}
                 Effect::Wait(deadline) => {
                     self.deadline = deadline.map(|it| Duration::from_nanos(it.at.as_nanos()));
                     return has_room;

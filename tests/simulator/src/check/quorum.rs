@@ -123,6 +123,11 @@ impl Quorum {
         if self.two_node { self.count(members) > 0 } else { 2 * self.count(members) > all }
     }
 
+    /// Whether this is one node in two-node mode, which may wait for its peer after a restart.
+    fn is_half_of_pair(&self, members: NodeIndexSet) -> bool {
+        self.two_node && members.iter().count() == 1
+    }
+
     fn count(&self, group: NodeIndexSet) -> u64 {
         group.iter().map(|node| u64::from(self.votes[node])).sum()
     }
@@ -146,6 +151,7 @@ impl Quorum {
     #[must_use]
     pub fn due(&self, members: NodeIndexSet) -> Option<bool> {
         match self.counting {
+            Counting::Fixed if self.is_half_of_pair(members) => None,
             Counting::Fixed => Some(self.suffices(members)),
             Counting::Dynamic => (members.iter().count() == self.votes.len()).then_some(true),
             Counting::Mismatched | Counting::Alike | Counting::Operated => None,
@@ -229,7 +235,7 @@ impl Quorum {
             return Err((JOIN, Breach::about([node], detail)));
         }
         let finding = match self.counting {
-            Counting::Fixed => self.fixed(node, now),
+            Counting::Fixed => self.fixed(node, before, now),
             Counting::Mismatched => {
                 let votes = self.count(voters);
                 let begins = self.founding.judge(history, node, quorate, votes);
@@ -241,9 +247,11 @@ impl Quorum {
         finding.map_err(|breach| (NAME, breach))
     }
 
-    fn fixed(&mut self, node: usize, now: Judged) -> CheckResult {
-        let Judged { voters, quorate, .. } = now;
-        if quorate != self.suffices(voters) {
+    fn fixed(&mut self, node: usize, before: Option<Judged>, now: Judged) -> CheckResult {
+        let Judged { boot, voters, quorate } = now;
+        let was_quorate = before.is_some_and(|it| it.boot == boot && it.quorate);
+        let may_wait = self.is_half_of_pair(voters) && boot > 1 && !was_quorate;
+        if quorate != self.suffices(voters) && !may_wait {
             let detail = format!("{voters:?} announced as quorate: {quorate}");
             return Err(Breach::about([node], detail));
         }

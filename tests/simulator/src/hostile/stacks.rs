@@ -220,6 +220,7 @@ impl Play {
                 | Effect::Notify { .. }
                 | Effect::NotifyAll { .. }
                 | Effect::Report(_)
+                | Effect::StoreQuorum(_)
                 | Effect::Debug(_)
                 | Effect::Admit(_)
                 | Effect::Exit(_) => {}

@@ -18,6 +18,7 @@ mod operator_requests;
 pub mod paused;
 pub mod relays;
 mod reloads;
+pub mod restarts;
 mod set_pieces;
 pub mod switches;
 pub mod torn;

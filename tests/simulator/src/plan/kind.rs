@@ -2,7 +2,9 @@
 //! function below `draw/`.
 
 use super::Plan;
-use super::draw::{deaf, disks, draw, large, links, moving, paused, relays, switches, torn, votes};
+use super::draw::{
+    deaf, disks, draw, large, links, moving, paused, relays, restarts, switches, torn, votes,
+};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Kind {
@@ -34,13 +36,15 @@ pub enum Kind {
     Configured,
     /// Voting rules that CMAN does not have.
     Beyond,
+    /// Nodes restart apart from the others, which count differently than the files.
+    Restarted,
     /// A witness (quorum device) decides between partitions.
     Witnessed,
 }
 
 impl Kind {
     /// All kinds, with their names on the command line.
-    pub const ALL: [(&str, Self); 15] = [
+    pub const ALL: [(&str, Self); 16] = [
         ("usual", Self::Usual),
         ("deaf", Self::Deaf),
         ("disks", Self::Disks),
@@ -55,6 +59,7 @@ impl Kind {
         ("operated", Self::Operated),
         ("configured", Self::Configured),
         ("beyond", Self::Beyond),
+        ("restarted", Self::Restarted),
         ("witnessed", Self::Witnessed),
     ];
 
@@ -80,6 +85,7 @@ impl Kind {
             Self::Operated => votes::operated(seed),
             Self::Configured => votes::configured(seed),
             Self::Beyond => votes::beyond(seed),
+            Self::Restarted => restarts::restarted(seed),
             Self::Witnessed => votes::witnessed(seed),
         };
         Plan { kind: Some(self), ..plan }

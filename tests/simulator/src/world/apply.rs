@@ -75,6 +75,10 @@ impl World {
     fn apply(&mut self, node: usize, effect: Effect) {
         match effect {
             Effect::Store(seq) => self.store(node, seq),
+            Effect::StoreQuorum(stored) => {
+                self.nodes[node].disk.record(stored);
+                self.finish_record(node);
+            }
             Effect::Reply { to, reply } => {
                 self.answered_device(to, &reply);
                 if Program::has(to.session) {
@@ -177,6 +181,13 @@ impl World {
         let after = self.draw(self.plan.disk);
         if let Some(more) = self.nodes[node].disk.health.delay() {
             self.schedule(after + more, ScheduledEvent::Stored { node, boot, ticket });
+        }
+    }
+
+    /// Schedules the end of the write of a record, unless the disk is stuck until it is repaired.
+    pub(super) fn finish_record(&mut self, node: usize) {
+        if let Some(more) = self.nodes[node].disk.health.delay() {
+            self.schedule(self.plan.disk.most + more, ScheduledEvent::Recorded { node });
         }
     }
 

@@ -68,6 +68,7 @@ impl World {
             Fault::Visit { node } => self.visit(node),
             Fault::Reload { node, newer, refuser } => self.reload(node, newer, refuser),
             Fault::Revote { node, change } => self.revote(node, &change),
+            Fault::Edit { node, change } => self.edit(node, &change),
             Fault::Directory { everyone } => self.directory(everyone),
             Fault::Retune { node, tuning } => {
                 self.trace.fine(self.now, Some(node), || format!("{tuning:?}"));
@@ -161,7 +162,7 @@ impl World {
     fn is_applicable(&self, fault: &Fault) -> bool {
         match *fault {
             Fault::Crash { node, .. } => self.nodes[node].is_up(),
-            Fault::Forget { node, .. } => !self.nodes[node].is_up(),
+            Fault::Forget { node, .. } | Fault::Edit { node, .. } => !self.nodes[node].is_up(),
             // Nodes that must stay down after healing do not start, even if it was planned.
             Fault::Start { node } => {
                 let dead = self.is_healing() && self.plan.dead.contains(&node);
@@ -301,6 +302,7 @@ impl World {
             DiskState::Lossy => "disk loses a file at the next crash".into(),
         });
         self.nodes[node].disk.health = health;
+        self.finish_record(node);
         if let Some(ticket) = self.nodes[node].disk.last_store() {
             self.finish_store(node, ticket);
         }

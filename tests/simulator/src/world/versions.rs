@@ -54,6 +54,12 @@ impl World {
         self.nodes[node].disk.set_conf(text);
     }
 
+    /// Changes the votes in the first file, which the node reads at its next start.
+    pub(super) fn edit(&mut self, node: usize, change: &VoteChange) {
+        self.trace.story(self.now, Some(node), || format!("the file is edited: {change:?}"));
+        self.nodes[node].disk.set_conf(conf::text_with(&self.plan, 1, 0, change));
+    }
+
     /// Creates a new text and informs the checkers.
     fn write(&mut self, version: u64) -> Text {
         self.write_votes(version, &VoteChange::default())

@@ -1,6 +1,6 @@
 //! History of quorate memberships, and which of them are successors of others.
 //!
-//! The checker keeps this history across restarts, unlike the nodes themselves.
+//! The checker keeps this history across restarts, and does not read the records of the nodes.
 
 use std::collections::{BTreeMap, BTreeSet};
 

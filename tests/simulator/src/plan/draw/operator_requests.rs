@@ -77,9 +77,8 @@ pub(super) fn elections(rng: &mut Rng, nodes: usize, until: Duration) -> Vec<(Du
     faults
 }
 
-/// Operators remove nodes permanently (`leave remove`), on the smaller side of a partition or while
-/// another node fails. The removed node must not return while the cluster is partitioned: as with
-/// CMAN, its vote would count in both partitions.
+/// Operators remove nodes (`leave remove`), on the smaller side of a partition or while another
+/// node fails.
 pub(super) fn removals(rng: &mut Rng, nodes: usize, until: Duration) -> Vec<(Duration, Fault)> {
     let mut faults = Vec::new();
     for _ in 0..rng.size(1, 3) {

@@ -20,7 +20,7 @@ fn pair(seed: u64) -> Plan {
 
 /// The world of this seed without rollbacks of boot epochs. Such a node may be unable to
 /// communicate, which has nothing to do with votes.
-fn remembering(seed: u64) -> Plan {
+pub(super) fn remembering(seed: u64) -> Plan {
     let mut plan = draw(seed);
     plan.faults.retain(|(_, fault)| !matches!(fault, Fault::Forget { .. }));
     plan
@@ -156,16 +156,7 @@ pub fn beyond(seed: u64) -> Plan {
     };
     plan.voting = Voting { counting: Counting::Dynamic, rules, ..Voting::default() };
     if rng.once_in(2) {
-        let removals = removals(&mut rng, plan.machines.len(), plan.heal);
-        for (gone_at, removal) in &removals {
-            let Fault::Remove { node: gone } = removal else { continue };
-            plan.faults.retain(|(at, fault)| {
-                at < gone_at || !matches!(fault, Fault::Start { node } if node == gone)
-            });
-        }
-        plan.faults.extend(removals);
-        // As the manual demands, a removed node returns only when it can reach all members.
-        plan.dead.clear();
+        plan.faults.extend(removals(&mut rng, plan.machines.len(), plan.heal));
     }
     plan
 }

@@ -10,6 +10,14 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
         &[("diagnosis/files.rs", "with corosync-quorumtool -v and -e")],
     ),
     (
+        "nodes_that_restart_apart_wait_for_one_that_is_quorate_alone",
+        &[("shell/last_quorum.rs", "cman_tool expected -e")],
+    ),
+    (
+        "added_votes_give_no_quorum_to_a_node_that_is_cut_off",
+        &[("shell/last_quorum.rs", "corosync-quorumtool -e")],
+    ),
+    (
         "the_key_is_created_and_changed_whatever_step_is_interrupted",
         &[
             ("daemon/src/settings.rs", "cluster key rotate"),
