@@ -95,6 +95,9 @@ const REVOKED: &str = "revoked";
 /// The files that `cluster-files` keeps of each host.
 const COPIES: &str = "\"${CLUSTER_LIB_DIR:-/var/lib/cluster}\"/files/hosts";
 
+/// No secret, but a new cluster of the same name would wait for the nodes in it.
+const LAST_QUORUM: &str = "\"${CLUSTER_LIB_DIR:-/var/lib/cluster}\"/last_quorum_*";
+
 impl Location {
     /// A shell command that erases the secret, except for the configuration in use.
     fn erase(self, host: &Host, cluster: &Cluster) -> String {
@@ -137,7 +140,8 @@ pub(in crate::cluster) fn erase_certificate(cluster: &str) -> String {
 /// so an interrupted command finds the host again.
 pub(in crate::cluster) fn erase(host: &Host, cluster: &Cluster, keeps_copy: bool) -> Stages {
     let task = |action| vec![HostTask { host: host.name.clone(), action }];
-    let commands = SECRETS.map(|(location, _)| location.erase(host, cluster));
+    let mut commands = SECRETS.map(|(location, _)| location.erase(host, cluster)).to_vec();
+    commands.push(Location::Pattern(LAST_QUORUM).erase(host, cluster));
     let path = host.conf_path();
     let text = redact::any_text(host.report.conf.as_deref().unwrap_or_default());
     // This also hides a value after a colon, as in the header of a request.

@@ -32,18 +32,12 @@ pub(in crate::cluster) fn safety(
     findings.extend(programs(hosts, tree));
     let voting = &cluster.voting;
     let all: Vec<&String> = cluster.nodes.iter().map(|node| &node.name).collect();
-    if voting.two_node && !voting.rules.wait_for_all {
+    if is_corosync && voting.two_node && !voting.rules.wait_for_all {
         findings.push(Finding::warning(
             &all,
             "after a network failure, the two nodes may fence each other again after every start",
-            format!(
-                "{}, or a witness: see /usr/share/doc/clusterd/docs/votes.md",
-                if is_corosync {
-                    "remove wait_for_all: 0 from quorum"
-                } else {
-                    "add wait_for_all=\"1\" to <cman>"
-                }
-            ),
+            "remove wait_for_all: 0 from quorum, or add a witness: see \
+             /usr/share/doc/clusterd/docs/votes.md",
         ));
     }
     findings.extend(quorum_device(hosts, cluster, causes));

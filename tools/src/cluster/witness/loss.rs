@@ -2,6 +2,8 @@
 //! current. It needs no quorum.
 
 use clap::Args;
+use client::Connection;
+use client::map::{Map, Value};
 use confdb::Configuration;
 use control::vote::{Health, Request, Standing, VOTE, WitnessView};
 
@@ -12,7 +14,8 @@ use crate::cluster::command::{Plan, Status, Step};
 use crate::cluster::finding::{Finding, list};
 use crate::cluster::flags::StepOptions;
 use crate::cluster::host_report::{Host, ReportRequest};
-use crate::cluster::{Session, collect, node_names};
+use crate::cluster::{NAME, Session, collect, node_names};
+use crate::loader::Environment;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Args)]
 pub(in crate::cluster) struct LossOptions {
@@ -36,7 +39,9 @@ impl Session<'_, '_, '_> {
             recovery: "to try again, repeat the command".to_owned(),
             ..Plan::default()
         };
-        if let Some(ahead) = hosts_ahead(&here, &conf)? {
+        let ahead = hosts_ahead(&here, &conf)?;
+        let gives_up_hosts = ahead.is_some();
+        if let Some(ahead) = ahead {
             let mut absent = node_names(&conf);
             absent.retain(|it| !here.members().contains(it));
             let (running, _) = collect::reports(&remote, &absent, &ReportRequest::default());
@@ -56,15 +61,27 @@ impl Session<'_, '_, '_> {
                 accepted.map(|_| Vec::new()).map_err(failed)
             }));
         }
-        let missing = || {
+        let missing = move || {
             let view = record::ask(&Request::Status);
             let has_vote = view.is_ok_and(|it| it.votes && it.recorded.contains_key(VOTE));
-            (!has_vote).then(|| Lack::Undecided.to_string())
+            let is_done = has_vote && (!gives_up_hosts || end_wait().unwrap_or(false));
+            (!is_done).then(|| Lack::Undecided.to_string())
         };
         plan.steps.push(Step::Until("the witness votes".to_owned(), Box::new(missing)));
         let LossOptions { dry_run, seconds, .. } = options;
         self.carry_out(&RealCluster::new(remote), StepOptions { dry_run, seconds }, plan)
     }
+}
+
+/// Ends the wait of the daemon for the hosts that were given up, which replaces the record of its
+/// last quorum. Returns `false` as long as the daemon does not count the vote of the witness.
+fn end_wait() -> Result<bool, client::Error> {
+    let mut daemon = Connection::open(&Environment::from_env().socket, NAME)?;
+    let quorum = daemon.status()?.quorum;
+    if !quorum.quorate && quorum.device > 0 {
+        daemon.map_set(Map::Keys, "quorum.cancel_wait_for_all", Value::U8(1))?;
+    }
+    Ok(quorum.quorate || quorum.device > 0)
 }
 
 /// The hosts that may have more than this one; `None` if the witness does not refuse this one.

@@ -61,7 +61,7 @@ const STATUS: &str = "cluster status";
 const TOP: &str = "cman_tool top --once";
 const CHECK: &str = "cluster check";
 
-const PROBLEMS: [Problem; 16] = [
+const PROBLEMS: [Problem; 15] = [
     Problem {
         cause: (0, "clusvcadm -Z www"),
         shown: (1, TOP),
@@ -166,13 +166,6 @@ const PROBLEMS: [Problem; 16] = [
         problem: "no key file is configured",
         remedy: "create one: {}",
         typed: (0, "{}"),
-    },
-    Problem {
-        cause: (0, ":"),
-        shown: (0, CHECK),
-        problem: "the two nodes may fence each other again after every start",
-        remedy: "add {} to <cman>, or a witness: see /usr/share/doc/clusterd/docs/votes.md",
-        typed: (0, "version 's/<cman /<cman {} /'"),
     },
 ];
 
