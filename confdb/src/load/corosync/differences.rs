@@ -127,6 +127,14 @@ pub const ALL: &[Difference] = &[
         }),
     },
     Difference {
+        name: "last-quorum",
+        subject: "nodes start apart, with other votes than those of their last quorum",
+        corosync: "counts only by the file",
+        clusterd: "also obeys [the stored quorum](votes.md#when-nodes-start)",
+        reason: "the other nodes may still be quorate",
+        scope: Scope::All,
+    },
+    Difference {
         name: "large-quorum",
         subject: "510 or more expected votes",
         corosync: "keeps only 8 bits of the quorum",

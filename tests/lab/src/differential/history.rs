@@ -223,6 +223,14 @@ fn counts_only_voters(now: &Situation, [theirs, ours]: [&Views; 2]) -> bool {
     now.conf.options.contains("two_node: 1") && differing.all(is_explained)
 }
 
+/// Whether only Corosync is quorate, although the votes suffice and `wait_for_all` does not apply.
+fn awaits_last_quorum((theirs, ours): (&Observed, &Observed)) -> bool {
+    theirs.is_quorate()
+        && !ours.is_quorate()
+        && ours.number("Total votes") >= ours.number("Quorum")
+        && !ours.get("Flags").contains("WaitForAll")
+}
+
 /// The entry of the table that explains a difference.
 fn intended(
     step: Option<&Step>,
@@ -276,6 +284,7 @@ fn intended(
         Some(Step::Expected(..)) if differing().all(wins_tie) => "tie-is-only-kept",
         _ if merges && now.has_runtime_votes && differing().all(expects_other) => "one-count",
         Some(Step::Resume(_)) if differing().all(waits) => "stale-quorum",
+        _ if merges && differing().all(awaits_last_quorum) => "last-quorum",
         Some(_) | None => return None,
     };
     applies(name, now.conf.text(0, 0).as_bytes()).then_some(name)
