@@ -24,6 +24,7 @@ mod disks;
 mod engine;
 mod errors;
 mod failures;
+mod faults;
 mod fencing;
 mod files;
 mod gate;

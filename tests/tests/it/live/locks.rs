@@ -127,6 +127,20 @@ fn locks_survive_fenced_and_are_released_by_fencing() {
     assert!(first[0] == all[0] && all.is_sorted_by(|one, other| one < other), "{all:?}");
 }
 
+#[test]
+#[ignore = "root"]
+fn blocked_locks_are_in_the_status_of_a_node_without_fenced() {
+    let _cgroups = Cgroups;
+    let lab = Lab::new(&Setup::new(CONF, 4));
+    let rack = Rack::new(&lab);
+    rack.on(&[0, 1, 2]);
+    assert_eq!(lab.run(0, "cluster-lock job -- true").code, Some(0));
+    let fenced = server(&lab, 2, "fenced.sock");
+    let _ = process::kill(fenced, Instant::now() + TIMEOUT).expect("it is ours");
+    let shown = super::faults::until_shown(&lab, 2, "WARNING no lock is granted");
+    assert!(shown.contains("on iscsi3: systemctl restart fenced"), "{shown}");
+}
+
 /// `dlm_controld` does not end its agents when it stops.
 #[test]
 #[ignore = "root"]

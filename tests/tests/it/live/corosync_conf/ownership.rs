@@ -369,6 +369,7 @@ mod long {
             cluster.lab.shows(&[2], "quorum", |status| status.quorum.quorate);
             cluster.lab.logged(2, "stays as it is: it has other changes");
             assert_eq!(cluster.reports_unused(2), [true; 2]);
+            crate::live::faults::until_shown(&cluster.lab, 0, "node3 reported that a file differs");
             cluster.stop(2);
         }
         assert_eq!([0, 2].map(|host| cluster.text(host)), [one, other]);

@@ -7,6 +7,7 @@ use lab::{Lab, Setup, programs};
 
 use super::ALL;
 use crate::live::THREE;
+use crate::live::faults::until_shown;
 
 const REFUSAL: &str = "node 1 (iscsi1) runs release 0.4.0 and is ignored: upgrade it to 0.5 \
                        first, or stop the cluster and upgrade all nodes (docs/upgrade.md)";
@@ -22,9 +23,9 @@ fn restart(lab: &mut Lab, host: usize, programs: &Path) {
 fn await_refusal(lab: &Lab, host: usize) {
     lab.logged(host, REFUSAL);
     lab.shows(&[host], "its own ring", |it| it.synchronized && it.ring_members.len() == 1);
-    let status = lab.run(host, "cluster status --full");
-    let words: Vec<&str> = status.stdout.split_whitespace().collect();
-    assert!(words.join(" ").contains(REFUSAL) && status.code != Some(0), "{status:?}");
+    let status = lab.run(host, "cluster status").stdout;
+    let named = "iscsi1 is ignored for running release 0.4.0\n        To do: upgrade it to 0.5";
+    assert!(status.starts_with("PROBLEM") && status.contains(named), "{status}");
     let status = lab.connect(host).and_then(|mut it| it.status()).expect("the daemon runs");
     assert!(!status.quorum.quorate, "{status:?}");
 }
@@ -50,6 +51,11 @@ fn an_unsupported_node_is_refused_until_it_runs_the_last_release() {
     assert!(is_quiet, "the other two keep their ring: {}", lab.log(1));
     restart(&mut lab, 0, &last.programs);
     await_all_without_refusal(&lab, &ALL);
+    until_shown(&lab, 2, "^WARNING iscsi1, iscsi2 are in an unknown state");
+    (0..2).for_each(|host| restart(&mut lab, host, &programs()));
+    await_all_without_refusal(&lab, &ALL);
+    let known = "while cluster status --full | grep 'unknown state'; do sleep .1; done";
+    assert_eq!(lab.run(2, known).code, Some(0));
 }
 
 #[test]
@@ -68,6 +74,7 @@ fn a_pair_has_one_quorate_node_until_both_are_stopped_and_upgraded() {
     lab.start_all();
     restart(&mut lab, 1, &programs());
     await_refusal(&lab, 1);
+    assert!(!lab.run(1, "cluster status --full").stdout.contains("UDP ports"));
     for host in 0..2 {
         lab.terminate(host);
         assert!(lab.ended(host).success(), "{}", lab.log(host));
