@@ -36,6 +36,7 @@
 //! | [`evs`] | raw messages in total order |
 //! | [`groups`] | process groups with membership and messages |
 //! | [`history`] | recent changes of membership, quorum and links |
+//! | [`faults`] | faults that only one node can observe, from every node |
 //! | [`links`] | state of all network links, as seen by every node |
 //! | [`map`] | flat key-value store with types: configuration, state, data of clients |
 //! | [`connection`] | the connection to the daemon |
@@ -65,6 +66,8 @@ pub mod error;
 pub mod events;
 #[cfg(feature = "connection")]
 pub mod evs;
+#[cfg(feature = "connection")]
+pub mod faults;
 #[cfg(feature = "connection")]
 pub mod groups;
 #[cfg(feature = "connection")]

@@ -14,7 +14,7 @@ pub struct Request {
     /// The request.
     #[prost(
         oneof = "request::What",
-        tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 30, 40, 41, 42, 43, 20, 21, 22, 23, 24, 25, 26, 27, 50, 100, 101, 102, 103, 104, 105, 160, 161, 150, 80, 81, 82, 83, 84, 85, 70, 77, 120, 121, 122, 123, 124"
+        tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 30, 40, 41, 42, 43, 20, 21, 22, 23, 24, 25, 26, 27, 50, 100, 101, 102, 103, 104, 105, 160, 161, 170, 171, 150, 80, 81, 82, 83, 84, 85, 70, 77, 120, 121, 122, 123, 124"
     )]
     pub what: ::core::option::Option<request::What>,
 }
@@ -116,6 +116,12 @@ pub mod request {
         /// State of all network links, as seen by every node.
         #[prost(message, tag = "161")]
         Links(super::GetLinks),
+        /// Local faults of every node.
+        #[prost(message, tag = "170")]
+        Faults(super::GetFaults),
+        /// Replace the faults of a program of this node. Needs permission.
+        #[prost(message, tag = "171")]
+        ReportFaults(super::ReportFaults),
         /// Change the votes of the quorum device on all members. Needs permission.
         #[prost(message, tag = "150")]
         SetDeviceVotes(super::SetDeviceVotes),
@@ -190,7 +196,7 @@ pub struct Reply {
     /// The result.
     #[prost(
         oneof = "reply::What",
-        tags = "2, 3, 4, 5, 6, 7, 8, 20, 21, 30, 100, 160, 161, 50, 80, 81, 82, 70, 71, 77, 78, 79, 120"
+        tags = "2, 3, 4, 5, 6, 7, 8, 20, 21, 30, 100, 160, 161, 170, 50, 80, 81, 82, 70, 71, 77, 78, 79, 120"
     )]
     pub what: ::core::option::Option<reply::What>,
 }
@@ -238,6 +244,9 @@ pub mod reply {
         /// Answer to `GetLinks`.
         #[prost(message, tag = "161")]
         Links(super::Links),
+        /// Answer to `GetFaults`.
+        #[prost(message, tag = "170")]
+        Faults(super::Faults),
         /// Answer to `GetConfiguration`.
         #[prost(message, tag = "50")]
         Running(super::Running),
@@ -1165,6 +1174,76 @@ pub struct NodeLinks {
     /// Links of the node, by ascending number and id of the other node.
     #[prost(message, repeated, tag = "5")]
     pub links: ::prost::alloc::vec::Vec<Link>,
+}
+/// Replaces the faults of a program, which the daemon sends to all nodes. They end with the
+/// connection, and become old unless the program repeats this request within 15 s.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ReportFaults {
+    /// Name of the program, 1 to 32 bytes.
+    #[prost(string, tag = "1")]
+    pub program: ::prost::alloc::string::String,
+    /// An encoded `FaultList` of at most 3584 bytes.
+    #[prost(bytes = "bytes", tag = "2")]
+    pub list: ::prost::bytes::Bytes,
+}
+/// Asks for the local faults of every node.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct GetFaults {}
+/// The local faults of every node.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Faults {
+    /// The nodes of the ring and this one, by ascending id.
+    #[prost(message, repeated, tag = "1")]
+    pub nodes: ::prost::alloc::vec::Vec<NodeFaults>,
+}
+/// The reports of one node.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct NodeFaults {
+    /// Id of the node.
+    #[prost(uint32, tag = "1")]
+    pub node: u32,
+    /// This release can report faults. While any node cannot, no node sends them.
+    #[prost(bool, tag = "2")]
+    pub able: bool,
+    /// The reports. The one of the daemon arrives last, so the list is incomplete without it.
+    #[prost(message, repeated, tag = "3")]
+    pub programs: ::prost::alloc::vec::Vec<ProgramFaults>,
+}
+/// The report of one program.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ProgramFaults {
+    /// Name of the program; empty for the daemon.
+    #[prost(string, tag = "1")]
+    pub program: ::prost::alloc::string::String,
+    /// An encoded `FaultList`.
+    #[prost(bytes = "bytes", tag = "2")]
+    pub list: ::prost::bytes::Bytes,
+    /// The program has not repeated its report in time.
+    #[prost(bool, tag = "3")]
+    pub old: bool,
+}
+/// Content of a report. Daemons pass it on unread.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct FaultList {
+    /// The present faults.
+    #[prost(message, repeated, tag = "1")]
+    pub faults: ::prost::alloc::vec::Vec<Fault>,
+    /// Unix time at which the daemon started; 0 in the reports of other programs.
+    #[prost(int64, tag = "2")]
+    pub started: i64,
+}
+/// A fault that only one node can observe.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Fault {
+    /// Type of the fault, which defines the other fields.
+    #[prost(enumeration = "FaultKind", tag = "1")]
+    pub kind: i32,
+    /// Id of another node that the fault concerns, or 0.
+    #[prost(uint32, tag = "2")]
+    pub node: u32,
+    /// Text that every user may read.
+    #[prost(string, tag = "3")]
+    pub detail: ::prost::alloc::string::String,
 }
 /// A value that is specific to one node, from its local.conf or its command line.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -2207,6 +2286,71 @@ impl Reason {
             "REASON_NO_BARRIER" => Some(Self::NoBarrier),
             "REASON_NODE_LOST" => Some(Self::NodeLost),
             "REASON_TIMED_OUT" => Some(Self::TimedOut),
+            _ => None,
+        }
+    }
+}
+/// Type of a fault.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum FaultKind {
+    /// A fault of a later release.
+    Unspecified = 0,
+    /// The daemon waits for the condition in `detail`.
+    Wait = 1,
+    /// The daemon uses its cached configuration, for the reason in `detail`.
+    CachedCopy = 2,
+    /// Files differ from the settings in use. `detail` is the key `runtime.config.unused`.
+    Unused = 3,
+    /// The configuration in use could not be written to its file, for the reason in `detail`.
+    Unstored = 4,
+    /// The link whose number is `detail` does not reach `node`.
+    LinkDown = 5,
+    /// The ring ignores `node`, which runs the release in `detail`.
+    OldRelease = 6,
+    /// The program has left its group, because the one on `node` is too old.
+    OldManager = 7,
+    /// No lock is granted, for the reason in `detail`.
+    LocksBlocked = 8,
+    /// This node does not have the vote of the witness. `detail` is its health as JSON.
+    Witness = 9,
+    /// A group of files needs attention, as `detail` describes.
+    Files = 10,
+}
+impl FaultKind {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "FAULT_KIND_UNSPECIFIED",
+            Self::Wait => "FAULT_KIND_WAIT",
+            Self::CachedCopy => "FAULT_KIND_CACHED_COPY",
+            Self::Unused => "FAULT_KIND_UNUSED",
+            Self::Unstored => "FAULT_KIND_UNSTORED",
+            Self::LinkDown => "FAULT_KIND_LINK_DOWN",
+            Self::OldRelease => "FAULT_KIND_OLD_RELEASE",
+            Self::OldManager => "FAULT_KIND_OLD_MANAGER",
+            Self::LocksBlocked => "FAULT_KIND_LOCKS_BLOCKED",
+            Self::Witness => "FAULT_KIND_WITNESS",
+            Self::Files => "FAULT_KIND_FILES",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "FAULT_KIND_UNSPECIFIED" => Some(Self::Unspecified),
+            "FAULT_KIND_WAIT" => Some(Self::Wait),
+            "FAULT_KIND_CACHED_COPY" => Some(Self::CachedCopy),
+            "FAULT_KIND_UNUSED" => Some(Self::Unused),
+            "FAULT_KIND_UNSTORED" => Some(Self::Unstored),
+            "FAULT_KIND_LINK_DOWN" => Some(Self::LinkDown),
+            "FAULT_KIND_OLD_RELEASE" => Some(Self::OldRelease),
+            "FAULT_KIND_OLD_MANAGER" => Some(Self::OldManager),
+            "FAULT_KIND_LOCKS_BLOCKED" => Some(Self::LocksBlocked),
+            "FAULT_KIND_WITNESS" => Some(Self::Witness),
+            "FAULT_KIND_FILES" => Some(Self::Files),
             _ => None,
         }
     }

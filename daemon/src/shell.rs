@@ -16,6 +16,7 @@ pub(crate) mod directory;
 mod directory_updates;
 mod disk;
 mod event;
+mod faults;
 mod heap;
 mod last_quorum;
 mod logging;
@@ -41,6 +42,7 @@ use self::clock::Clock;
 use self::corosync::Corosync;
 use self::directory::follower::Follower;
 use self::event::LoopEvent;
+use self::faults::Faults;
 use self::last_quorum::Recorder;
 use self::logging::Logging;
 use self::ready::Readiness;
@@ -106,6 +108,7 @@ pub struct Shell {
     proposed: Option<(Edition, Vec<u8>)>,
     errors: Limiter,
     corosync: Corosync,
+    faults: Faults,
     wall: Duration,
     end: Option<End>,
     stopping: Option<Instant>,
@@ -295,6 +298,9 @@ impl Shell {
                 if command.shows_connections() || self.stack.lacks_session(request.session) {
                     self.update_statistics();
                 }
+                if matches!(command, Command::Faults) {
+                    self.report_faults(now);
+                }
                 self.command(now, request, command);
             }
             Incoming::Gone(session) => self.stack.remove_session(now, session),
@@ -371,7 +377,11 @@ impl Shell {
     fn drain(&mut self, now: Instant) {
         self.finish_unchanged_reload();
         self.follow_file(now);
-        let deadline = self.execute(now, Until::Wait);
+        let mut deadline = self.execute(now, Until::Wait);
+        if self.faults.due <= now {
+            self.report_faults(now);
+            deadline = self.execute(now, Until::Wait);
+        }
         self.follow_paths(now);
         self.sources.alarm.set(deadline);
     }
@@ -406,7 +416,10 @@ impl Shell {
                 Effect::Notify { to: OWN, .. } => {}
                 Effect::Notify { to, notice } => self.sources.ipc.notify(to, &notice),
                 Effect::NotifyAll { to, notice } => self.sources.ipc.notify_all(&to, &notice),
-                Effect::Report(report) => self.report(&report),
+                Effect::Report(report) => {
+                    self.report(&report);
+                    self.faults.due = now;
+                }
                 Effect::File(job) => self.file(job),
                 Effect::Debug(on) => self.logging.iter().for_each(|log| log.set_debug(on)),
                 Effect::Admit(admitted) => self.sources.ipc.admit(&admitted),
@@ -462,26 +475,31 @@ impl Shell {
             at_origin: self.wall,
             copy: self.follower.copy().map(str::to_owned),
             foreign: net.refused().foreign() + net.refused_by_address(),
-            waits: self.waits().into_iter().chain(net.refused_hosts(now)).collect(),
+            waits: self.upgrades().chain(self.waits(now)).collect(),
             offline: net.is_offline(),
             network,
         }
     }
 
+    /// The nodes that are too old, as conditions that this node is waiting for.
+    fn upgrades(&self) -> impl Iterator<Item = String> {
+        self.stack.old_nodes().iter().map(|(node, release)| {
+            format!("an upgrade: {}", self.reporter.old_release(*node, *release))
+        })
+    }
+
     /// Conditions that this node is waiting for, apart from missing peers, as text for people.
-    fn waits(&self) -> Vec<String> {
+    fn waits(&self, now: Instant) -> Vec<String> {
         let Sources { disk, names, net, .. } = &self.sources;
         let outside = disk.trouble().map(str::to_owned).into_iter().chain(names.trouble());
         let lost = net.lost().map(|(link, address)| names.lost(link, address));
-        let old = self.stack.old_nodes().iter().map(|(node, release)| {
-            format!("an upgrade: {}", self.reporter.old_release(*node, *release))
-        });
-        old.chain(outside)
+        outside
             .chain(lost)
             .chain(names.outdated())
             .chain(self.reporter.waits())
             .chain(self.last_quorum_wait())
             .chain(self.record_trouble())
+            .chain(net.refused_hosts(now))
             .collect()
     }
 

@@ -44,10 +44,13 @@ impl Features {
     /// Reports the digest of its own `corosync.conf` at a reload, and remembers a postponed one.
     /// Accepts a message that leaves a node without a vote.
     pub const FILE_DIGESTS: Self = Self(256);
+    /// Reports of all nodes about their local faults.
+    pub const FAULTS: Self = Self(4096);
     /// All features of this release.
     pub const ALL: Self = Self(
         Self::NEGOTIATION.0
             | Self::LINKS.0
+            | Self::FAULTS.0
             | Self::GRACE.0
             | Self::GUARDED_CHANGES.0
             | Self::OWN_FILES.0

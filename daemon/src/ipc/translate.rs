@@ -4,6 +4,7 @@
 //! destructured field by field, so that a new field cannot be forgotten here.
 
 pub(crate) mod context;
+mod faults;
 mod groups;
 pub(crate) mod history;
 mod managers;
@@ -74,6 +75,8 @@ pub(super) fn request(what: request::What) -> Result<ClientRequest, InvalidReque
         request::What::Nodes(proto::GetNodes {}) => Command::Nodes,
         request::What::History(proto::GetHistory {}) => Command::History,
         request::What::Links(proto::GetLinks {}) => Command::Links,
+        request::What::Faults(proto::GetFaults {}) => Command::Faults,
+        request::What::ReportFaults(report) => faults::report(report)?,
         request::What::Watch(proto::Watch { on, may_object }) => {
             Command::Watch { on, objects: may_object }
         }
@@ -243,6 +246,7 @@ pub(super) fn reply(reply: &Reply, around: &ReplyContext, sessions: usize) -> re
         }
         Reply::History(events) => history::history(events, around),
         Reply::Links { me, nodes } => ring::links(*me, nodes, around),
+        Reply::Faults(nodes) => faults::of_all(nodes),
         Reply::WhatIf { outlook, verdicts } => reply::What::Trial(trial(outlook, verdicts)),
         Reply::JoinedGroup(prefix) => groups::joined(prefix),
         Reply::GroupMembers(members) => groups::group_members(members),

@@ -12,6 +12,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use client::map::UNUSED;
 use confdb::Value;
@@ -38,6 +39,15 @@ const WRITABLE: &str = "logging.debug logging.logfile_priority logging.syslog_fa
                         logging.to_stderr logging.to_syslog totem.token_coefficient \
                         totem.token_warning";
 
+/// Interval between two comparisons of the files with the settings in use.
+const COMPARE_INTERVAL: Duration = Duration::from_secs(10);
+
+/// The interval while they differ, so that a repair shows soon on all nodes.
+const RECHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The interval after a timeout. Each comparison leaves a thread behind while the disk hangs.
+const COMPARE_BACKOFF: Duration = Duration::from_secs(600);
+
 /// The request that proposes an edited file.
 pub(super) const PROPOSAL: RequestId = RequestId { session: OWN, number: u64::MAX };
 
@@ -60,6 +70,12 @@ pub(super) struct Corosync {
     new_key: Option<Ticket>,
     /// Requests for [`UNUSED`]. They share one job, since every user may send them.
     comparing: Vec<RequestId>,
+    /// Number of comparisons that have no result yet.
+    comparisons: usize,
+    /// Time of the next comparison without a request; `None` if it is due.
+    compare_at: Option<Instant>,
+    /// The last value of [`UNUSED`].
+    unused: String,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -92,7 +108,19 @@ impl Corosync {
         if let Some(step) = &mut self.step {
             *step = if new.has_newer_file { Step::Deferred } else { Step::Settled };
             self.shown.clone_from(&new.settings.shown);
+            // It refers to the old text. The write of the new one is followed by a comparison.
+            self.unused.clear();
         }
+    }
+
+    /// The value of [`UNUSED`], if the last comparison has found a difference.
+    pub(super) fn differences(&self) -> Option<&str> {
+        Some(self.unused.as_str()).filter(|it| !it.trim().is_empty())
+    }
+
+    /// Makes a comparison due, because the files or the settings have changed.
+    pub(super) const fn compare_soon(&mut self) {
+        self.compare_at = None;
     }
 
     /// Whether this node can change to the key of these settings. The admission by address
@@ -171,7 +199,7 @@ impl Shell {
             && self.corosync.step.is_some()
         {
             if self.corosync.comparing.is_empty() {
-                self.sources.reload.compare();
+                self.compare_files();
             }
             return self.corosync.comparing.push(request);
         }
@@ -195,10 +223,25 @@ impl Shell {
         self.stack.command(now, request, command);
     }
 
+    /// Starts the periodic comparison, by which other nodes learn of unused files.
+    pub(super) fn compare_files_if_due(&mut self, now: Instant) {
+        let Corosync { step, comparisons, compare_at, .. } = self.corosync;
+        if step.is_some() && comparisons == 0 && compare_at.is_none_or(|at| at <= now) {
+            self.compare_files();
+        }
+    }
+
+    fn compare_files(&mut self) {
+        self.corosync.comparisons += 1;
+        self.corosync.compare_at = Some(self.clock.now());
+        self.sources.reload.compare();
+    }
+
     /// Answers the requests for [`UNUSED`]. An error could quote a file, so its text is left out.
     /// Votes have a third line if they differ, since a reload keeps them.
     pub(super) fn on_compared(&mut self, new: Result<Option<Box<Evaluation>>, ReloadError>) {
-        let text = match new {
+        let has_timed_out = matches!(new, Err(ReloadError::Timeout { .. }));
+        self.corosync.unused = match new {
             Ok(Some(new)) => {
                 let mut lines = vec![self.unused(&new), new.postponed.join("; ")];
                 let votes = self.stack.vote_differences(&new.settings.nodes);
@@ -208,7 +251,20 @@ impl Shell {
             Ok(None) => "corosync.conf".to_owned(),
             Err(_) => "corosync.conf, the key or uidgid.d cannot be read".to_owned(),
         };
-        let reply = Reply::Map(Ok(Found::Value(Value::from(text))));
+        let interval = match self.corosync.differences() {
+            Some(_) if has_timed_out => COMPARE_BACKOFF,
+            Some(_) => RECHECK_INTERVAL,
+            None => COMPARE_INTERVAL,
+        };
+        // A change during the comparison has made the next one due.
+        let next = self.clock.now() + interval;
+        self.corosync.compare_at = self.corosync.compare_at.map(|_| next);
+        self.corosync.comparisons -= 1;
+        // Only the last comparison began after the first of the requests.
+        if self.corosync.comparisons > 0 {
+            return;
+        }
+        let reply = Reply::Map(Ok(Found::Value(Value::from(self.corosync.unused.clone()))));
         for request in std::mem::take(&mut self.corosync.comparing) {
             self.sources.ipc.reply(request, &reply);
         }
@@ -256,6 +312,7 @@ impl Shell {
                 || self.stack.reconfigure(self.clock.now(), &new).is_ok());
         if is_applied {
             self.corosync.shown = new.shown;
+            self.corosync.compare_soon();
             if let Some(logging) = &self.logging {
                 logging.apply(settings.logging.clone(), settings.subsystems.clone());
             }

@@ -225,6 +225,9 @@ impl Reporter {
         let missing = self.nodes.keys().filter(|node| !self.members.contains(node));
         let missing: Vec<String> = missing.map(|&node| self.name(node)).collect();
         let there = self.members.len();
+        if missing.is_empty() && there == 1 {
+            return format!("{quorate}, the only node is a member");
+        }
         if missing.is_empty() {
             return format!("{quorate}, all {there} nodes are members");
         }

@@ -486,6 +486,7 @@ fn open(
     Ok(move |readiness| Shell {
         stack: LinkedStack::new(config, clock.now()),
         wall: clock.unix_time_at_origin(),
+        faults: super::Faults::new(clock.now()),
         clock,
         sources,
         reporter: reporter(&settings, embedded),

@@ -44,7 +44,12 @@ impl Shell {
                 let result = result.map(|new| Box::new(Reconfiguration { separates, ..*new }));
                 self.stack.staged(now, ticket, as_text(result));
             }
-            Done::Activated(ticket, result) => self.stack.activated(now, ticket, as_text(result)),
+            Done::Activated(ticket, result) => {
+                let result = as_text(result);
+                self.faults.unstored = result.as_ref().err().cloned();
+                self.corosync.compare_soon();
+                self.stack.activated(now, ticket, result);
+            }
             // The managers of services may run without quorum, and stop first.
             Done::Adopted(ticket, why) if self.stack.has_group_members() => {
                 let why = ReloadError::RestartPostponed(why);
@@ -62,6 +67,7 @@ impl Shell {
                 warn!(target: "TOTEM", "links stay as they are: {why}");
             }
         }
+        self.faults.due = now;
         self.drain(now);
     }
 

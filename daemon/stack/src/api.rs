@@ -4,6 +4,7 @@
 //! The types depend neither on the services that implement them nor on the wire format of the IPC
 //! protocol. `ipc/translate.rs` converts between the two.
 
+pub mod faults;
 pub mod groups;
 pub mod links;
 pub mod managers;

@@ -37,6 +37,14 @@ pub enum Command {
     History,
     /// Link status as seen by each node.
     Links,
+    /// Local faults of each node.
+    Faults,
+    /// Replace the faults of a program of this node, until its session ends.
+    ReportFaults {
+        /// Not empty, and at most [`MAX_PROGRAM`](super::api::faults::MAX_PROGRAM) bytes.
+        program: String,
+        list: Bytes,
+    },
     /// Start or stop notifications about membership and quorum changes.
     Watch {
         /// Start or stop.
@@ -92,7 +100,7 @@ impl Command {
     #[must_use]
     pub const fn needs_permission(&self) -> bool {
         match self {
-            Self::Status | Self::Nodes | Self::History | Self::Links => false,
+            Self::Status | Self::Nodes | Self::History | Self::Links | Self::Faults => false,
             Self::Watch { on: _, objects } => *objects,
             Self::Vote(command) => command.changes(),
             Self::Group(command) => command.changes(),
@@ -107,6 +115,7 @@ impl Command {
             | Self::Agree(_)
             | Self::Kill(_)
             | Self::SetDirty
+            | Self::ReportFaults { .. }
             | Self::Debug(_)
             | Self::Attach
             | Self::Multicast { .. } => true,

@@ -152,7 +152,11 @@ impl Stack {
                 Some(body) => self.on_version(now, from, body),
                 None => Ok(()),
             },
-            ServiceId::Evs | ServiceId::Groups | ServiceId::Ports | ServiceId::Links => {
+            ServiceId::Evs
+            | ServiceId::Groups
+            | ServiceId::Ports
+            | ServiceId::Links
+            | ServiceId::Faults => {
                 let Self { ring, members, services, outbox, .. } = self;
                 let of_it = |service: &&mut dyn Service| service.id() == Some(id);
                 let context = &mut Context { now, ring, members, outbox };

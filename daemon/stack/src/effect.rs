@@ -13,6 +13,7 @@ use totem::{
     RingSeq,
 };
 
+pub use super::api::faults::{NodeFaults, ProgramFaults};
 pub use super::api::groups::{
     Address, GroupList, GroupNotice, GroupReason, GroupView, Part, RingView,
 };
@@ -131,6 +132,8 @@ pub enum Reply {
         /// The nodes of the ring, by ascending id.
         nodes: Vec<NodeLinks>,
     },
+    /// Local faults of the nodes of the ring, by ascending id.
+    Faults(Vec<NodeFaults>),
     /// The quorum device of this node, if one is registered.
     Device(Option<quorum::RegisteredDevice>),
     /// Result of a what-if query.

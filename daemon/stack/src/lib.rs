@@ -19,6 +19,7 @@ mod database;
 mod delivery;
 pub mod effect;
 mod evs;
+mod faults;
 mod groups;
 mod history;
 mod linked;
@@ -226,6 +227,7 @@ impl Stack {
             self.ring.open_data_lane(now);
             true
         } else {
+            self.services.faults.send(&self.ring, &self.members, &mut self.outbox);
             self.pass_on(now, Lane::Sync) || self.pass_on(now, Lane::Data)
         }
     }

@@ -129,6 +129,11 @@ impl Outbox {
         self.sync.retain(|pending| pending.ring.is_none());
     }
 
+    /// Whether messages wait for room in the sync lane.
+    pub(crate) fn has_sync(&self) -> bool {
+        !self.sync.is_empty()
+    }
+
     /// Whether messages wait for room in the data lane.
     pub(crate) fn has_data(&self) -> bool {
         !self.data.is_empty()

@@ -11,6 +11,7 @@ use super::command::Command;
 use super::config::Config;
 use super::effect::{Effect, Reply, Status};
 use super::evs::Evs;
+use super::faults::Faults;
 use super::groups::Groups;
 use super::history::History;
 use super::links::Links;
@@ -30,6 +31,7 @@ pub(super) struct Services {
     pub(super) managers: Managers,
     history: History,
     pub(super) links: Links,
+    pub(super) faults: Faults,
 }
 
 impl Services {
@@ -43,13 +45,14 @@ impl Services {
             managers: Managers::default(),
             history: History::default(),
             links: Links::new(me),
+            faults: Faults::new(me),
         }
     }
 
     /// All services, in the order of event delivery.
-    pub(super) fn in_order(&mut self) -> [&mut dyn Service; 7] {
-        let Self { evs, ports, groups, lookup, managers, history, links } = self;
-        [evs, ports, groups, lookup, managers, history, links]
+    pub(super) fn in_order(&mut self) -> [&mut dyn Service; 8] {
+        let Self { evs, ports, groups, lookup, managers, history, links, faults } = self;
+        [evs, ports, groups, lookup, managers, history, links, faults]
     }
 
     /// Does what a program asks. Each request is answered once, now or later.
@@ -69,6 +72,10 @@ impl Services {
             Command::Links => {
                 let reply = self.links.of_all(context.ring);
                 context.reply(reply);
+            }
+            Command::Faults => context.reply(self.faults.of_all(context.ring)),
+            Command::ReportFaults { program, list } => {
+                context.reply(self.faults.report(now, session, program, list));
             }
             Command::Configuration => {
                 let running = context.members.running();

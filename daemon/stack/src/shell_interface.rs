@@ -125,6 +125,16 @@ impl Stack {
     }
 }
 
+/// Local faults.
+impl Stack {
+    /// Replaces the faults of the daemon itself. No report is sent before the first call.
+    pub fn set_faults(&mut self, now: Instant, list: bytes::Bytes) {
+        if !self.members.has_left() && self.services.faults.set_own(list) {
+            self.settle(now);
+        }
+    }
+}
+
 /// Clusters with a `corosync.conf`.
 impl Stack {
     /// Updates the traffic counters of this node's links, for the statistics map.

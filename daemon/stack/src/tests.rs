@@ -321,6 +321,7 @@ fn config(id: u32, boot: u64, last: RingSeq, file: File) -> Config {
 }
 
 mod departing;
+mod faults;
 mod hazards;
 mod links;
 mod lookup;

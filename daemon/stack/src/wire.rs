@@ -43,10 +43,13 @@ pub(crate) enum ServiceId {
     /// Link status reports. Sent once all members have announced
     /// [`Features::LINKS`](totem::Features::LINKS).
     Links,
+    /// Reports of local faults. Sent once all members have announced
+    /// [`Features::FAULTS`](totem::Features::FAULTS).
+    Faults,
 }
 
 impl ServiceId {
-    pub(crate) const ALL: [Self; 8] = [
+    pub(crate) const ALL: [Self; 9] = [
         Self::Sync,
         Self::Nodes,
         Self::Voting,
@@ -55,6 +58,7 @@ impl ServiceId {
         Self::Groups,
         Self::Ports,
         Self::Links,
+        Self::Faults,
     ];
 
     /// Name of the service in statistics and objects.
@@ -68,6 +72,7 @@ impl ServiceId {
             Self::Groups => "cpg",
             Self::Ports => "ports",
             Self::Links => "links",
+            Self::Faults => "faults",
         }
     }
 
@@ -82,6 +87,7 @@ impl ServiceId {
             Self::Groups => 6,
             Self::Ports => 9,
             Self::Links => 10,
+            Self::Faults => 12,
         }
     }
 
@@ -95,6 +101,7 @@ impl ServiceId {
             6 => Some(Self::Groups),
             9 => Some(Self::Ports),
             10 => Some(Self::Links),
+            12 => Some(Self::Faults),
             _ => None,
         }
     }

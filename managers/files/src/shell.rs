@@ -29,6 +29,7 @@ use confdb::cluster::files::{Files, Policies};
 use runtime::control::{Question, listen};
 use runtime::copies::{Ballot, Link};
 use runtime::event_loop::{self, Sources};
+use runtime::faults::FaultReporter;
 use runtime::host_paths::HostPaths;
 use runtime::log::{self, LogFile};
 use runtime::outbox::Outbox;
@@ -91,6 +92,7 @@ struct Manager {
     states: channel::Sender<State<Table>>,
     /// The groups of this node, for other programs.
     summaries: channel::Sender<Reply>,
+    faults: FaultReporter,
     outbox: Outbox<Message>,
     worker: Handle,
     done: mpsc::UnboundedReceiver<Done>,

@@ -3,8 +3,8 @@
 //! the control socket for their tools ([`control`]), log files ([`log`]), the current time
 //! ([`now`]), the marker of services that may still be running after a crash ([`service_marker`]),
 //! crashes of the cluster daemon ([`outage`]), paths of this host ([`host_paths`]), its mounts
-//! ([`mounts`]), the limit of open files ([`descriptors`]), output of tools ([`terminal`]), and
-//! fault injection for the simulators ([`mod@planted`]).
+//! ([`mounts`]), the limit of open files ([`descriptors`]), output of tools ([`terminal`]), reports
+//! of local faults ([`faults`]), and fault injection for the simulators ([`mod@planted`]).
 //!
 //! The crate contains no fencing or failover policy.
 
@@ -12,6 +12,7 @@ pub mod control;
 pub mod copies;
 pub mod descriptors;
 pub mod event_loop;
+pub mod faults;
 pub mod files;
 pub mod host_paths;
 pub mod log;

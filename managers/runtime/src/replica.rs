@@ -296,7 +296,7 @@ impl<S: Shared> ReplicaThread<S> {
     /// Waits until the manager may join again. Returns `false` if the handle has been dropped.
     fn wait_outside(&self, old: OldManager) -> Result<bool, Error> {
         self.publish_without_state(Standing::Refusing(old));
-        let mut refusal = Refusal::new(self.connect()?, &self.group, self.me)?;
+        let mut refusal = Refusal::new(self.connect()?, &self.group, &self.name, self.me)?;
         while !self.publisher.is_closed() {
             let standing = refusal.standing::<S>()?;
             // These commands belong to the dropped state.

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use client::faults::{Fault, FaultKind};
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
@@ -73,6 +74,17 @@ pub struct WitnessView {
     pub recorded: BTreeMap<String, Claim>,
 }
 
+impl WitnessView {
+    /// The report for the other nodes; `None` without a witness.
+    #[must_use]
+    pub fn faults(&self) -> Option<Vec<Fault>> {
+        self.url.as_ref()?;
+        let is_well = self.health == Health::Working && self.votes;
+        let health = serde_json::to_string(&self.health).ok().filter(|_| !is_well);
+        Some(Vec::from_iter(health.map(|it| Fault::new(FaultKind::Witness, &it))))
+    }
+}
+
 /// The result of the last access to the witness. Each text is a reason for people.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -88,6 +100,14 @@ pub enum Health {
     Foreign,
     /// The node with this id has reached another store at the same address. Nothing is written.
     Split(u32),
+}
+
+impl Health {
+    /// Reads a fault of [`WitnessView::faults`]. A node that reports `Working` does not vote.
+    #[must_use]
+    pub fn of_fault(fault: &Fault) -> Self {
+        serde_json::from_str(&fault.detail).unwrap_or_default()
+    }
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]

@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
 use client::Connection;
+use client::faults::{FaultKind, NodeFaults};
 use client::strict::{Event, Strict};
 use clusterd::Node;
 use runtime::replica::{OldManager, ReplicaHandle, Shared, Standing, announce};
@@ -268,7 +269,21 @@ async fn a_manager_stays_outside_and_without_a_state_while_a_member_has_old_rule
     };
     assert_eq!((state.shared.commands, state.shared.pids.len()), (0, 0));
 
+    let reported = |expected: bool| {
+        let socket = socket.clone();
+        spawn_blocking(move || {
+            let (mut daemon, start) =
+                (Connection::open(&socket, "status").unwrap(), Instant::now());
+            let is_old = |it: &NodeFaults| it.of_kind(FaultKind::OldManager).any(|it| it.node == 1);
+            while daemon.faults().unwrap().iter().any(is_old) != expected {
+                assert!(start.elapsed() < TIMEOUT, "reported: {}", !expected);
+            }
+        })
+    };
+    reported(true).await.unwrap();
+
     drop(old);
+    reported(false).await.unwrap();
     let log = until(&mut replica, |_| true).await;
     assert_eq!((log.commands, &log.pids[..]), (0, &[std::process::id()][..]));
 }

@@ -22,6 +22,7 @@ use client::proto::notice;
 use client::{Connection, Error};
 use runtime::control::{self, PendingRequest, Question};
 use runtime::event_loop;
+use runtime::faults::FaultReporter;
 use runtime::host_paths::HostPaths;
 use runtime::log::{self, LogFile};
 use runtime::witness::{Health, Reply, Request, WitnessView};
@@ -88,6 +89,7 @@ struct Node {
     /// The nodes on which this program runs.
     present: watch::Receiver<Vec<u32>>,
     view: watch::Sender<WitnessView>,
+    faults: FaultReporter,
     /// The last vote that the daemon has accepted, with the generation of its ring.
     cast: Option<(u64, bool)>,
     logged: Vote,
@@ -154,6 +156,7 @@ impl Node {
             }
         });
         let node = Self {
+            faults: FaultReporter::start(&paths.socket, Request::DAEMON),
             paths,
             start: Instant::now(),
             device: None,
@@ -357,6 +360,7 @@ impl Node {
         if let Some(Voter { session, requests, .. }) = &mut self.voter {
             requests.step(self.start.elapsed(), session, &view);
         }
+        self.faults.set(view.faults());
         self.view.send_if_modified(|it| std::mem::replace(it, view) != *it);
     }
 }

@@ -15,6 +15,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use client::Error;
 use runtime::control::listen_with_reserve;
 use runtime::event_loop::{Event, Sources, boot_id};
+use runtime::faults::FaultReporter;
 use runtime::replica::{ReplicaHandle, Shared, Standing, State as Replicated};
 use rustix::process::Signal;
 use tokio::sync::{mpsc, oneshot, watch};
@@ -161,11 +162,16 @@ struct Service {
     left: bool,
     /// Earliest time of the next attempt to take part in the lock table.
     join_at: Duration,
+    faults: FaultReporter,
+    /// A lock was requested on this node.
+    is_used: bool,
 }
 
 impl Service {
     fn new(paths: HostPaths, me: u32, disk: Disk) -> Self {
         Self {
+            faults: FaultReporter::start(&paths.socket, "locks"),
+            is_used: false,
             paths,
             me,
             began: Instant::now(),
@@ -292,6 +298,7 @@ impl Service {
             self.ending.entry(id.clone()).or_insert(now);
         }
         self.inform(agent, domain);
+        self.report_obstacles(domain);
     }
 
     /// Ends requests whose `cluster-lock` is gone, when nothing of their command runs any more.
@@ -384,7 +391,10 @@ impl Service {
         let reply = match ask {
             ControlRequest::List => Answer::List(Box::new(self.list(domain, trusted))),
             _ if !trusted => Answer::Refused("only root may lock".to_owned()),
-            ControlRequest::Lock(request) => self.lock(agent, request),
+            ControlRequest::Lock(request) => {
+                self.is_used = true;
+                self.lock(agent, request)
+            }
             ControlRequest::Unlock { id } => {
                 self.detach(&id);
                 self.releasing.push((id, answer));

@@ -16,6 +16,7 @@ use confdb::cluster::Cluster;
 use confdb::cluster::files::{Files, Group, Policies};
 use os::channel::Token;
 use runtime::copies::Link;
+use runtime::faults::FaultReporter;
 use runtime::host_paths::HostPaths;
 use runtime::outbox::Outbox;
 use runtime::replica::{ReplicaHandle, State};
@@ -65,6 +66,7 @@ impl Manager {
             report,
             states,
             summaries: watch::Sender::new(Reply::Summary(BTreeMap::new())),
+            faults: FaultReporter::start(&paths.socket, "files"),
             outbox: Outbox::default(),
             worker,
             done,

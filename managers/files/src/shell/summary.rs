@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use client::faults::{Fault, FaultKind};
 use runtime::copies::Ballot;
 use runtime::files::GroupSummary;
 
@@ -53,7 +54,19 @@ impl Manager {
         });
         let summary: BTreeMap<String, GroupSummary> = summary.collect();
         if !matches!(&*self.summaries.borrow(), Reply::Summary(known) if *known == summary) {
+            self.report_faults(&summary);
             self.summaries.send_replace(Reply::Summary(summary));
         }
+    }
+
+    /// Reports the problems of this node, for the status of nodes without this program.
+    fn report_faults(&self, groups: &BTreeMap<String, GroupSummary>) {
+        let mut faults = Vec::new();
+        for (group, summary) in groups {
+            for (node, why) in summary.problems.iter().filter(|(node, _)| *node == self.name) {
+                faults.push(Fault::new(FaultKind::Files, &format!("group {group}: {node} {why}")));
+            }
+        }
+        self.faults.set(Some(faults).filter(|it| !it.is_empty()));
     }
 }

@@ -9,6 +9,7 @@
 use std::fmt;
 use std::time::{Duration, Instant};
 
+use client::faults::{Fault, FaultKind};
 use client::{Connection, Error, Member};
 
 use super::{Shared, Standing, common_rules};
@@ -44,6 +45,8 @@ impl fmt::Display for OldManager {
 pub(super) struct Refusal<'g> {
     connection: Connection,
     group: &'g [u8],
+    /// Name of the manager.
+    name: &'g str,
     me: Member,
 }
 
@@ -51,10 +54,11 @@ impl<'g> Refusal<'g> {
     pub(super) fn new(
         mut connection: Connection,
         group: &'g [u8],
+        name: &'g str,
         me: Member,
     ) -> Result<Self, Error> {
         connection.watch(true)?;
-        Ok(Self { connection, group, me })
+        Ok(Self { connection, group, name, me })
     }
 
     /// The standing of the manager; `None` if it may join again.
@@ -64,11 +68,23 @@ impl<'g> Refusal<'g> {
         }
         let members = self.connection.group_members(self.group)?;
         Ok(match OldManager::among::<S>(&members) {
-            Some(old) => Some(Standing::Refusing(old)),
+            Some(old) => {
+                self.report(old)?;
+                Some(Standing::Refusing(old))
+            }
             // The daemon has not yet removed the last connection of this manager.
             None if members.contains(&self.me) => Some(Standing::Outside),
             None => None,
         })
+    }
+
+    /// Shows the refusal in the status of all nodes, until the connection is closed.
+    fn report(&mut self, old: OldManager) -> Result<(), Error> {
+        let fault = Fault::new(FaultKind::OldManager, "").about(old.node);
+        match self.connection.report_faults(self.name, vec![fault]) {
+            Err(why) if !why.is_harmless() => Err(why),
+            Ok(()) | Err(_) => Ok(()),
+        }
     }
 
     /// Waits until the next query is due, or the membership or the quorum changes.

@@ -127,6 +127,17 @@ impl FakeCluster {
         })
     }
 
+    /// Every node has reported that it has no faults.
+    fn faults(&self) -> reply::What {
+        let programs = vec![proto::ProgramFaults::default()];
+        let row = |it: &proto::Node| proto::NodeFaults {
+            node: it.id,
+            able: true,
+            programs: programs.clone(),
+        };
+        reply::What::Faults(proto::Faults { nodes: self.nodes.iter().map(row).collect() })
+    }
+
     fn history(&self) -> reply::What {
         reply::What::History(proto::History {
             events: self.history.clone(),
@@ -325,6 +336,7 @@ impl<'a> Session<'a> {
             request::What::GroupMembers(_) => no_members(),
             request::What::History(_) => world.history(),
             request::What::Links(_) => world.links(),
+            request::What::Faults(_) => world.faults(),
             request::What::Device(_) => world.device(),
             request::What::WhatIf(proto::WhatIf { steps }) => world.what_if(steps),
             request::What::Map(_) => world.key(),
@@ -334,6 +346,7 @@ impl<'a> Session<'a> {
             | request::What::UnregisterDevice(_)
             | request::What::SetDeviceVotes(_)
             | request::What::Ping(_)
+            | request::What::ReportFaults(_)
             | request::What::ShutdownReply(_)
             | request::What::SetDirty(_)
             | request::What::Attach(_)

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use client::faults::{Fault, FaultKind};
 use runtime::replica::Standing;
 use tokio::sync::watch;
 
@@ -136,6 +137,16 @@ impl Service {
             Standing::Refusing(old) => Some(old.to_string()),
             Standing::Outside | Standing::Acting => None,
         }
+    }
+
+    /// Shows in the status of all nodes why no lock is granted, if this cluster uses locks.
+    pub(super) fn report_obstacles(&self, domain: &View) {
+        let table = &self.state.shared;
+        let is_used = self.is_used || table.number() > 0;
+        let blocks = (is_used && self.acts()).then(|| obstacles(table, &domain.domain));
+        let fault = |why: String| Fault::new(FaultKind::LocksBlocked, &why);
+        let faults: Vec<Fault> = blocks.into_iter().flatten().map(fault).collect();
+        self.faults.set(Some(faults).filter(|it| !it.is_empty()));
     }
 
     /// Returns all holders and waiting requests. Only a `trusted` client gets the arguments of the

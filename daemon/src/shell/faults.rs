@@ -1,0 +1,61 @@
+//! The report of this daemon about its local faults, which the status of every node shows.
+//!
+//! To add a fault, give it a `FaultKind` in the client protocol, a line in [`Shell::faults`], and
+//! its problem in the crate `health`.
+
+use std::time::Duration;
+
+use client::faults::{Fault, FaultKind};
+use client::proto::FaultList;
+use totem::Instant;
+
+use super::Shell;
+
+/// Interval between two collections, for the faults that cause no event. It needs no timer, because
+/// the ring wakes the loop.
+const INTERVAL: Duration = Duration::from_millis(500);
+
+#[derive(Debug)]
+pub(super) struct Faults {
+    started: Instant,
+    /// Time of the next collection.
+    pub(super) due: Instant,
+    /// Why the configuration in use is not in its file.
+    pub(super) unstored: Option<String>,
+}
+
+impl Faults {
+    pub(super) const fn new(now: Instant) -> Self {
+        Self { started: now, due: now, unstored: None }
+    }
+}
+
+impl Shell {
+    /// Passes the present faults to the stack, which sends them if they have changed.
+    pub(super) fn report_faults(&mut self, now: Instant) {
+        self.faults.due = now + INTERVAL;
+        self.compare_files_if_due(now);
+        let started = self.wall.saturating_add(self.faults.started.since(Instant::ORIGIN));
+        let started = i64::try_from(started.as_secs()).unwrap_or(i64::MAX);
+        let list = FaultList { faults: self.faults(now), started };
+        self.stack.set_faults(now, list.into_report());
+    }
+
+    /// The faults, the most important first, since a long list is cut.
+    fn faults(&self, now: Instant) -> Vec<Fault> {
+        let texts = [
+            (FaultKind::Unstored, self.faults.unstored.as_deref()),
+            (FaultKind::CachedCopy, self.follower.copy()),
+            (FaultKind::Unused, self.corosync.differences()),
+        ];
+        let texts = texts.into_iter().filter_map(|(kind, text)| Some(Fault::new(kind, text?)));
+        let old = self.stack.old_nodes().iter().map(|(node, release)| {
+            Fault::new(FaultKind::OldRelease, &release.to_string()).about(node.get())
+        });
+        let waits = self.waits(now).into_iter().map(|wait| Fault::new(FaultKind::Wait, &wait));
+        let links = self.sources.net.rows().filter(|row| row.dead).map(|row| {
+            Fault::new(FaultKind::LinkDown, &row.link.to_string()).about(row.way.node.get())
+        });
+        texts.chain(old).chain(waits).chain(links).collect()
+    }
+}
