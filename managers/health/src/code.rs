@@ -64,6 +64,10 @@ codes! {
     NotQuorate, "not_quorate", NotQuorate, Critical, "this node has no quorum";
     WitnessRefuses, "witness_refuses", NotQuorate, Critical,
         "this node has no quorum, because the witness does not know it to be current";
+    QuorumUnconfirmed, "quorum_unconfirmed", NotQuorate, Critical,
+        "this node has lost members, and its quorum device has not voted since";
+    OldManager, "old_manager", ProgramMissing, Critical,
+        "a manager does not act, because that of another node is too old";
     ServiceFailed, "service_failed", ServiceFailed, Critical, "a service could not be stopped";
     SecondCopy, "second_copy", ServiceFailed, Critical,
         "a service may also run on another node than its owner";
@@ -73,10 +77,14 @@ codes! {
     StopUnfinished, "stop_unfinished", Waiting, Critical,
         "services are stopped and nodes are locked, as after an interrupted stop of all nodes";
     AdoptionUnfinished, "adoption_unfinished", Maintenance, Critical,
-        "this host has not finished a switch of the engine; only in the status of that host";
+        "this host has not finished a switch of the engine";
     NodeSilent, "node_silent", NodeSilent, Warning, "no link reaches a member";
     FencingPending, "fencing_pending", FencingPending, Warning, "a lost node is being fenced";
     NodeMissing, "node_missing", NodeMissing, Warning, "a node was lost, or has not joined";
+    NodeRefused, "node_refused", NodeMissing, Warning, "a node runs, and is not admitted";
+    OldRelease, "old_release", NodeMissing, Warning, "a node is ignored, because it is too old";
+    NodeUnknown, "node_unknown", Waiting, Warning, "a member has not reported its local problems";
+    NodeFault, "node_fault", Waiting, Warning, "a member reports a problem of a later release";
     NodeLeft, "node_left", NodeMissing, Warning, "a node has left cleanly";
     NodeFenced, "node_fenced", NodeMissing, Warning,
         "a node is off, because it was fenced on request or before it joined";
@@ -101,27 +109,32 @@ codes! {
         "a node runs services, and is not in the fence domain";
     ProgramMissing, "program_missing", ProgramMissing, Warning,
         "a member does not run `fenced` or `rgmanager`";
+    ProgramStarting, "program_starting", Waiting, Warning,
+        "a new member has not started `fenced` or `rgmanager` yet";
     ServicesUnknown, "services_unknown", ProgramMissing, Warning,
-        "`rgmanager` does not answer on this node";
+        "`rgmanager` does not answer or act on this node";
     FencingUnknown, "fencing_unknown", ProgramMissing, Warning,
-        "`fenced` does not answer on this node";
+        "`fenced` does not answer or act on this node";
     RgmanagerHangs, "rgmanager_hangs", ProgramMissing, Warning, "`rgmanager` hangs on another node";
     FencedHangs, "fenced_hangs", ProgramMissing, Warning, "`fenced` hangs on another node";
     OldConfiguration, "old_configuration", OldConfiguration, Warning,
-        "no LDAP server replies, so this node uses its last good copy";
+        "no LDAP server replies, so a node uses its last good copy";
     FileUnused, "file_unused", OldConfiguration, Warning,
-        "`corosync.conf`, its key or `uidgid.d` is not in use; only in the status of that host";
+        "`corosync.conf`, its key or `uidgid.d` is not in use on a node";
+    ConfigurationUnstored, "configuration_unstored", OldConfiguration, Warning,
+        "a node could not write the configuration in use to its file";
+    LocksBlocked, "locks_blocked", Waiting, Warning, "`cluster-lock` grants no lock";
     NodeWaits, "node_waits", Waiting, Warning,
-        "this node waits, for example for a network or for other nodes";
+        "a node waits, for example for a network or for other nodes";
     VotesMissing, "votes_missing", Waiting, Warning, "the quorum disk or the witness does not vote";
     WitnessUnavailable, "witness_unavailable", Waiting, Warning,
-        "the witness is slow, gone or full";
+        "the witness is slow, gone or full, for one node or all";
     WitnessDenied, "witness_denied", Waiting, Warning,
-        "the witness refuses the credentials of this node";
+        "the witness refuses the credentials of a node";
     WitnessForeign, "witness_foreign", Waiting, Warning,
         "the record of the witness has another key, or is damaged";
     WitnessSplit, "witness_split", Waiting, Warning,
-        "this node and another one have reached different stores at the address of the witness";
+        "two nodes have reached different stores at the address of the witness";
     WitnessRecordMissing, "witness_record_missing", Waiting, Warning,
         "the witness has no record of this cluster";
     WitnessNotCurrent, "witness_not_current", Waiting, Warning,
@@ -129,7 +142,7 @@ codes! {
     WitnessProgramMissing, "witness_program_missing", ProgramMissing, Warning,
         "a member does not run `cluster-witness vote`";
     WitnessUnknown, "witness_unknown", ProgramMissing, Warning,
-        "`cluster-witness vote` does not answer on this node, or has no result yet";
+        "`cluster-witness vote` does not answer on a node, or has no result yet";
     NonMember, "non_member", Waiting, Warning, "a host is in the ring without being a member";
     ServicesLoading, "services_loading", Waiting, Warning,
         "`rgmanager` has not loaded the configuration yet";

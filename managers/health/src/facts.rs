@@ -2,6 +2,7 @@
 
 use crate::picture::Picture;
 use client::HistoryEvent;
+use client::faults::NodeFaults;
 
 use crate::fencing::FencedNode;
 use crate::programs::MissingProgram;
@@ -18,12 +19,16 @@ pub struct Facts<'a> {
     pub picture: Option<&'a Picture>,
     /// Recent changes of membership and quorum, oldest first.
     pub history: &'a [HistoryEvent],
+    /// The local faults of each node of the ring. Empty with Corosync.
+    pub faults: &'a [NodeFaults],
     /// Nodes of the fence domain.
     pub fencing: Option<&'a [FencedNode]>,
     /// The services.
     pub services: Option<&'a [Service]>,
     /// Members that do not run a required program.
     pub missing_programs: &'a [MissingProgram],
+    /// Other members that have just joined, and do not run a required program yet.
+    pub starting_programs: &'a [MissingProgram],
     /// Names of the nodes in standby.
     pub standby: &'a [String],
     /// Whether services are only checked, because of `cluster maintenance on`.
@@ -39,6 +44,6 @@ pub struct Facts<'a> {
 impl Facts<'_> {
     #[must_use]
     pub fn times(&self) -> Times {
-        Times::of(self.picture, self.history)
+        Times::of(self.picture, self.history).with_starts(self)
     }
 }

@@ -9,6 +9,8 @@
 //! | module | problems of |
 //! |---|---|
 //! | [`nodes`] | quorum, nodes, links and configuration, from the cluster daemon |
+//! | `faults` | what each node reports about itself; [`unused`] files are one such fault |
+//! | [`adopt`] | an unfinished switch of the engine |
 //! | [`access`] | a missing key, and non-members in the ring |
 //! | [`fencing`] | the fence domain |
 //! | `programs` | members without `fenced` or `rgmanager` |
@@ -18,10 +20,12 @@
 //! | `times` | when nodes and quorum were lost |
 
 pub mod access;
+pub mod adopt;
 mod code;
 pub mod corosync;
 mod duration;
 mod facts;
+mod faults;
 pub mod fencing;
 pub mod modes;
 pub mod nodes;
@@ -32,6 +36,7 @@ mod remedy;
 pub mod services;
 mod severity;
 mod times;
+pub mod unused;
 mod wait;
 
 use text::quote;
@@ -67,6 +72,7 @@ pub fn problems(facts: &Facts<'_>) -> Vec<Problem> {
         list.push((Code::DaemonDown, found));
     } else if let Some(picture) = facts.picture {
         list.extend(nodes::problems(picture, &times, facts));
+        list.extend(faults::problems(picture, facts.faults));
         list.extend(access::problems(picture));
     }
     let missing = |name: &str| times.of_node(name);
@@ -76,12 +82,13 @@ pub fn problems(facts: &Facts<'_>) -> Vec<Problem> {
     for service in facts.services.unwrap_or_default() {
         let wait = facts.waits.iter().find(|(name, _)| *name == service.name);
         let wait = wait.map(|(_, wait)| wait.clone()).unwrap_or_default();
-        list.extend(services::problem(service, &wait, facts.fencing.unwrap_or_default(), &times));
+        list.extend(services::problem(service, &wait, facts, &times));
     }
     if list.iter().all(|(code, _)| code.severity() > Severity::Critical) {
         list.extend(services::none_runs(facts.services.unwrap_or_default()));
     }
     list.extend(facts.missing_programs.iter().map(programs::problem));
+    list.extend(facts.starting_programs.iter().map(programs::starting));
     list.extend(modes::problems(facts.maintenance, facts.standby));
     // A fencing problem of a node includes that the node is missing.
     let fenced: Vec<String> = list
@@ -114,7 +121,8 @@ impl Headline {
 /// members.
 #[must_use]
 pub fn headline(facts: &Facts<'_>, problems: &[Problem]) -> Headline {
-    if let Some(first) = problems.first().filter(|it| it.severity < Severity::Note) {
+    let worst = problems.iter().min_by_key(|it| it.severity);
+    if let Some(first) = worst.filter(|it| it.severity < Severity::Note) {
         let Problem { severity, what, since, .. } = first;
         return Headline { severity: *severity, text: what.clone(), since: *since };
     }
@@ -122,8 +130,7 @@ pub fn headline(facts: &Facts<'_>, problems: &[Problem]) -> Headline {
         let text = "connecting to the cluster daemon of this node".to_owned();
         return Headline { severity: Severity::Warning, text, since: None };
     };
-    let services = facts.services.unwrap_or_default();
-    let text = match (services.iter().filter(|it| it.is_running()).count(), services.len()) {
+    let text = match services::count(facts.services.unwrap_or_default()) {
         (_, 0) => picture.headline(),
         (1, 1) => format!("the service runs, {}", picture.headline()),
         (running, all) if running == all => {
@@ -131,6 +138,10 @@ pub fn headline(facts: &Facts<'_>, problems: &[Problem]) -> Headline {
         }
         (running, all) => format!("{running} of {all} services run, {}", picture.headline()),
     };
+    if facts.maintenance {
+        let text = format!("maintenance mode, so nothing is recovered; {text}");
+        return Headline { severity: Severity::Note, text, since: None };
+    }
     if problems.iter().any(|it| it.code == Code::PacemakerUnchecked) {
         let text = format!("{text}; the resources of Pacemaker are not checked");
         return Headline { severity: Severity::Note, text, since: None };
@@ -138,14 +149,19 @@ pub fn headline(facts: &Facts<'_>, problems: &[Problem]) -> Headline {
     Headline { severity: Severity::Good, text, since: None }
 }
 
-/// Like [`nodes::state`], and tells a node that was fenced from one that was never seen.
+/// Like [`nodes::state`], with what the problems show about the node.
 #[must_use]
 pub fn node_state(node: &client::Node, problems: &[Problem]) -> (Severity, &'static str) {
-    let is_fenced = |it: &Problem| it.code == Code::NodeFenced && it.names.contains(&node.name);
-    if node.incarnation == 0 && problems.iter().any(is_fenced) {
-        return (Severity::Warning, "missing: it is off");
+    let has = |code| problems.iter().any(|it| it.code == code && it.names.contains(&node.name));
+    if node.incarnation == 0 && has(Code::NodeFenced) {
+        (Severity::Warning, "missing: it is off")
+    } else if has(Code::OldRelease) {
+        (Severity::Warning, "ignored: it is too old")
+    } else if has(Code::NodeSilent) || has(Code::QuorumUnconfirmed) {
+        (Severity::Warning, "member, but silent")
+    } else {
+        nodes::state(node)
     }
-    nodes::state(node)
 }
 
 /// The command that ends a manager that hangs. `systemctl restart` would wait for it. Systemd then

@@ -1,18 +1,23 @@
 //! Problems that the cluster daemon reports: quorum, nodes, links and configuration.
 
-use crate::picture::{Condition, Picture, is_there};
+use crate::picture::{OPERATIONAL, Picture, is_there, ring_waits};
+use client::faults::FaultKind;
 use client::proto::Departure;
 use client::{Link, Node, NodeState};
 use text::quote;
 
 use crate::code::Code;
 use crate::facts::Facts;
+use crate::faults::is_too_old;
 use crate::problem::{Found, List};
 use crate::severity::Severity;
 use crate::times::Times;
 
 /// Remedy for everything that has several possible causes.
-const CHECK: &str = "find the cause with: cluster check";
+pub(crate) const CHECK: &str = "find the cause with: cluster check";
+
+pub(crate) const CHECK_LINK: &str =
+    "check its cable, switch and firewall; all paths: cman_tool links";
 
 const FOREIGN_PACKETS: &str = "; packets with another key or of another cluster have arrived, so \
                                the other nodes may run without this one";
@@ -56,26 +61,26 @@ fn state_and_cause(node: &Node) -> (&'static str, &'static str) {
 }
 
 pub(crate) fn problems(picture: &Picture, times: &Times, facts: &Facts<'_>) -> List {
-    let mut list = List::new();
-    // Nobody has to find out why such a node has not joined since the start of this one.
-    let is_explained = |node: &Node| node.incarnation == 0 && facts.fenced.contains(&node.name);
-    let others: Vec<Node> = picture.nodes.iter().filter(|it| !is_explained(it)).cloned().collect();
-    if let Some(condition) = Condition::of(&picture.status, &others) {
-        list.extend(quorum(picture, times, condition.remedy.filter(|_| !facts.has_witness)));
-        list.extend(condition.waits.into_iter().map(|wait| {
-            let found = Found {
-                predicate: "this node waits".to_owned(),
-                why: format!("for {wait}"),
-                remedy: CHECK.to_owned(),
-                ..Found::default()
-            };
-            (Code::NodeWaits, found)
-        }));
+    let mut list = unconfirmed(picture);
+    if !list.is_empty() {
+        // The node table and the votes are outdated, and would only add symptoms.
+        return list;
     }
+    let nodes = || picture.nodes.iter().filter(|node| !is_too_old(node, facts.faults));
+    // Nobody has to find out why such a node has not joined since the start of this one.
+    let is_off = |node: &Node| {
+        node.state == NodeState::Dead && node.incarnation == 0 && facts.fenced.contains(&node.name)
+    };
+    let remedy = picture.condition().and_then(|it| it.remedy).filter(|_| !facts.has_witness);
+    list.extend(quorum(picture, times, remedy));
+    let others: Vec<Node> = nodes().filter(|it| !is_off(it)).cloned().collect();
+    list.extend(waits(picture, &others, facts));
     list.extend(missing_votes(picture).map(|found| (Code::VotesMissing, found)));
-    let gone = picture.nodes.iter().filter(|node| node.state == NodeState::Dead);
-    list.extend(gone.map(|node| missing(node, times, is_explained(node))));
-    list.extend(picture.nodes.iter().filter(|it| is_there(it)).flat_map(|it| paths(it, picture)));
+    let gone = nodes().filter(|node| node.state == NodeState::Dead);
+    list.extend(gone.map(|node| missing(node, times, is_off(node))));
+    let joining = nodes().filter(|node| node.state == NodeState::Joining && picture.is_settled());
+    list.extend(joining.map(refused));
+    list.extend(nodes().filter(|it| is_there(it)).flat_map(|it| paths(it, picture)));
     if let Some(why) = &picture.status.copy {
         let found = Found {
             predicate: "this node uses its last good copy of the configuration".to_owned(),
@@ -86,6 +91,64 @@ pub(crate) fn problems(picture: &Picture, times: &Times, facts: &Facts<'_>) -> L
         list.push((Code::OldConfiguration, found));
     }
     list
+}
+
+/// The lost members, while this node still shows a quorum that depends on a new vote of its device.
+fn unconfirmed(picture: &Picture) -> List {
+    let status = &picture.status;
+    let members = picture.nodes.iter().filter(|node| is_there(node));
+    let (stayed, lost): (Vec<&Node>, Vec<&Node>) =
+        members.partition(|node| status.ring_members.contains(&node.id));
+    let votes = stayed.iter().fold(0, |sum: u32, node| sum.saturating_add(node.votes));
+    let depends = status.quorum.quorate && status.quorum.device > 0 && votes < status.quorum.needed;
+    let awaits_vote = depends && status.phase == OPERATIONAL && !status.synchronized;
+    let problem = |node: &Node| {
+        let found = Found {
+            name: node.name.clone(),
+            predicate: "is lost, and the quorum of this node is not confirmed".to_owned(),
+            why: "the quorum device has not voted since; without its vote the services stop here, \
+                  and the other side may take them over before that"
+                .to_owned(),
+            remedy: "check the network of this node".to_owned(),
+            since: None,
+        };
+        (Code::QuorumUnconfirmed, found)
+    };
+    lost.into_iter().filter(|_| awaits_vote).map(problem).collect()
+}
+
+/// All that this node waits for, as one problem.
+fn waits(picture: &Picture, nodes: &[Node], facts: &Facts<'_>) -> Option<(Code, Found)> {
+    let status = &picture.status;
+    // Unlike the status, the report leaves out the nodes that are too old.
+    let own = facts.faults.iter().find(|it| it.node == status.me.id && it.is_complete());
+    let mut waits = own.map_or_else(
+        || status.waits.clone(),
+        |own| own.of_kind(FaultKind::Wait).map(|it| it.detail.clone()).collect(),
+    );
+    waits.extend(ring_waits(status, nodes));
+    if waits.is_empty() && !picture.is_settled() {
+        waits.push("its ring".to_owned());
+    }
+    let found = Found {
+        predicate: "this node waits".to_owned(),
+        why: format!("for {}", waits.join("; and for ")),
+        remedy: CHECK.to_owned(),
+        ..Found::default()
+    };
+    (!waits.is_empty()).then_some((Code::NodeWaits, found))
+}
+
+fn refused(node: &Node) -> (Code, Found) {
+    let found = Found {
+        name: node.name.clone(),
+        predicate: "is not admitted".to_owned(),
+        why: "its packets arrive, but its configuration, cluster name or release differs"
+            .to_owned(),
+        remedy: CHECK.to_owned(),
+        since: None,
+    };
+    (Code::NodeRefused, found)
 }
 
 fn quorum(picture: &Picture, times: &Times, remedy: Option<String>) -> Option<(Code, Found)> {
@@ -205,7 +268,7 @@ fn dead_link(link: &Link, node: &Node, picture: &Picture) -> Found {
         name: node.name.clone(),
         predicate: format!("is not reached on link {}", link.number),
         why,
-        remedy: "check its cable, switch and firewall; all paths: cman_tool links".to_owned(),
+        remedy: CHECK_LINK.to_owned(),
         since: Some(link.since),
     }
 }

@@ -9,6 +9,7 @@ mod condition;
 
 pub use self::changes::{Kind, News, several};
 pub use self::condition::Condition;
+pub(crate) use self::condition::{OPERATIONAL, ring_waits};
 use client::{Connection, Error, Node, NodeState, PeerPath, Status};
 
 /// A snapshot of this node, the cluster and the node table.
@@ -42,6 +43,7 @@ impl Picture {
         let quorate = if self.status.quorum.quorate { "quorate" } else { "not quorate" };
         let members = self.nodes.iter().filter(|node| is_there(node)).count();
         match self.nodes.len() {
+            1 if members == 1 => format!("{quorate}, the only node is a member"),
             all if all == members => format!("{quorate}, all {all} nodes are members"),
             all => format!("{quorate}, {members} of {all} nodes are members"),
         }
@@ -51,6 +53,19 @@ impl Picture {
     #[must_use]
     pub fn news(&self, before: &Self) -> Vec<News> {
         changes::between(before, self)
+    }
+
+    /// Whether the ring has formed, and its nodes have exchanged their states. Until then, the node
+    /// table and the votes are those of the previous ring.
+    #[must_use]
+    pub fn is_settled(&self) -> bool {
+        self.status.phase == OPERATIONAL && self.status.synchronized
+    }
+
+    /// The row of a node in the node table.
+    #[must_use]
+    pub fn node(&self, id: u32) -> Option<&Node> {
+        self.nodes.iter().find(|node| node.id == id)
     }
 
     /// State of the path to a node, if the daemon reports it.

@@ -103,6 +103,6 @@ pub(crate) fn merge(list: List) -> Vec<Problem> {
     };
     let mut problems: Vec<Problem> = merged.into_iter().map(problem).collect();
     // The sort is stable: problems of the same kind keep their order.
-    problems.sort_by_key(|problem| problem.kind);
+    problems.sort_by_key(|problem| (problem.severity, problem.kind));
     problems
 }

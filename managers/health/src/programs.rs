@@ -1,6 +1,7 @@
 //! Members that do not run `fenced` or `rgmanager`, although the configuration has work for them.
 
 use crate::picture::{Picture, is_there};
+use client::Node;
 use text::quote;
 
 use crate::code::Code;
@@ -89,9 +90,9 @@ pub struct ManagerView<'a> {
     pub required: Programs,
     /// Programs that run on this node.
     pub here: Programs,
-    /// Nodes of the fence domain; `None` if `fenced` does not run here.
+    /// Nodes of the fence domain; `None` if `fenced` does not act here.
     pub fencing: Option<&'a [FencedNode]>,
-    /// Ids of the nodes that run `rgmanager`; `None` if it does not run here.
+    /// Ids of the nodes that run `rgmanager`; `None` if it does not act here.
     pub rgmanagers: Option<&'a [u32]>,
 }
 
@@ -100,15 +101,23 @@ impl ManagerView<'_> {
     /// time.
     #[must_use]
     pub fn missing(&self, picture: &Picture, now: i64) -> Vec<MissingProgram> {
+        self.absent(picture, |node| !is_new(node, now))
+    }
+
+    /// The programs that other members have not started yet, and still have time for.
+    #[must_use]
+    pub fn starting(&self, picture: &Picture, now: i64) -> Vec<MissingProgram> {
+        self.absent(picture, |node| is_new(node, now) && node.id != picture.status.me.id)
+    }
+
+    fn absent(&self, picture: &Picture, is_meant: impl Fn(&Node) -> bool) -> Vec<MissingProgram> {
         let Self { required, here, fencing, rgmanagers } = self;
-        let old = |joined: Option<i64>| joined.is_some_and(|at| now - at >= START_TIME);
-        let members = picture.nodes.iter().filter(|node| is_there(node) && old(node.joined));
         let mut missing = Vec::new();
-        for node in members {
+        for node in picture.nodes.iter().filter(|node| is_there(node) && is_meant(node)) {
             let is_here = node.id == picture.status.me.id;
             let named = |it: &&FencedNode| it.name == node.name;
-            let fenced = fencing.unwrap_or_default().iter().find(named);
-            let unfenced = fenced.is_some_and(|it| !it.joined && it.lost.is_empty() && !it.outside);
+            let is_idle = |it: &FencedNode| !it.joined && it.lost.is_empty() && !it.outside;
+            let unfenced = fencing.is_some_and(|all| all.iter().find(named).is_none_or(is_idle));
             let idle = rgmanagers.is_some_and(|ids| !ids.contains(&node.id));
             let absent = Programs {
                 fenced: required.fenced && if is_here { !here.fenced } else { unfenced },
@@ -122,6 +131,21 @@ impl ManagerView<'_> {
         }
         missing
     }
+}
+
+fn is_new(node: &Node, now: i64) -> bool {
+    node.joined.is_none_or(|at| now - at < START_TIME)
+}
+
+pub(crate) fn starting(absent: &MissingProgram) -> (Code, Found) {
+    let MissingProgram { node, program } = absent;
+    let found = Found {
+        name: node.clone(),
+        predicate: format!("{} yet", program.consequence()),
+        why: format!("it has just joined, and has not started {}", program.name()),
+        ..Found::default()
+    };
+    (Code::ProgramStarting, found)
 }
 
 pub(crate) fn problem(missing: &MissingProgram) -> (Code, Found) {

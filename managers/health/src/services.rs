@@ -1,9 +1,13 @@
 //! Problems that `rgmanager` reports: services that are down, frozen, or without a result of their
 //! health checks.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
+use text::quote;
 
 use crate::code::Code;
+use crate::facts::Facts;
 use crate::fencing::FencedNode;
 use crate::problem::Found;
 use crate::remedy::Remedy;
@@ -185,18 +189,20 @@ impl Service {
             // The configuration forbids its node, and no other node can run it.
             Started if !self.waits_for.is_empty() => Some(Code::ServiceMisplaced),
             Started | Disabled => None,
+            // It may run until its stop has ended, whatever its goal is.
+            Stopping => Some(Code::ServiceChanging),
             _ if !self.wanted => None,
-            Starting | Stopping | Checking => Some(Code::ServiceChanging),
+            Starting | Checking => Some(Code::ServiceChanging),
             Stopped | Recovering | Unknown => Some(Code::ServiceDown),
         }
     }
 }
 
-/// The problem of a service, if there is one. `fencing` are the nodes of the fence domain.
+/// The problem of a service, if there is one.
 pub(crate) fn problem(
     service: &Service,
     wait: &Wait,
-    fencing: &[FencedNode],
+    facts: &Facts<'_>,
     times: &Times,
 ) -> Option<(Code, Found)> {
     let code = service.code()?;
@@ -207,7 +213,10 @@ pub(crate) fn problem(
     let mut why = reason.replace('\n', "; ");
     let mut remedy = command(&condition, next);
     let is_awaited = |node: &&FencedNode| wait.remedy == Some(Remedy::Confirm(node.name.clone()));
-    let lost = fencing.iter().filter(|_| !next.is_empty()).find(is_awaited);
+    let lost = facts.fencing.into_iter().flatten().filter(|_| !next.is_empty()).find(is_awaited);
+    if remedy.is_empty() && matches!(code, Code::ServiceDown | Code::ServiceUnrecovered) {
+        remedy = general_remedy(service, facts);
+    }
     if let Some(pending) = lost.and_then(FencedNode::pending_fencing) {
         (why, remedy) = (format!("{why}; {pending}"), String::new());
     } else if !waits.is_empty() {
@@ -252,12 +261,39 @@ pub(crate) fn problem(
     Some((code, found))
 }
 
+/// The remedy for a service that is down, if `rgmanager` names no command. Without quorum, that
+/// problem has the remedy.
+fn general_remedy(service: &Service, facts: &Facts<'_>) -> String {
+    if facts.picture.is_none_or(|it| !it.status.quorum.quorate) {
+        String::new()
+    } else if facts.maintenance {
+        format!("to let the cluster recover it: {}", Remedy::EndMaintenance)
+    } else {
+        format!("find the cause with: cluster service show {}", quote(&service.name))
+    }
+}
+
+/// The numbers of running services and of all. The instances of a clone and its primary count as
+/// one service, which runs if the primary does, or else any instance.
+pub(crate) fn count(services: &[Service]) -> (usize, usize) {
+    let mut running: BTreeMap<String, bool> = BTreeMap::new();
+    for instance in services {
+        if let Some(clone) = instance.clone_name() {
+            let primary = clone.replacen("clone:", "service:", 1);
+            *running.entry(primary).or_default() |= instance.is_running();
+        }
+    }
+    let plain = services.iter().filter(|it| it.clone_name().is_none());
+    running.extend(plain.map(|it| (it.name.clone(), it.is_running())));
+    (running.values().filter(|runs| **runs).count(), running.len())
+}
+
 /// The problem of a cluster whose services are all disabled or stopped. It may be intended, but
 /// such a cluster serves nobody.
 pub(crate) fn none_runs(services: &[Service]) -> Option<(Code, Found)> {
     let first = services.first().filter(|_| services.iter().all(|it| !it.is_running()))?;
     let found = Found {
-        predicate: format!("0 of {} services run", services.len()),
+        predicate: format!("0 of {} services run", count(services).1),
         why: "they are disabled or stopped".to_owned(),
         remedy: command("to start the first one", &first.next),
         ..Found::default()

@@ -5,6 +5,8 @@ use client::{Node, Status};
 
 use super::*;
 
+mod faults;
+
 const NOW: i64 = 1_795_171_200;
 
 /// A quorate cluster of three nodes, modified by `change`.

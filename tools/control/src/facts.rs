@@ -5,18 +5,19 @@
 
 use std::thread::{self, ScopedJoinHandle};
 
+use client::faults::NodeFaults;
 use client::map::{FENCE_DEVICES, SERVICES};
 use client::{Connection, Error, HistoryEvent};
 use confdb::cluster::modes::Modes;
 use confdb::witness::MAP_KEY;
-use health::picture::Picture;
+use health::picture::{Picture, is_there};
 use health::{
     FencedNode, Headline, ManagerView, MissingProgram, Problem, Programs, Service, Times, Wait,
 };
 use services::machine::LocalState;
 
 use crate::witness::{self, Witness};
-use crate::{FenceView, Managers, Proof, ServiceView, Unknown, problems};
+use crate::{FenceView, Managers, Proof, ServiceView, Unknown, problems, unfinished_adoption};
 
 /// Process group of Pacemaker's controller.
 const PACEMAKER_GROUP: &[u8] = b"crmd\0";
@@ -27,13 +28,15 @@ pub struct Facts {
     pub picture: Picture,
     /// Recent changes of membership and quorum.
     pub history: Vec<HistoryEvent>,
+    /// The local faults of each node of the ring, also of those that have reported nothing.
+    pub faults: Vec<NodeFaults>,
     /// Managers that the configuration requires.
     pub required: Programs,
     /// Standby nodes and the maintenance mode. Without `rgmanager`, only root can read them.
     pub modes: Modes,
     pub fencing: Result<FenceView, Unknown>,
     pub services: Result<ServiceView, Unknown>,
-    /// Problems of `cluster-files`.
+    /// Problems of `cluster-files`, and the journal of an unfinished adoption.
     pub files: Vec<Problem>,
     /// Names of the members that run Pacemaker.
     pub pacemaker: Vec<String>,
@@ -48,6 +51,7 @@ impl Facts {
         Self {
             picture,
             history: Vec::new(),
+            faults: Vec::new(),
             required: Programs::default(),
             modes: Modes::default(),
             fencing: Err(Unknown::NotRunning),
@@ -65,7 +69,7 @@ impl Facts {
     pub fn collect(daemon: &mut Connection, managers: &Managers) -> Result<Self, Error> {
         // The managers may take long, and the members should be the more recent information.
         // They are queried in parallel, so that several hanging ones cost one timeout.
-        let (fencing, files, view, mut services) = thread::scope(|scope| {
+        let (fencing, mut files, view, mut services) = thread::scope(|scope| {
             let view = scope.spawn(|| witness::status(managers));
             let (fencing, files) =
                 (scope.spawn(|| managers.fencing()), scope.spawn(|| managers.files()));
@@ -76,7 +80,8 @@ impl Facts {
         if let Ok(view) = &mut services {
             view.see(&picture.nodes);
         }
-        let history = daemon.history()?;
+        let (history, faults) = (daemon.history()?, faults(daemon, &picture)?);
+        files.extend(unfinished_adoption(&picture.status.me.name));
         let modes = match (daemon.running(), &services) {
             (Ok(running), _) => {
                 Modes::read(&confdb::load::xml::load("cluster.conf", &running.text).tree)
@@ -86,7 +91,18 @@ impl Facts {
         };
         let (required, pacemaker) = (required(daemon)?, pacemaker(daemon, &picture)?);
         let witness = daemon.map_has_any(MAP_KEY)?.then_some(Witness { view });
-        Ok(Self { picture, history, required, modes, fencing, services, files, pacemaker, witness })
+        Ok(Self {
+            picture,
+            history,
+            faults,
+            required,
+            modes,
+            fencing,
+            services,
+            files,
+            pacemaker,
+            witness,
+        })
     }
 
     /// Name of the node that has replied.
@@ -102,6 +118,7 @@ impl Facts {
             away: None,
             picture: Some(&self.picture),
             history: &self.history,
+            faults: &self.faults,
             required: self.required,
             modes: &self.modes,
             fencing: self.fencing.as_ref(),
@@ -116,6 +133,22 @@ impl Facts {
 
 fn joined<T>(thread: ScopedJoinHandle<'_, T>) -> T {
     thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+}
+
+/// The reports of the nodes. A member without one gets an empty row, so that it counts as unknown.
+fn faults(daemon: &mut Connection, picture: &Picture) -> Result<Vec<NodeFaults>, Error> {
+    let (mut rows, able) = match daemon.faults() {
+        Ok(rows) => (rows, true),
+        // The daemon is older than this program, or waits for its network.
+        Err(Error::Refused { .. }) => (Vec::new(), false),
+        Err(why) => return Err(why),
+    };
+    for node in picture.nodes.iter().filter(|node| is_there(node)) {
+        if rows.iter().all(|row| row.node != node.id) {
+            rows.push(NodeFaults { node: node.id, able, ..NodeFaults::default() });
+        }
+    }
+    Ok(rows)
 }
 
 /// The managers that the configuration requires.
@@ -150,6 +183,7 @@ pub struct Sources<'a> {
     /// The last reply of the daemon.
     pub picture: Option<&'a Picture>,
     pub history: &'a [HistoryEvent],
+    pub faults: &'a [NodeFaults],
     pub required: Programs,
     pub modes: &'a Modes,
     pub fencing: Result<&'a FenceView, &'a Unknown>,
@@ -180,29 +214,18 @@ impl Assessment {
     pub fn of(sources: &Sources<'_>, now: i64) -> Self {
         let fencing = sources.fencing.ok().map(|view| view.domain.facts());
         let services = sources.services.ok().map(services_of);
-        let rgmanagers: Option<Vec<u32>> =
-            sources.services.ok().map(|view| view.services.present().collect());
-        let runs = |why: Option<&Unknown>| why != Some(&Unknown::NotRunning);
-        let here = Programs {
-            fenced: runs(sources.fencing.err()),
-            rgmanager: runs(sources.services.err()),
-        };
-        let managers = ManagerView {
-            required: sources.required,
-            here,
-            fencing: fencing.as_deref(),
-            rgmanagers: rgmanagers.as_deref(),
-        };
-        let missing = sources.picture.map(|it| managers.missing(it, now)).unwrap_or_default();
+        let [missing, starting] = absent_programs(sources, fencing.as_deref(), now);
         let waits = waits(sources, services.as_deref().unwrap_or_default());
         let fenced = sources.fencing.map(fenced_nodes).unwrap_or_default();
         let facts = health::Facts {
             away: sources.away,
             picture: sources.picture,
             history: sources.history,
+            faults: sources.faults,
             fencing: fencing.as_deref(),
             services: services.as_deref(),
             missing_programs: &missing,
+            starting_programs: &starting,
             standby: &sources.modes.standby,
             maintenance: sources.modes.maintenance,
             waits: &waits,
@@ -212,16 +235,40 @@ impl Assessment {
         let mut found = health::problems(&facts);
         if let Some(picture) = sources.picture.filter(|_| sources.away.is_none()) {
             problems::explain_fencings(&mut found, sources);
+            problems::explain_old_releases(&mut found);
             found.extend(problems::of_managers(sources, picture, &missing, now));
             found.extend(problems::pacemaker(sources, sources.pacemaker));
             if let Some(witness) = sources.witness {
-                witness.explain(&mut found, picture);
+                witness.explain(&mut found, picture, sources.faults);
             }
             found.sort_by_key(|problem| (problem.severity, problem.kind));
         }
         let (headline, times) = (health::headline(&facts, &found), facts.times());
         Self { headline, problems: found, fencing, services, missing, times }
     }
+}
+
+/// The required managers that are missing on members, and those that new members have not started.
+fn absent_programs(
+    sources: &Sources<'_>,
+    fencing: Option<&[FencedNode]>,
+    now: i64,
+) -> [Vec<MissingProgram>; 2] {
+    let Some(picture) = sources.picture else { return [Vec::new(), Vec::new()] };
+    // A manager that does not act has no current list of the others.
+    let acting = sources.services.ok().filter(|view| view.acting);
+    let rgmanagers: Option<Vec<u32>> = acting.map(|view| view.services.present().collect());
+    let runs = |why: Option<&Unknown>| why != Some(&Unknown::NotRunning);
+    let managers = ManagerView {
+        required: sources.required,
+        here: Programs {
+            fenced: runs(sources.fencing.err()),
+            rgmanager: runs(sources.services.err()),
+        },
+        fencing: fencing.filter(|_| sources.fencing.is_ok_and(|view| view.joined && view.acting)),
+        rgmanagers: rgmanagers.as_deref(),
+    };
+    [managers.missing(picture, now), managers.starting(picture, now)]
 }
 
 fn waits(sources: &Sources<'_>, services: &[Service]) -> Vec<(String, Wait)> {

@@ -1,5 +1,7 @@
 //! The problems that `cluster-files` reports.
 
+use client::faults::{FaultKind, NodeFaults};
+use health::picture::Picture;
 use health::{Code, Problem};
 use runtime::files::{GroupSummary, Reply, Summary};
 
@@ -35,6 +37,20 @@ pub(crate) fn problems(groups: &Summary) -> Vec<Problem> {
         for (node, count) in edits {
             let what = format!("{node} has {count} undistributed changes in the group {name}");
             found.push(problem(Code::FilesEdited, vec![node.clone()], what, String::new()));
+        }
+    }
+    found
+}
+
+/// The failures that other nodes report, unless the program of this node has `known` them.
+pub(crate) fn of_others(known: &[Problem], picture: &Picture, all: &[NodeFaults]) -> Vec<Problem> {
+    let mut found = Vec::new();
+    for (report, node) in all.iter().filter_map(|it| Some((it, &picture.node(it.node)?.name))) {
+        if known.iter().all(|it| it.code != Code::FilesFailed || !it.names.contains(node)) {
+            found.extend(report.of_kind(FaultKind::Files).map(|fault| {
+                let what = format!("files need attention on {node}");
+                problem(Code::FilesFailed, vec![node.clone()], what, fault.detail.clone())
+            }));
         }
     }
     found

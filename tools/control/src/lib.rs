@@ -11,6 +11,7 @@
 //! A manager that does not reply yields [`Unknown`], never an empty state. Its reply is a copy of
 //! its replicated state machine, so that callers apply the same rules as the manager itself.
 
+mod adoption;
 mod facts;
 mod failures;
 mod files;
@@ -33,6 +34,7 @@ pub use services::shell::control::{
     Answer as ServiceReply, ControlRequest as ServiceRequest, ServiceView,
 };
 
+pub use self::adoption::{ADOPTION_JOURNAL, unfinished_adoption};
 pub use self::facts::{Assessment, Facts, Sources, modes};
 pub use self::failures::{checks_text, missing_part_problem, restarts_text, stray_problem};
 pub use self::managers::{Managers, Unknown};

@@ -1,6 +1,7 @@
 //! The problems that only the state of the managers shows, beside those that [`health`] finds.
 
 use client::Node;
+use client::faults::FaultKind;
 use fence::domain::FenceReason;
 use health::picture::{Picture, is_there, several};
 use health::{Code, MissingProgram, Problem, Program, hang_remedy};
@@ -20,7 +21,7 @@ pub(crate) fn of_managers(
     missing: &[MissingProgram],
     now: i64,
 ) -> Vec<Problem> {
-    let mut problems = unknowns(sources, &picture.status.me, missing);
+    let mut problems = unknowns(sources, picture, missing);
     if let Ok(view) = sources.services {
         problems.extend(locks(view, picture));
         problems.extend(view.services.unresponsive().iter().map(|id| {
@@ -41,7 +42,17 @@ pub(crate) fn of_managers(
             .extend(nodes.map(|it| hang(Code::FencedHangs, "fencing", Program::Fenced, &it.name)));
     }
     problems.extend(sources.files.iter().cloned());
+    problems.extend(crate::files::of_others(sources.files, picture, sources.faults));
     problems
+}
+
+/// Gives a lost quorum the remedy of the nodes that are too old, which cannot just be started.
+pub(crate) fn explain_old_releases(problems: &mut [Problem]) {
+    let Some(old) = problems.iter().find(|it| it.code == Code::OldRelease).cloned() else { return };
+    for lost in problems.iter_mut().filter(|it| it.code == Code::NotQuorate) {
+        lost.why = format!("{}; {}", lost.why, old.what);
+        lost.remedy.clone_from(&old.remedy);
+    }
 }
 
 /// Replaces the cause of missing nodes that an operator has fenced: nothing has to be diagnosed.
@@ -71,32 +82,62 @@ fn was_fenced_on_request(view: &FenceView, name: &str, since: Option<i64>) -> bo
     is_off && last.stopped && last.why == FenceReason::Asked && since <= Some(at)
 }
 
-/// Managers whose state is required and unknown, unless they are reported as `missing`.
-fn unknowns(sources: &Sources<'_>, me: &Node, missing: &[MissingProgram]) -> Vec<Problem> {
-    let unknown = |code: Code, subject: &str, program: Program, why: &Unknown| {
-        let (name, node) = (program.name(), quote(&me.name));
-        let remedy = match why {
-            Unknown::NotRunning => format!("if it does not start by itself: cluster start {node}"),
-            Unknown::NoReply | Unknown::Refused(_) | Unknown::Broken(_) => FIND_CAUSE.to_owned(),
-        };
-        let what = format!("the state of {subject} is unknown");
-        Problem::new(code, Vec::new(), [what, format!("{name} {why}"), remedy])
+/// Managers whose state is required and unknown, unless another problem has the reason.
+fn unknowns(sources: &Sources<'_>, picture: &Picture, missing: &[MissingProgram]) -> Vec<Problem> {
+    let me = &picture.status.me;
+    let own = || sources.faults.iter().filter(|it| it.node == me.id).flat_map(|it| it.all());
+    let is_reported = |program: Program| {
+        missing.iter().any(|it| it.node == me.name && it.program == program)
+            || own().any(|(name, it)| name == program.name() && it.kind() == FaultKind::OldManager)
     };
-    let is_reported =
-        missing.iter().any(|it| it.node == me.name && it.program == Program::Rgmanager);
-    let fencing = sources.fencing.err().filter(|why| **why != Unknown::NotRunning);
-    let fencing = fencing.map(|why| unknown(Code::FencingUnknown, "fencing", Program::Fenced, why));
-    let services = match sources.services {
-        _ if !sources.required.rgmanager || is_reported => None,
-        Err(why) => Some(unknown(Code::ServicesUnknown, "the services", Program::Rgmanager, why)),
+    let should_act = picture.status.quorum.quorate && picture.is_settled();
+    let services = unknown_services(sources, me, should_act);
+    let fencing = unknown_fencing(sources, me, should_act);
+    let each = [(services, Program::Rgmanager), (fencing, Program::Fenced)];
+    each.into_iter().filter_map(|(it, program)| it.filter(|_| !is_reported(program))).collect()
+}
+
+fn unknown_services(sources: &Sources<'_>, me: &Node, should_act: bool) -> Option<Problem> {
+    let (code, [why, remedy]) = match sources.services {
+        _ if !sources.required.rgmanager => return None,
+        Err(why) => (Code::ServicesUnknown, no_reply(Program::Rgmanager, why, me)),
         Ok(view) if view.services.policies().nodes.is_empty() => {
-            let what = "the state of the services is unknown".to_owned();
             let why = "rgmanager has not loaded the configuration yet".to_owned();
-            Some(Problem::new(Code::ServicesLoading, Vec::new(), [what, why, String::new()]))
+            (Code::ServicesLoading, [why, String::new()])
         }
-        Ok(_) => None,
+        Ok(view) if should_act && !view.acting => (Code::ServicesUnknown, idle(Program::Rgmanager)),
+        Ok(_) => return None,
     };
-    services.into_iter().chain(fencing).collect()
+    let what = "the state of the services is unknown".to_owned();
+    Some(Problem::new(code, Vec::new(), [what, why, remedy]))
+}
+
+fn unknown_fencing(sources: &Sources<'_>, me: &Node, should_act: bool) -> Option<Problem> {
+    let [why, remedy] = match sources.fencing {
+        Err(Unknown::NotRunning) | Ok(_) if !sources.required.fenced => return None,
+        Err(why) => no_reply(Program::Fenced, why, me),
+        Ok(view) if should_act && !(view.joined && view.acting) => idle(Program::Fenced),
+        Ok(_) => return None,
+    };
+    let what = "the state of fencing is unknown".to_owned();
+    Some(Problem::new(Code::FencingUnknown, Vec::new(), [what, why, remedy]))
+}
+
+/// Cause and remedy for a local manager without a reply.
+fn no_reply(program: Program, why: &Unknown, me: &Node) -> [String; 2] {
+    let remedy = match why {
+        Unknown::NotRunning => {
+            format!("if it does not start by itself: cluster start {}", quote(&me.name))
+        }
+        Unknown::NoReply | Unknown::Refused(_) | Unknown::Broken(_) => FIND_CAUSE.to_owned(),
+    };
+    [format!("{} {why}", program.name()), remedy]
+}
+
+/// Cause and remedy for a local manager that is outside of its group, although it has a quorum.
+fn idle(program: Program) -> [String; 2] {
+    let why = format!("{} has not joined the managers of the other nodes", program.name());
+    [why, FIND_CAUSE.to_owned()]
 }
 
 /// A manager that hangs on another node.
@@ -143,4 +184,38 @@ pub(crate) fn pacemaker(sources: &Sources<'_>, nodes: &[String]) -> Option<Probl
     }
     let texts = [what, why, "to see its state: crm_mon -1".to_owned()];
     Some(Problem::new(Code::PacemakerUnchecked, nodes.to_vec(), texts))
+}
+
+#[cfg(test)]
+mod tests {
+    use client::{Status, proto};
+
+    use super::*;
+    use crate::Facts;
+
+    #[test]
+    fn a_required_fenced_that_is_absent_or_outside_of_its_domain_is_not_good() {
+        let state = proto::NodeState::Member.into();
+        let me = proto::Node { id: 1, state, joined: Some(0), ..proto::Node::default() };
+        let status = proto::Status {
+            me: Some(me.clone()),
+            phase: "operational".to_owned(),
+            synchronized: true,
+            quorum: Some(proto::Quorum { quorate: true, ..proto::Quorum::default() }),
+            ..proto::Status::default()
+        };
+        let (status, me) = (Status::try_from(status).unwrap(), Node::try_from(me).unwrap());
+        let mut facts = Facts::new(Picture { status, nodes: vec![me] });
+        facts.required.fenced = true;
+        let view = |joined, acting| Ok(FenceView { joined, acting, ..FenceView::default() });
+        for (fencing, expected) in [
+            (Err(Unknown::NotRunning), vec![Code::FencingUnknown]),
+            (view(false, false), vec![Code::FencingUnknown]),
+            (view(true, false), vec![Code::FencingUnknown]),
+            (view(true, true), vec![]),
+        ] {
+            facts.fencing = fencing;
+            assert_eq!(Vec::from_iter(facts.assess(1).problems.iter().map(|it| it.code)), expected);
+        }
+    }
 }

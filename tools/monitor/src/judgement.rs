@@ -43,7 +43,7 @@ impl Judgement {
     /// The problem that makes the effect of every action unknown. While a member is silent, the
     /// ring delivers nothing, and an action would run after the next change of membership.
     pub(crate) fn obstacle(&self) -> Option<&Problem> {
-        self.problems.iter().find(|it| matches!(it.code, Code::DaemonDown | Code::NodeSilent))
+        self.problems.iter().find(|it| it.code == Code::DaemonDown || is_silence(it))
     }
 
     /// Whether the cluster daemon does not reply, so that all states are old.
@@ -53,14 +53,14 @@ impl Judgement {
 
     /// Whether this member does not respond.
     pub(crate) fn is_silent(&self, node: &str) -> bool {
-        self.problems.iter().any(|it| it.code == Code::NodeSilent && concerns(it, node))
+        self.problems.iter().any(|it| is_silence(it) && concerns(it, node))
     }
 
     /// The problem that makes the state of the services on this node unknown.
     pub(crate) fn doubt(&self, node: &str) -> Option<&Problem> {
         self.problems.iter().find(|it| {
             it.code == Code::DaemonDown
-                || matches!(it.code, Code::NodeSilent | Code::RgmanagerHangs) && concerns(it, node)
+                || (is_silence(it) || it.code == Code::RgmanagerHangs) && concerns(it, node)
         })
     }
 
@@ -74,6 +74,11 @@ impl Judgement {
             health::node_state(node, &self.problems)
         }
     }
+}
+
+/// Whether the problem names nodes that are still listed as members, and do not respond.
+const fn is_silence(problem: &Problem) -> bool {
+    matches!(problem.code, Code::NodeSilent | Code::QuorumUnconfirmed)
 }
 
 fn concerns(problem: &Problem, node: &str) -> bool {

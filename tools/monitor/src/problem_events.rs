@@ -24,7 +24,8 @@ const REPORTED: [(&str, Code); 10] = [
 ];
 
 /// Problems that follow from other events, or from a command of an operator.
-const IMPLIED: [Code; 6] = [
+const IMPLIED: [Code; 7] = [
+    Code::ProgramStarting,
     Code::NodeSilent,
     Code::NodeFenced,
     Code::NoFenceMethod,

@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use client::HistoryEvent;
+use client::faults::NodeFaults;
 use control::{Assessment, Sources};
 use control::{Facts, Unknown, Witness};
 use fence::shell::control::View;
@@ -58,6 +59,8 @@ pub struct ClusterState {
     last_step: Option<u64>,
     /// Recent changes of membership, from the cluster daemon.
     history: Vec<HistoryEvent>,
+    /// The local faults of each node.
+    faults: Vec<NodeFaults>,
     /// Programs that the configuration requires.
     required: Programs,
     /// Other clusters in the order of the options; `None` before the first reply.
@@ -75,6 +78,7 @@ impl ClusterState {
             away: self.away().map(|away| (away.why.as_str(), Some(away.since))),
             picture: self.picture(),
             history: self.history(),
+            faults: &self.faults,
             required: self.required(),
             modes: &modes,
             fencing: self.fencing().ok_or(no_fencing),
@@ -125,6 +129,7 @@ impl ClusterState {
     /// from their subscriptions, which miss no change.
     pub(crate) fn update_facts(&mut self, at: i64, facts: Facts, first: bool) -> Vec<Event> {
         self.pacemaker_nodes = facts.pacemaker.clone();
+        self.faults.clone_from(&facts.faults);
         self.set_witness(facts.witness.clone());
         self.has_other_managers |= !self.pacemaker_nodes.is_empty();
         let Facts { picture, history, required, fencing, services, files, .. } = facts;
@@ -230,6 +235,9 @@ impl ClusterState {
     pub fn update(&mut self, at: i64, picture: Picture, first: bool) -> Vec<Event> {
         let back = self.away.take().is_some();
         self.has_other_managers |= picture.status.is_corosync();
+        if picture.status.is_corosync() {
+            (self.faults, self.file_problems) = (Vec::new(), Vec::new());
+        }
         let before = self.picture.replace(picture);
         self.refresh_services();
         let Some(now) = &self.picture else { return Vec::new() };

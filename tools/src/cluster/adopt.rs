@@ -16,11 +16,10 @@ mod transaction;
 mod watchdogs;
 
 use std::io::{self, Write};
-use std::path::Path;
 use std::time::{Duration, Instant};
 
 use confdb::load::{Configuration, configuration};
-use health::{Code, Problem};
+use health::adopt::{HOW_TO_FINISH, UNFINISHED};
 use nix::sys::signal::{SigSet, Signal};
 use rustix::fs::FlockOperation::NonBlockingLockExclusive;
 use rustix::fs::flock;
@@ -30,7 +29,7 @@ use text::printable_lines;
 use self::hosts::{Failure, Hosts, Reports};
 use self::step::Step;
 use self::transaction::Outcome;
-use super::engine::{COROSYNC_CONF, Engine, JOURNAL};
+use super::engine::{COROSYNC_CONF, Engine};
 use super::finding::{Finding, News, any_problem, print};
 use super::host_report::{Host, ReportRequest};
 use super::remote::{Remote, RemoteError, hostname, in_parallel};
@@ -40,10 +39,6 @@ use super::{EXIT_PROBLEM, NAME, Session, collect, diagnosis, node_names};
 const LOCK: &str = "/run/cluster-adopt.lock";
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-
-const UNFINISHED: &str = "a switch of the engine is unfinished, so services may not fail over";
-
-const HOW_TO_FINISH: &str = "finish it: cluster adopt; or return to Corosync: cluster adopt --back";
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Adoption {
@@ -60,14 +55,6 @@ pub(super) fn findings(hosts: &[Host], conf: &Configuration) -> Vec<Finding> {
         findings.push(Finding::problem(nodes, UNFINISHED, HOW_TO_FINISH));
     }
     findings
-}
-
-/// The problem for `cluster status` if this host has the journal of a switch.
-pub(super) fn unfinished_here() -> Option<Problem> {
-    let why = "the switch is still running, or was interrupted";
-    let texts = [UNFINISHED, why, HOW_TO_FINISH].map(str::to_owned);
-    let problem = || Problem::new(Code::AdoptionUnfinished, vec![hostname()], texts);
-    Path::new(JOURNAL).exists().then(problem)
 }
 
 fn with_journal(hosts: &[Host]) -> Vec<&String> {

@@ -33,7 +33,7 @@ use crate::loader::Environment;
 
 pub(super) const COROSYNC_CONF: &str = "/etc/corosync/corosync.conf";
 /// The journal of an unfinished `cluster adopt`.
-pub(super) const JOURNAL: &str = "/var/lib/cluster/adoption.json";
+pub(super) const JOURNAL: &str = control::ADOPTION_JOURNAL;
 const AUTHKEY: &str = "/etc/corosync/authkey";
 
 pub(super) const COROSYNC: &str = "corosync.service";

@@ -19,9 +19,10 @@ use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use serde_json::{Value, json};
 
-use super::inspect::is_disabled_at_boot;
+use super::inspect::{daemon, is_disabled_at_boot};
+use super::remote::hostname;
 use super::source::{no_cluster, uses_corosync_conf};
-use super::{EXIT_PROBLEM, NAME, adopt, engine};
+use super::{EXIT_PROBLEM, NAME, engine};
 use crate::cman::cluster_view::{ClusterView, problem_lines};
 use crate::cman::{Environment, local_time, top};
 use crate::columns::align;
@@ -50,13 +51,16 @@ struct Screen<'a> {
 /// Prints the state. The exit status is 1 if something is wrong.
 pub(super) fn run(json: bool, full: bool, out: &mut dyn Write) -> io::Result<u8> {
     let socket = Environment::from_env().socket();
+    // The daemon compares its files for this request, so that its report has the latest edit.
+    daemon::unused(&socket);
     let view = Connection::open(&socket, NAME)
         .and_then(|mut daemon| ClusterView::query(&mut daemon, &socket))
         .or_else(|why| corosync().ok_or(why));
     let mut problems = view.as_ref().map_or_else(without_daemon, |it| it.problems.clone());
     let view = view.ok();
-    problems.splice(..0, adopt::unfinished_here());
-    problems.extend(super::diagnosis::files::unused_here(&socket));
+    // Neither engine may run during a switch, and the switch explains all other problems.
+    problems.retain(|it| it.code != Code::AdoptionUnfinished);
+    problems.splice(..0, control::unfinished_adoption(&hostname()));
     if json {
         writeln!(out, "{}", object(view.as_ref(), &problems))?;
     } else {
@@ -238,7 +242,7 @@ fn nodes(
 ) -> Vec<String> {
     let row = |node: &client::Node| {
         let (severity, state) = node_state(node, problems);
-        let since = node.joined.or_else(|| times.of_node(&node.name));
+        let since = times.member_since(node).or_else(|| times.of_node(&node.name));
         let lasts = since.map(|since| duration(now - since)).unwrap_or_default();
         (severity, [node.name.clone(), state.to_owned(), lasts, String::new()])
     };
@@ -300,9 +304,10 @@ fn fencing(view: &ClusterView, screen: Screen<'_>, zone: &TimeZone) -> Vec<Strin
                 .filter(|node| node.warning().is_some() || !node.lost.is_empty())
                 .map(|node: &FencedNode| node.name.as_str())
                 .collect();
+            let nodes = if joined == 1 { "node" } else { "nodes" };
             rows.push(match &bad[..] {
-                [] => format!("{joined} nodes in the domain, no problem known"),
-                bad => format!("{joined} nodes in the domain; problems: {}", bad.join(", ")),
+                [] => format!("{joined} {nodes} in the domain, no problem known"),
+                bad => format!("{joined} {nodes} in the domain; problems: {}", bad.join(", ")),
             });
         }
     }

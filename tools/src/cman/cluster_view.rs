@@ -3,6 +3,7 @@
 
 use std::path::Path;
 
+use client::faults::NodeFaults;
 use client::{Connection, Error, HistoryEvent};
 use health::corosync::CorosyncState;
 use health::picture::Picture;
@@ -17,6 +18,8 @@ pub struct ClusterView {
     pub picture: Picture,
     /// Recent changes of membership and quorum.
     pub history: Vec<HistoryEvent>,
+    /// The local faults of each node.
+    pub faults: Vec<NodeFaults>,
     pub managers: Managers,
     pub problems: Vec<Problem>,
     /// Whether a member is known to run Pacemaker.
@@ -40,6 +43,7 @@ impl ClusterView {
             witness: facts.witness.map(|it| it.summary(&facts.picture)),
             picture: facts.picture,
             history: facts.history,
+            faults: facts.faults,
         })
     }
 
@@ -52,8 +56,8 @@ impl ClusterView {
 
     /// A view with the problems that follow from these parts alone.
     pub(crate) fn new(picture: Picture, history: Vec<HistoryEvent>, managers: Managers) -> Self {
-        let (problems, has_pacemaker, witness) = (Vec::new(), false, None);
-        let view = Self { picture, history, managers, problems, has_pacemaker, witness };
+        let (faults, problems, has_pacemaker, witness) = (Vec::new(), Vec::new(), false, None);
+        let view = Self { picture, history, faults, managers, problems, has_pacemaker, witness };
         Self { problems: health::problems(&view.facts()), ..view }
     }
 
@@ -62,6 +66,7 @@ impl ClusterView {
         Facts {
             picture: Some(&self.picture),
             history: &self.history,
+            faults: &self.faults,
             fencing: self.managers.fencing.as_deref(),
             services: self.managers.services.as_deref(),
             missing_programs: &self.managers.missing,

@@ -135,6 +135,8 @@ impl<'a> NewsByText<'a> {
 
 fn members(before: &Picture, now: &Picture) -> Vec<News> {
     let mut grouped = NewsByText::default();
+    // The others may have run long before this node, so it cannot tell who has joined whom.
+    let is_new = before.nodes.iter().all(|it| it.id == now.status.me.id || it.incarnation == 0);
     for node in &now.nodes {
         let old = before.nodes.iter().find(|old| old.id == node.id);
         let was_there = old.is_some_and(is_there);
@@ -146,7 +148,11 @@ fn members(before: &Picture, now: &Picture) -> Vec<News> {
             grouped.add(node, kind, words);
         }
         if is_there(node) && (!was_there || again) {
-            grouped.add(node, Kind::NodesJoined, "{} joined");
+            let words = match is_new && !own {
+                true => "this node has met {} for the first time since its start",
+                false => "{} joined",
+            };
+            grouped.add(node, Kind::NodesJoined, words);
         }
         let was_refused = old.is_some_and(|old| old.state == NodeState::Disallowed);
         if node.state == NodeState::Disallowed && !was_refused {

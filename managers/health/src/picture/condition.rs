@@ -8,7 +8,7 @@ use client::proto::Departure;
 use client::{Node, NodeState, Status, Verdict};
 
 /// Phase of the ring while it delivers messages.
-const OPERATIONAL: &str = "operational";
+pub(crate) const OPERATIONAL: &str = "operational";
 
 /// The present problems.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -115,13 +115,27 @@ fn isolated(status: &Status, node: &Node) -> Option<String> {
 }
 
 fn waits(status: &Status, nodes: &[Node]) -> Vec<String> {
+    let is_settled = status.phase == OPERATIONAL && status.synchronized;
+    let joining = nodes.iter().filter(|node| is_settled && node.state == NodeState::Joining);
+    let admissions = joining.map(|node| {
+        format!(
+            "{} to be admitted: its packets arrive, but it is not a member; the log says which \
+             version of the configuration, cluster name or release differs",
+            node.name
+        )
+    });
+    status.waits.iter().cloned().chain(admissions).chain(ring_waits(status, nodes)).collect()
+}
+
+/// The conditions that follow from the state of the ring and from absent nodes.
+pub(crate) fn ring_waits(status: &Status, nodes: &[Node]) -> Vec<String> {
+    let mut waits = Vec::new();
     if status.phase == Status::OFFLINE {
         // Without a local address, the state of the other nodes and of the network is unknown.
-        return status.waits.clone();
+        return waits;
     }
     let others = || nodes.iter().filter(|node| node.id != status.me.id);
     let on_ring = |node: &&Node| status.ring_members.contains(&node.id);
-    let mut waits = status.waits.clone();
     if status.phase != OPERATIONAL {
         waits.push(format!(
             "the nodes to agree on the members ({}); until then, no messages are delivered",
@@ -129,16 +143,11 @@ fn waits(status: &Status, nodes: &[Node]) -> Vec<String> {
         ));
     } else if !status.synchronized {
         let names: Vec<&str> = others().filter(on_ring).map(|node| node.name.as_str()).collect();
-        waits.push(format!("{} to send their state", names.join(" ")));
-    } else {
-        let joining = nodes.iter().filter(|node| node.state == NodeState::Joining);
-        waits.extend(joining.map(|node| {
-            format!(
-                "{} to be admitted: its packets arrive, but it is not a member; the log says which \
-                 version of the configuration, cluster name or release differs",
-                node.name
-            )
-        }));
+        if !names.is_empty() {
+            waits.push(format!("{} to send their state", names.join(" ")));
+        } else if status.waits.is_empty() {
+            waits.push("its new ring to be synchronized".to_owned());
+        }
     }
     waits.extend(nodes.iter().filter_map(|node| isolated(status, node)));
     // No other node has been a member since this daemon started.

@@ -3,6 +3,7 @@
 //! A change of the ring causes some of them for a moment. The status shows that, and alerts wait
 //! until a problem lasts.
 
+use client::faults::{FaultKind, NodeFaults};
 use client::{Node, NodeState};
 use health::picture::{Picture, several};
 use health::{Code, Problem, hang_remedy};
@@ -46,9 +47,56 @@ impl Witness {
         problems
     }
 
-    /// Adds the problems to those of the cluster, and replaces their general advice about votes.
-    pub(crate) fn explain(&self, all: &mut Vec<Problem>, picture: &Picture) {
-        let own = self.problems(picture);
+    /// The problems that only other members have with the witness. `own` are those of this node.
+    fn of_others(&self, own: &[Problem], picture: &Picture, all: &[NodeFaults]) -> Vec<Problem> {
+        let url = self.view.as_ref().ok().and_then(|view| view.url.as_deref()).unwrap_or_default();
+        let judge = |node: &Node| {
+            let report = all.iter().find(|it| it.node == node.id && it.is_complete())?;
+            let unknown = |why: &str, remedy: String| {
+                let what = format!("the state of the witness on {} is unknown", node.name);
+                let texts = [what, format!("{why}; {}", member_risk(node, picture)), remedy];
+                Problem::new(Code::WitnessUnknown, vec![node.name.clone()], texts)
+            };
+            // A problem of this node explains why another one does not vote or report.
+            let vague = |why: &str| own.is_empty().then(|| unknown(why, log(&node.name)));
+            match report.programs.get(PROGRAM) {
+                None => return vague("its program has not reported"),
+                Some(None) => {
+                    let remedy = hang_remedy(PROGRAM, &node.name);
+                    return Some(unknown("its program does not answer", remedy));
+                }
+                Some(Some(_)) => {}
+            }
+            let health = Health::of_fault(report.of_kind(FaultKind::Witness).next()?);
+            let Some((code, state, why, remedy)) = failure(&health, &node.name, picture) else {
+                return vague("it does not vote there").filter(|_| picture.status.quorum.quorate);
+            };
+            let what = format!("on {}, the witness {url} {state}", node.name);
+            let texts = [what, format!("{why}; {}", member_risk(node, picture)), remedy];
+            let is_new = own.iter().all(|it| it.code != code);
+            is_new.then(|| Problem::new(code, vec![node.name.clone()], texts))
+        };
+        members(picture).filter(|node| node.id != picture.status.me.id).filter_map(judge).collect()
+    }
+
+    /// Adds the problems of all members to those of the cluster, and replaces their general advice
+    /// about votes.
+    pub(crate) fn explain(&self, all: &mut Vec<Problem>, picture: &Picture, faults: &[NodeFaults]) {
+        let mut own = self.problems(picture);
+        if picture.is_settled() {
+            let others = self.of_others(&own, picture, faults);
+            own.extend(others);
+        } else {
+            // The members are those of the last ring, so a lost one would seem to lack its program.
+            own.retain(|it| it.names.iter().all(|name| *name == picture.status.me.name));
+        }
+        if let Some(doubt) = all.iter_mut().find(|it| it.code == Code::QuorumUnconfirmed) {
+            if let Some(cause) = own.first() {
+                doubt.why = format!("{}; {}", cause.what, doubt.why);
+                doubt.remedy.clone_from(&cause.remedy);
+            }
+            return;
+        }
         all.retain(|it| it.code != Code::VotesMissing || own.is_empty());
         if let Some(refusal) = own.iter().find(|it| it.code == Code::WitnessRefuses) {
             for lost in all.iter_mut().filter(|it| it.code == Code::NotQuorate) {
@@ -216,10 +264,13 @@ fn current_non_members(view: &WitnessView, picture: &Picture) -> Option<String> 
 /// The problem of the last access.
 fn of_store(view: &WitnessView, picture: &Picture) -> Option<Problem> {
     let me = &picture.status.me.name;
-    let (code, state, why, remedy) = match &view.health {
-        Health::Unknown => return Some(unknown(picture, "it has not replied yet", log(me))),
-        Health::Working if works(view) => return None,
-        Health::Working => (
+    let (code, state, why, remedy) = match failure(&view.health, me, picture) {
+        Some(failure) => failure,
+        None if view.health == Health::Unknown => {
+            return Some(unknown(picture, "it has not replied yet", log(me)));
+        }
+        None if works(view) => return None,
+        None => (
             Code::WitnessRecordMissing,
             "has no record of this cluster",
             "it is new, emptied or restored",
@@ -227,17 +278,32 @@ fn of_store(view: &WitnessView, picture: &Picture) -> Option<Problem> {
              nodes are off for good: cluster witness accept-loss"
                 .to_owned(),
         ),
+    };
+    let what = format!("the witness {} {state}", view.url.as_deref().unwrap_or_default());
+    Some(Problem::new(code, Vec::new(), [what, format!("{why}; {}", risk(picture)), remedy]))
+}
+
+/// Code, state, cause and remedy, if the last access of `node` has failed.
+fn failure<'a>(
+    health: &'a Health,
+    node: &str,
+    picture: &Picture,
+) -> Option<(Code, &'static str, &'a str, String)> {
+    Some(match health {
+        Health::Unknown | Health::Working => return None,
         Health::Unavailable(why) => (
             Code::WitnessUnavailable,
             "is unavailable",
             why.as_str(),
-            format!("check the store, its free space and the network; {}", log(me)),
+            format!("make sure that the store works, and that {node} reaches it; {}", log(node)),
         ),
         Health::Denied(why) => (
             Code::WitnessDenied,
             "refuses the credentials",
             why.as_str(),
-            format!("correct /etc/cluster/witness.credentials on {me}, or the rights in the store"),
+            format!(
+                "correct /etc/cluster/witness.credentials on {node}, or the rights in the store"
+            ),
         ),
         Health::Foreign => (
             Code::WitnessForeign,
@@ -253,14 +319,12 @@ fn of_store(view: &WitnessView, picture: &Picture) -> Option<Problem> {
             "leads to different stores",
             "another node has found another record there, so this node does not vote",
             format!(
-                "run {me} and {peer} with the same store: check the name in the address, and the \
+                "run {node} and {peer} with the same store: check the name in the address, and the \
                  credentials. If {peer} is off for good: cluster witness accept-loss",
                 peer = names(std::iter::once(peer), picture)
             ),
         ),
-    };
-    let what = format!("the witness {} {state}", view.url.as_deref().unwrap_or_default());
-    Some(Problem::new(code, Vec::new(), [what, format!("{why}; {}", risk(picture)), remedy]))
+    })
 }
 
 /// Why the witness keeps this node from a quorum.

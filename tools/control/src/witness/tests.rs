@@ -1,3 +1,4 @@
+use client::faults::NodeFaults;
 use client::{Node, Status, proto};
 use health::picture::Picture;
 use health::{Code, Problem};
@@ -85,6 +86,50 @@ fn each_fault_is_one_warning_with_its_consequence_and_a_remedy() {
         assert!(!only.remedy.is_empty(), "{only:?}");
         assert_eq!(witness.unable_members(&picture(2, 0)), unable, "{code}");
     }
+}
+
+/// The problems on `a` if the program of `b` has this report. `None` is an old one.
+fn with_peer(own: &Witness, peer: Option<&Witness>) -> Vec<Problem> {
+    let faults = peer.and_then(|it| it.view.as_ref().unwrap().faults());
+    let programs = [("cluster-witness".to_owned(), faults)].into();
+    let mut facts = Facts::new(picture(2, 1));
+    facts.faults = vec![NodeFaults { node: 2, able: true, started: Some(0), programs }];
+    facts.witness = Some(own.clone());
+    facts.assess(0).problems
+}
+
+#[test]
+fn a_fault_of_the_other_node_is_shown_unless_this_one_has_it_too() {
+    let healthy = with(|_| {});
+    let gone = with(|it| it.health = Health::Unavailable("No route to host".to_owned()));
+    let silent = with(|it| it.votes = false);
+    assert_eq!(with_peer(&healthy, Some(&healthy)), []);
+    for (peer, code) in [
+        (Some(&gone), Code::WitnessUnavailable),
+        (Some(&silent), Code::WitnessUnknown),
+        (None, Code::WitnessUnknown),
+    ] {
+        let problems = with_peer(&healthy, peer);
+        let [only] = &problems[..] else { panic!("{problems:?}") };
+        assert_eq!((only.code, &only.names[..]), (code, &["b".to_owned()][..]));
+        assert!(only.why.contains("b could not take over"), "{only:?}");
+    }
+    assert_eq!(with_peer(&gone, Some(&gone)).len(), 1);
+}
+
+#[test]
+fn a_node_that_is_cut_off_from_peer_and_witness_has_one_critical_problem() {
+    let mut cut_off = picture(2, 1);
+    (cut_off.status.ring_members, cut_off.status.synchronized) = (vec![1], false);
+    cut_off.status.waits = vec!["the quorum device to vote".to_owned()];
+    let gone = with(|it| {
+        it.health = Health::Unavailable("timeout".to_owned());
+        it.identities.remove(&2);
+    });
+    let problems = assessed(&gone, cut_off);
+    let [only] = &problems[..] else { panic!("{problems:?}") };
+    assert_eq!((only.code, only.severity), (Code::QuorumUnconfirmed, health::Severity::Critical));
+    assert!(only.why.starts_with("the witness s3://x/y is unavailable; "), "{only:?}");
 }
 
 #[test]

@@ -102,7 +102,10 @@ fn cells(
     html! {
         td data-label="Votes" { (node.votes) }
         td data-label="Member since" {
-            @match node.joined { Some(joined) => (clock.show(joined)), None => "\u{2013}" }
+            @match judgement.times.member_since(node) {
+                Some(since) => (clock.show(since)),
+                None => "\u{2013}",
+            }
         }
         @if !picture.status.ways.is_empty() {
             td data-label="Packets" { div { (path(node, picture, judgement)) } }

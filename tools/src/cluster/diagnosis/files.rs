@@ -10,45 +10,12 @@ use confdb::Severity;
 use confdb::cluster::ring::Key;
 use confdb::load::configuration;
 use confdb::load::corosync::{common_digest, is_corosync};
-use health::{Code, Problem};
+use health::unused::{RELOAD, differences};
 
 use super::{group_by, has_known_cause, names_of, short_list, usual_and_others};
 use crate::cluster::finding::{Finding, Level};
 use crate::cluster::host_report::Host;
-use crate::cluster::inspect::daemon;
-use crate::cluster::remote::hostname;
 use crate::loader::exposure::restriction;
-
-/// A reload alone is not sufficient: Corosync copies no file, and `clusterd` no edited one.
-const RELOAD: &str = "copy the right file to all nodes, then run corosync-cfgtool -R on one";
-
-const RESTART: &str =
-    "restart the whole cluster: pcs cluster stop --all && pcs cluster start --all";
-
-const VOTES: &str = "set the numbers of the file with corosync-quorumtool -v and -e, or put the \
-                     new ones into the file and reload";
-
-/// The differences in a value of [`client::map::UNUSED`], with their remedies.
-fn unused(value: &str) -> Vec<(String, &'static str)> {
-    let kinds = [
-        ("a file differs from the configuration in use", RELOAD),
-        ("a setting waits for a restart", RESTART),
-        ("the votes differ from corosync.conf", VOTES),
-    ];
-    let lines = value.lines().zip(kinds).filter(|(line, _)| !line.is_empty());
-    lines.map(|(line, (what, remedy))| (format!("{what}: {line}"), remedy)).collect()
-}
-
-/// The problems for `cluster status` if the daemon of this host does not use its files.
-pub(in crate::cluster) fn unused_here(socket: &Path) -> Vec<Problem> {
-    let why = "a setting was changed at run time, or a reload or restart is missing, was refused, \
-               or waits for another node";
-    let problem = |(what, remedy): (String, &str)| {
-        let texts = [what, why.to_owned(), remedy.to_owned()];
-        Problem::new(Code::FileUnused, vec![hostname()], texts)
-    };
-    unused(&daemon::unused(socket)).into_iter().map(problem).collect()
-}
 
 /// Checks keys and configurations.
 pub(in crate::cluster) fn files(hosts: &[Host]) -> Vec<Finding> {
@@ -73,7 +40,7 @@ fn configurations(hosts: &[Host]) -> Vec<Finding> {
         let is_known = |host: &Host| findings.iter().any(|it| it.is_about(&host.name));
         let values = group_by(hosts, |host| (!is_known(host)).then(|| host.report.unused.clone()));
         for (value, nodes) in &values {
-            let found = unused(value).into_iter();
+            let found = differences(value).into_iter();
             findings.extend(found.map(|(what, remedy)| Finding::warning(nodes, what, remedy)));
         }
         return findings;

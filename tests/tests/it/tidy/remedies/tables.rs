@@ -7,7 +7,7 @@ type Row = (&'static str, &'static str);
 pub(super) const TESTED: &[(&str, &[Row])] = &[
     (
         "the_tools_report_votes_that_were_set_at_run_time",
-        &[("diagnosis/files.rs", "with corosync-quorumtool -v and -e")],
+        &[("health/src/unused.rs", "with corosync-quorumtool -v and -e")],
     ),
     (
         "nodes_that_restart_apart_wait_for_one_that_is_quorate_alone",
@@ -293,6 +293,7 @@ pub(super) const NOT_TESTED: &[(&str, &[Row])] = &[
         "live tests run these commands in other states",
         &[
             ("health/src/remedy.rs", "cluster fence node"),
+            ("health/src/services.rs", "cluster service show {}"),
             ("access/check.rs", "cluster replace {}"),
             ("plan/setup.rs", "cluster replace NODE --overwrite"),
             ("plan/setup.rs", "cluster key revoke"),

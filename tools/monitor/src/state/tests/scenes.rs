@@ -287,7 +287,7 @@ pub(crate) fn scenes() -> Vec<Scene> {
         scene("healthy", healthy(), good, "mail", "iscsi1"),
         scene("witness", witness, good, "mail", "iscsi1"),
         scene("silent-node", silent, "WARNING: iscsi3 does not respond", lost, "iscsi3"),
-        scene("clone", with_clone(), "OK: 8 of 9 services run", "mail", "iscsi1"),
+        scene("clone", with_clone(), "OK: all 7 services run", "mail", "iscsi1"),
         scene("dead-service", dead, "PROBLEM: service:www is not", "www", "iscsi1"),
         scene(
             "dead-node",

@@ -1,0 +1,130 @@
+//! Problems that only one node can observe, from the reports that every node sends to all others.
+//!
+//! A member without a report is a problem too, because its state is unknown.
+
+use client::Node;
+use client::faults::{Fault, FaultKind, NodeFaults};
+use text::quote;
+
+use crate::code::Code;
+use crate::nodes::CHECK;
+use crate::picture::{Picture, is_there};
+use crate::problem::{Found, List};
+use crate::unused;
+
+const UPGRADE: &str =
+    "upgrade it to 0.5 first, or stop the cluster and upgrade all nodes (docs/upgrade.md)";
+
+/// The problems in the reports of all nodes, except those of the witness and of `cluster-files`.
+pub(crate) fn problems(picture: &Picture, reports: &[NodeFaults]) -> List {
+    let mut list = List::new();
+    for report in reports {
+        let Some(node) = picture.node(report.node) else { continue };
+        let found = report.all().flat_map(|(program, fault)| judge(picture, node, program, fault));
+        for problem in found {
+            // Several nodes report the same old node, link or lock.
+            if !list.contains(&problem) {
+                list.push(problem);
+            }
+        }
+        // The ring explains a missing report while it forms.
+        if picture.is_settled() {
+            list.extend(unknown(node, report, reports));
+            list.extend(waits(node, report, picture));
+        }
+    }
+    list
+}
+
+/// Whether a node reports that it ignores this one for its release.
+pub(crate) fn is_too_old(node: &Node, reports: &[NodeFaults]) -> bool {
+    reports.iter().flat_map(|it| it.of_kind(FaultKind::OldRelease)).any(|it| it.node == node.id)
+}
+
+fn found(code: Code, name: &str, texts: [&str; 3]) -> (Code, Found) {
+    let [predicate, why, remedy] = texts.map(str::to_owned);
+    (code, Found { name: name.to_owned(), predicate, why, remedy, since: None })
+}
+
+fn unknown(node: &Node, report: &NodeFaults, all: &[NodeFaults]) -> Option<(Code, Found)> {
+    let [why, remedy] = if all.iter().all(|it| it.able) {
+        ["no report of local problems has arrived", CHECK]
+    } else {
+        ["no local problems are reported while a node runs an older release", "finish the upgrade"]
+    };
+    let texts = ["is in an unknown state", why, remedy];
+    (is_there(node) && !report.is_complete()).then(|| found(Code::NodeUnknown, &node.name, texts))
+}
+
+/// The conditions that another node waits for, and this one does not.
+fn waits(node: &Node, report: &NodeFaults, picture: &Picture) -> Option<(Code, Found)> {
+    let waits = report.of_kind(FaultKind::Wait).map(|it| &it.detail);
+    let waits = waits.filter(|it| !picture.status.waits.contains(it));
+    let why = Vec::from_iter(waits.map(|it| format!("for {it}"))).join("; ");
+    (node.id != picture.status.me.id && !why.is_empty())
+        .then(|| found(Code::NodeWaits, &node.name, ["is waiting", &why, CHECK]))
+}
+
+fn judge(picture: &Picture, node: &Node, program: &str, fault: &Fault) -> List {
+    let (name, detail, me) = (node.name.as_str(), fault.detail.as_str(), picture.status.me.id);
+    let other = picture.node(fault.node);
+    let other_name = other.map_or_else(|| format!("node {}", fault.node), |it| it.name.clone());
+    vec![match fault.kind() {
+        FaultKind::Unused => return unused_files(name, detail),
+        FaultKind::Unstored => unstored(name, detail),
+        FaultKind::CachedCopy if node.id != me => {
+            let predicate = "is using its last good copy of the configuration";
+            found(Code::OldConfiguration, name, [predicate, detail, CHECK])
+        }
+        FaultKind::LinkDown if node.id != me && fault.node != me && other.is_some_and(is_there) => {
+            let (first, second) = (name.min(&other_name), name.max(&other_name));
+            let predicate = format!("is not reached on link {detail} by {first}");
+            let why = "messages take other links, or are relayed";
+            found(Code::LinkDown, second, [&predicate, why, crate::nodes::CHECK_LINK])
+        }
+        FaultKind::OldRelease => {
+            let predicate = format!("is ignored for running release {detail}");
+            let why = "only nodes of the last release can share a ring with this one";
+            found(Code::OldRelease, &other_name, [&predicate, why, UPGRADE])
+        }
+        FaultKind::OldManager => {
+            let predicate = format!("is without a working {program}, and recovers nothing");
+            let why = format!("the one on {other_name} is older than release 0.5");
+            found(
+                Code::OldManager,
+                name,
+                [&predicate, &why, &format!("on {other_name}: {UPGRADE}")],
+            )
+        }
+        FaultKind::LocksBlocked => {
+            found(Code::LocksBlocked, "", ["no lock is granted", detail, ""])
+        }
+        FaultKind::Unspecified => {
+            found(Code::NodeFault, name, ["is reporting a problem", detail, CHECK])
+        }
+        // This node judges its own copy and links by its status, and the others have own functions.
+        FaultKind::CachedCopy
+        | FaultKind::LinkDown
+        | FaultKind::Wait
+        | FaultKind::Witness
+        | FaultKind::Files => return List::new(),
+    }]
+}
+
+fn unstored(name: &str, error: &str) -> (Code, Found) {
+    let why = format!("{error}; after a restart, it would use an older version");
+    let remedy = format!(
+        "on {}: let the daemon replace that file; it tries again every second",
+        quote(name)
+    );
+    found(Code::ConfigurationUnstored, name, ["could not store the configuration", &why, &remedy])
+}
+
+fn unused_files(name: &str, value: &str) -> List {
+    let why = "a setting was changed at run time, or a reload or restart is missing, was refused, \
+               or waits for another node";
+    let problem = |(what, remedy): (String, &str)| {
+        found(Code::FileUnused, name, [&format!("reported that {what}"), why, remedy])
+    };
+    unused::differences(value).into_iter().map(problem).collect()
+}
