@@ -70,6 +70,7 @@ mod tie_breaker;
 mod transcripts;
 mod tutorial;
 mod units;
+mod unsafe_settings;
 mod upgrades;
 mod versions;
 mod witness;

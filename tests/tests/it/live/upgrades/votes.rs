@@ -3,7 +3,11 @@
 use std::fs;
 
 use lab::old_release::former;
-use lab::{Lab, Setup};
+use lab::{Lab, Setup, programs};
+
+use crate::live::unsafe_settings::{
+    assert_only_the_majority_is_quorate, cluster_conf, corosync_conf,
+};
 
 /// Returns a configuration with `first` votes for the first node, and one for each other node.
 fn text(version: u32, nodes: usize, first: u32) -> String {
@@ -56,4 +60,27 @@ fn members_of_two_releases_agree_on_a_change_of_votes() {
     }
     assert_eq!(lab.run(2, "cman_tool expected -e 5").code, Some(0));
     assert_eq!(votes(&lab), "Expected votes: 5\nTotal votes: 5\nQuorum: 3  \n");
+}
+
+#[test]
+#[ignore = "root"]
+fn an_unsafe_file_gets_its_safe_meaning_without_a_loss_of_quorum() {
+    for text in [cluster_conf(1, "expected_votes=\"1\""), corosync_conf("two_node: 1")] {
+        let (former, mut lab) = (former(), Lab::new(&Setup::new(&text, 3)));
+        (0..3).for_each(|host| lab.install(host, &former.programs));
+        lab.start_all();
+        for host in 0..3 {
+            let others = [(host + 1) % 3, (host + 2) % 3];
+            lab.terminate(host);
+            assert!(lab.ended(host).success(), "{}", lab.log(host));
+            lab.shows(&others, "two members", |it| it.members == 2 && it.quorum.quorate);
+            lab.install(host, &programs());
+            lab.start(host, &[]);
+            lab.agree(&[0, 1, 2]);
+            lab.shows(&[0, 1, 2], "all votes", |it| it.quorum.present == 3);
+            assert!(others.iter().all(|it| !lab.whole_log(*it).contains("quorum lost")), "{text}");
+        }
+        lab.cut(2);
+        assert_only_the_majority_is_quorate(&lab);
+    }
 }
