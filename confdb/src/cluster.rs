@@ -133,6 +133,7 @@ impl Cluster {
         };
         let quorumd = reader.section(cluster, "quorumd");
         parts.quorum_disk = quorumd.map(|quorumd| quorum_disk::read(&mut reader, quorumd, &parts));
+        voting::expected::settle(&mut reader, cman, &mut parts);
         let files = reader.section(cluster, "files");
         parts.files = files.map(|files| files::read(&mut reader, files, &parts));
         fencing::watchdog::check(&mut reader, cluster, &parts);

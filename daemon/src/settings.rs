@@ -11,7 +11,7 @@ mod links;
 mod map_keys;
 #[cfg(target_os = "linux")]
 mod objects;
-mod voting;
+pub mod voting;
 
 use core::net::{IpAddr, Ipv4Addr};
 use core::num::NonZeroU32;
@@ -286,7 +286,7 @@ pub(crate) fn settings_with(
         timing: timing(&cluster.ring.timers),
         limits: limits(&cluster.ring.limits, me.address),
         link_priorities: links::priorities(&cluster.ring.link_priorities),
-        voting: voting::config(cluster, details, me, &nodes, overrides)?,
+        voting: voting::config(cluster, details, node_id(me.id), &nodes, overrides)?,
         disallowed: cluster.voting.disallowed,
         shutdown_timeout: cluster.voting.shutdown_timeout,
         network: network(cluster, me, overrides)?,

@@ -43,8 +43,22 @@ pub struct Config {
     pub(crate) device_timeout: Duration,
     pub(crate) sync_timeout: Duration,
     pub(crate) no_node_list: bool,
+    /// The settings that are not in force: the literal ones, or the safe ones if `is_literal`.
+    other_meaning: Option<Meaning>,
+    /// A member has no safe meaning for unsafe files: see [`crate::safe_count`].
+    pub(crate) is_literal: bool,
     #[cfg(feature = "planted")]
     pub(crate) planted: Option<Planted>,
+}
+
+/// The fields of a [`Config`] in which the literal and the safe meaning of a file can differ.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct Meaning {
+    pub(crate) expected: Votes,
+    expected_without_device: Votes,
+    expected_in_file: Option<Votes>,
+    pub(crate) two_node: bool,
+    wait_for_all: bool,
 }
 
 /// The witness that `cluster-witness` asks for its vote.
@@ -88,6 +102,12 @@ impl Rules {
             }
         }
         digest.value()
+    }
+
+    /// Whether a rule lets a minority of the nodes be quorate, which a quorum device could outvote.
+    #[must_use]
+    pub const fn excludes_device(&self) -> bool {
+        self.tie_breaker.is_some() || self.lowers_expected()
     }
 
     /// Whether a rule lowers the expected votes at runtime.
@@ -142,6 +162,8 @@ impl Config {
             device_timeout: DEVICE_TIMEOUT,
             sync_timeout: SYNC_TIMEOUT,
             no_node_list: false,
+            other_meaning: None,
+            is_literal: false,
             #[cfg(feature = "planted")]
             planted: None,
         })
@@ -160,6 +182,45 @@ impl Config {
     #[must_use]
     pub fn with_corosync_rules(self, two_node: bool, rules: Rules, written: &Rules) -> Self {
         Self { two_node, rules, corosync_digest: Some(written.digest()), ..self }
+    }
+
+    /// Adds the count of the last release for an unsafe file: see [`crate::safe_count`]. Call this
+    /// after the rules and the device are set in both.
+    #[must_use]
+    pub fn with_literal(self, literal: &Self) -> Self {
+        Self { other_meaning: Some(literal.meaning()), ..self }
+    }
+
+    const fn meaning(&self) -> Meaning {
+        Meaning {
+            expected: self.expected,
+            expected_without_device: self.expected_without_device,
+            expected_in_file: self.expected_in_file,
+            two_node: self.two_node,
+            wait_for_all: self.rules.wait_for_all,
+        }
+    }
+
+    /// The settings by which the last release counts.
+    pub(crate) fn literal(&self) -> Meaning {
+        self.other_meaning.filter(|_| !self.is_literal).unwrap_or(self.meaning())
+    }
+
+    /// This configuration in its literal or in its safe meaning.
+    pub(crate) fn taken(&self, is_literal: bool) -> Self {
+        let Some(other) = self.other_meaning.filter(|_| is_literal != self.is_literal) else {
+            return Self { is_literal, ..self.clone() };
+        };
+        Self {
+            expected: other.expected,
+            expected_without_device: other.expected_without_device,
+            expected_in_file: other.expected_in_file,
+            two_node: other.two_node,
+            rules: Rules { wait_for_all: other.wait_for_all, ..self.rules.clone() },
+            other_meaning: Some(self.meaning()),
+            is_literal,
+            ..self.clone()
+        }
     }
 
     /// Whether this is the result of [`Config::with_corosync_rules`].

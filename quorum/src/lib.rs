@@ -72,6 +72,7 @@ pub use error::{ConfigError, DeviceRefused, MessageError, Refused};
 pub use message::{Message, State};
 #[cfg(feature = "planted")]
 pub use planted::Planted;
+pub use quorum::safe_count;
 pub use quorum::what_if::{FaultTolerance, WhatIfStep};
 pub use quorum::{
     Departure, Difference, Output, Quorum, Rivals, Tally, handover, last_quorum, losses, restart,

@@ -16,6 +16,7 @@ mod merge;
 mod refused;
 mod requests;
 pub mod restart;
+pub mod safe_count;
 mod verdict;
 mod wait_for_all;
 pub(crate) mod what_if;
@@ -107,6 +108,8 @@ pub struct Quorum {
     cancels_wait: bool,
     /// A new configuration cost the members their quorum, and no member has been lost since.
     lost_by_reconfiguration: bool,
+    /// The members still expect the literal number of an unsafe file: see [`safe_count`].
+    lags_behind: bool,
     /// Vote settings that apply when waiting nodes have joined.
     deferred: Option<Deferred>,
     /// Running nodes that the ring refuses.
@@ -142,6 +145,7 @@ impl Quorum {
             last_man_deadline: None,
             cancels_wait: false,
             lost_by_reconfiguration: false,
+            lags_behind: false,
             deferred: None,
             refused: NodeSet::new(),
             votequorum: Votequorum::default(),
@@ -183,8 +187,8 @@ impl Quorum {
         } else if config.device != self.config.device {
             self.replace_device(config.device);
         }
-        self.config = config.clone();
-        self.count_by_config(expected.unwrap_or(config.expected_without_device));
+        self.config = config.taken(self.config.is_literal);
+        self.count_by_config(expected.unwrap_or(self.config.expected_without_device));
         self.announce();
         if expected.is_none() {
             self.request_device_votes();
@@ -241,7 +245,7 @@ impl Quorum {
         let quorate = self.verdict.quorate;
         State {
             votes,
-            expected,
+            expected: self.announced_expected(expected),
             two_node: if quorate { self.mode.two_node } else { self.config.two_node },
             quorate,
             wait_for_all: self.config.rules.wait_for_all,

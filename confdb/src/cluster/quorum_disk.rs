@@ -287,13 +287,7 @@ fn check_votes(reader: &mut Reader<'_>, quorumd: Handle, disk: &QuorumDisk, clus
     let sum = nodes.iter().fold(0_u32, |sum, node| sum.saturating_add(node.votes));
     let all = sum.saturating_add(disk.votes);
     let needed = voting.expected_votes / 2 + 1;
-    if all / 2 >= needed {
-        let what = format!(
-            "with {needed} votes, both the nodes with the quorum disk and those without it can be \
-             quorate"
-        );
-        warn(what, format!("expected_votes=\"{all}\" in cman"));
-    } else if needed > all {
+    if needed > all {
         let what =
             format!("the nodes and the quorum disk have {all} votes, but {needed} are needed");
         warn(what, format!("expected_votes=\"{all}\" in cman"));

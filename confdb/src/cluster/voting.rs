@@ -1,8 +1,9 @@
 //! Votes, quorum and two-node mode.
 //!
-//! A configuration that certainly allows two partitions to be quorate at the same time (split
-//! brain) is refused. A suspicious one causes a warning.
+//! A configuration that allows two partitions to be quorate at the same time (split brain) is
+//! refused, or gets a safe meaning if CMAN or Corosync would run with it.
 
+pub(super) mod expected;
 mod rules;
 mod witness;
 
@@ -17,7 +18,6 @@ use super::nodes::ClusterNode;
 use super::reader::Reader;
 use super::schema::cman as rows;
 use crate::error::Fault;
-use crate::hazard::Hazard;
 use crate::tree::Handle;
 
 /// Votes and quorum rules.
@@ -25,7 +25,8 @@ use crate::tree::Handle;
 pub struct Voting {
     /// Two-node mode: one of two nodes is quorate alone.
     pub two_node: bool,
-    /// Expected votes: configured, or the votes of all nodes and the quorum device.
+    /// Expected votes: configured, unless that number is too low to be safe. Otherwise the votes of
+    /// all nodes and the quorum device.
     pub expected_votes: u32,
     /// Expected votes, if configured.
     pub expected_votes_configured: Option<u32>,
@@ -48,6 +49,32 @@ pub struct Voting {
     pub rules: Rules,
     /// Maximum number of messages in the queue of a client. Beyond it, the client is disconnected.
     pub max_queued: u32,
+    /// How CMAN, Corosync and the last release count, if the fields above have a safer meaning.
+    pub literal: Option<Counting>,
+}
+
+/// The settings that a file can get wrong in a way that allows a split brain.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Counting {
+    /// See [`Voting::two_node`].
+    pub two_node: bool,
+    /// Expected votes; `None` for the votes of all nodes and of the device in `<quorum>`.
+    pub expected_votes: Option<u32>,
+    /// See [`Rules::wait_for_all`].
+    pub wait_for_all: bool,
+}
+
+impl Voting {
+    /// The safe counterpart of [`Self::literal`].
+    #[must_use]
+    pub fn counting(&self) -> Counting {
+        let is_derived = self.expected_votes_configured.is_none() && self.literal.is_none();
+        Counting {
+            two_node: self.two_node,
+            expected_votes: (!is_derived).then_some(self.expected_votes),
+            wait_for_all: self.rules.wait_for_all,
+        }
+    }
 }
 
 impl Cluster {
@@ -61,8 +88,8 @@ impl Cluster {
         };
         let (ours, theirs) = (&self.voting, &other.voting);
         voters(self) == voters(other)
-            && ours.two_node == theirs.two_node
-            && ours.expected_votes_configured == theirs.expected_votes_configured
+            && ours.counting() == theirs.counting()
+            && ours.literal == theirs.literal
             && ours.device_votes == theirs.device_votes
             && ours.rules == theirs.rules
     }
@@ -111,6 +138,7 @@ pub(super) fn read(
             .number(cman, "startup_config_timeout", 0..=86_400)
             .map_or(Duration::ZERO, |seconds| Duration::from_secs(u64::from(seconds))),
         max_queued: reader.number(cman, "max_queued", any).unwrap_or(128),
+        literal: literal(reader, cman, configured),
     };
     // The conversion of a corosync.conf has checked the combinations by Corosync's rules.
     if reader.tree().original().is_none() {
@@ -122,11 +150,17 @@ pub(super) fn read(
     if has_witness {
         witness::check_votes(reader, cman, &voting, sum);
     }
-    // Invalid nodes are missing in the list, which would cause misleading problems.
-    if !reader.has_errors() {
-        check_expected(reader, cman, &voting, sum);
-    }
     voting
+}
+
+/// The settings that the conversion of a `corosync.conf` has replaced.
+fn literal(reader: &mut Reader<'_>, cman: Option<Handle>, votes: Option<u32>) -> Option<Counting> {
+    reader.tree().original()?;
+    Some(Counting {
+        two_node: reader.boolean(cman, "literal_two_node")?,
+        expected_votes: votes,
+        wait_for_all: reader.boolean(cman, "literal_wait_for_all")?,
+    })
 }
 
 /// A number that `corosync-qdevice` reads too. Invalid values are warnings, since older releases
@@ -175,36 +209,6 @@ fn check_two_node(reader: &mut Reader<'_>, cman: Option<Handle>, nodes: &[Cluste
         let (name, votes) = (&node.name, node.votes);
         let what = format!("two_node set but votes not set to 1: {name} has \"{votes}\"");
         reader.error(Some(node.object), Some("votes"), Fault::new(what).expected("1"));
-    }
-}
-
-fn check_expected(reader: &mut Reader<'_>, cman: Option<Handle>, voting: &Voting, sum: u32) {
-    let key = Some("expected_votes");
-    let Some(expected) = voting.expected_votes_configured else {
-        if voting.two_node && reader.tree().original().is_none() {
-            let what = "two_node without expected_votes=\"1\": status shows 2 expected votes";
-            reader.warning(cman, Some("two_node"), Fault::new(what));
-        }
-        return;
-    };
-    if voting.two_node {
-        if expected != 1 && reader.tree().original().is_none() {
-            let what = format!("\"{expected}\" has no effect with two_node: one node is enough");
-            reader.warning(cman, key, Fault::new(what).expected("1"));
-        }
-    } else if expected < sum {
-        let what = format!(
-            "\"{expected}\" is less than the votes of all nodes, {sum}: two partitions that start \
-             separately can both be quorate"
-        );
-        let fault = Fault::new(what).expected(format!("a number from {sum}"));
-        reader.hazard(Hazard::LowExpectedVotes, cman, key, fault);
-    } else if expected / 2 + 1 > sum
-        && voting.device_votes.is_none()
-        && reader.tree().find(&quorum_device()).is_empty()
-    {
-        let what = format!("\"{expected}\" is too high: even all nodes together are not quorate");
-        reader.warning(cman, key, Fault::new(what).expected(sum.to_string()));
     }
 }
 

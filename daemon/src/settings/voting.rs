@@ -1,19 +1,39 @@
 //! Converts votes and quorum rules to the configuration of the vote counter.
 
 use confdb::Cluster;
-use confdb::cluster::local::LocalNode;
 use confdb::cluster::nodes::MAX_VOTES;
-use confdb::cluster::voting::{Rules, TieBreaker};
+use confdb::cluster::voting::{Counting, Rules, TieBreaker};
 use confdb::load::corosync::Details;
 use quorum::Votes;
+use totem::NodeId;
 
 use super::{Overrides, SettingsError, node_id};
 use crate::stack::command::NodeEntry;
 
-pub(super) fn config(
+/// The configuration of the vote counter on node `me`. `details` are those of a `corosync.conf`.
+///
+/// # Errors
+/// The overrides do not fit the nodes.
+pub fn config(
     cluster: &Cluster,
     details: Option<&Details>,
-    me: &LocalNode,
+    me: NodeId,
+    nodes: &[NodeEntry],
+    overrides: &Overrides,
+) -> Result<quorum::Config, SettingsError> {
+    let config = |counting| counted_by(counting, cluster, details, me, nodes, overrides);
+    let safe = config(cluster.voting.counting())?;
+    Ok(match cluster.voting.literal {
+        Some(literal) => safe.with_literal(&config(literal)?),
+        None => safe,
+    })
+}
+
+fn counted_by(
+    Counting { two_node, expected_votes, wait_for_all }: Counting,
+    cluster: &Cluster,
+    details: Option<&Details>,
+    me: NodeId,
     nodes: &[NodeEntry],
     overrides: &Overrides,
 ) -> Result<quorum::Config, SettingsError> {
@@ -23,15 +43,15 @@ pub(super) fn config(
     }
     let votes = nodes.iter().map(|node| (node.id, Votes::new(node.votes))).collect();
     let asked = if overrides.two_node { Some(1) } else { overrides.expected_votes };
-    let expected = asked.or(cluster.voting.expected_votes_configured).map(Votes::new);
-    let two_node = cluster.voting.two_node || overrides.two_node;
-    let (me, own) = (node_id(me.id), rules(&cluster.voting.rules));
+    let expected = asked.or(expected_votes).map(Votes::new);
+    let two_node = two_node || overrides.two_node;
+    let own = quorum::Rules { wait_for_all, ..rules(&cluster.voting.rules) };
     let config = match details.map(|details| rules(&details.written_rules)) {
         Some(written) => quorum::Config::new(me, votes, expected, false)?
             .with_corosync_rules(two_node, own, &written),
         None => quorum::Config::new(me, votes, expected, two_node)?.with_rules(own)?,
     };
-    let in_file = details.and(cluster.voting.expected_votes_configured).map(Votes::new);
+    let in_file = details.and(expected_votes).map(Votes::new);
     let config = config.with_expected_in_file(in_file);
     let config = if overrides.unlisted { config.without_node_list() } else { config };
     let config = match cluster.voting.device_votes {

@@ -9,6 +9,7 @@ mod device;
 mod handover;
 mod last_quorum;
 mod restart;
+mod safe_count;
 
 use std::collections::BTreeMap;
 
@@ -122,21 +123,20 @@ impl Voting {
         self.publish(outbox);
     }
 
-    /// Pieces of the state for the exchange on a new ring. The first one is empty. A peer that
-    /// misses either piece counts by other rules.
+    /// Pieces of the state for the exchange on a new ring. A peer that misses either piece counts by
+    /// other rules.
     pub(crate) fn release_state(&self) -> Vec<Vec<u8>> {
         let rules = self.quorum.rules();
         let lowers = rules.last_man_standing.is_some() || rules.allow_downscale;
-        if self.quorum.config().is_corosync() || rules.tie_breaker.is_some() || lowers {
-            vec![Vec::new(), handover::SUPPORT.to_vec()]
-        } else {
-            Vec::new()
-        }
+        let confirms = self.quorum.config().is_corosync() || rules.tie_breaker.is_some() || lowers;
+        let second = confirms.then(|| handover::SUPPORT.to_vec());
+        std::iter::once(safe_count::SUPPORT.to_vec()).chain(second).collect()
     }
 
-    /// Finds out whether all nodes send confirmations. Call this before a ring's votes are counted.
+    /// Finds out which rules all nodes support. Call this before a ring's votes are counted.
     pub(crate) fn select_rules(&mut self, states: &States) {
         self.has_shrunk = false;
+        safe_count::begin(&mut self.quorum, states);
         self.confirmations =
             self.ring.map(|ring| Confirmations::begin(&mut self.quorum, ring, states));
     }

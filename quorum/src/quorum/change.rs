@@ -72,7 +72,7 @@ impl Quorum {
             return;
         }
         if config.witness == self.config.witness {
-            self.config = config.clone();
+            self.config = config.taken(self.config.is_literal);
         } else {
             // The new witness applies even if the proposer has not compared the two.
             self.reconfigure(config);
@@ -102,6 +102,16 @@ impl Quorum {
         } else {
             None
         }
+    }
+
+    /// The absent nodes, if `new` drops the witness and they could be quorate with its vote. They
+    /// start with their old file, and the members no longer keep them out of its record.
+    #[must_use]
+    pub fn rivals_with_old_witness(&self, new: &Config) -> Option<Rivals> {
+        let is_dropped = self.config.witness.is_some() && self.config.witness != new.witness;
+        let mut without_vote = is_dropped.then(|| self.clone())?;
+        without_vote.electorate.replace_device(Votes::ZERO, None);
+        without_vote.absent(&self.config, false)
     }
 
     /// Configured nodes that are not members here, if they could be quorate now. For members that

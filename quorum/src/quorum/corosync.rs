@@ -4,8 +4,7 @@
 //! - The expected votes rise to the votes present. Joining nodes adopt those of a quorate
 //!   partition, and have the votes that they announce.
 //! - `wait_for_all` waits for the expected votes, not for the configured nodes, also after an
-//!   operator has changed votes.
-//! - Two-node mode applies to at most two members, however many nodes are configured.
+//!   operator has changed votes. That does not apply beside a rule that lowers the expected votes.
 //! - The tie-breaker node is selected among the last quorate members. Half of an odd number of
 //!   votes is rounded down.
 //! - `allow_downscale` does not go below the expected votes of the file.
@@ -47,11 +46,9 @@ impl Quorum {
     /// Whether `wait_for_all` has no more reason to wait.
     pub(super) fn is_complete(&self) -> bool {
         let count = self.electorate.count();
-        if self.follows_corosync() {
-            count.members > 0 && count.total >= count.highest_expected
-        } else {
-            self.electorate.is_complete()
-        }
+        let has_votes = count.members > 0 && count.total >= count.highest_expected;
+        (has_votes || !self.follows_corosync())
+            && (!self.waits_for_nodes() || self.electorate.is_complete())
     }
 
     /// Raises the expected votes to those present, or to [`Self::votes_beyond_file`].
@@ -112,7 +109,6 @@ impl Quorum {
         states: &BTreeMap<NodeId, State>,
     ) {
         if self.follows_corosync() && self.deferred.is_none() {
-            self.mode.two_node = self.config.two_node;
             self.mode.wait_for_all = self.config.rules.wait_for_all;
             self.mode.waiting &= self.mode.wait_for_all;
             if leader.is_some() {
@@ -124,6 +120,8 @@ impl Quorum {
             }
             let expected = leader.map_or(self.electorate.expected(), |it| it.highest_expected);
             self.electorate.force_expected(expected);
+            self.mode.two_node =
+                self.config.two_node || leader.is_some_and(|it| self.depends_on_two_node(it));
         }
         let has_rule = self.config.rules.tie_breaker.is_some();
         let leader = leader.filter(|_| has_rule);
@@ -174,6 +172,9 @@ impl Quorum {
     pub(super) fn on_expected(&mut self, votes: Votes) -> Result<(), Refused> {
         self.check_expected(votes)?;
         self.memory.overrule();
+        // Expecting only the votes present is how the tools of Corosync end any wait.
+        let is_met = self.electorate.count().total >= votes.to_u64();
+        self.mode.waiting &= !(is_met && self.waits_for_nodes());
         self.apply_change(|electorate| electorate.force_expected(votes));
         Ok(())
     }

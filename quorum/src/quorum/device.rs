@@ -33,7 +33,7 @@ impl Quorum {
         if !self.electorate.voter(self.config.me).present {
             return Err(DeviceRefused::NotMember);
         }
-        if self.config.rules.tie_breaker.is_some() || self.config.rules.lowers_expected() {
+        if self.config.rules.excludes_device() {
             return Err(DeviceRefused::Rules);
         }
         self.check_witness(name)?;

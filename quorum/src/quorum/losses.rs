@@ -1,5 +1,4 @@
-//! Expected votes after a loss, for the rules of a `cluster.conf` that let a minority of all nodes
-//! be quorate.
+//! Expected votes after a loss, for the rules that let a minority of all nodes be quorate.
 //!
 //! The remaining members compare their votes with all that the other side of a split may count:
 //!
@@ -47,7 +46,7 @@ impl Quorum {
         let rules = &self.config.rules;
         let allows_minority = rules.tie_breaker.is_some() || rules.lowers_expected();
         let is_shared = self.mode.same_rules && !self.mode.lacks_confirmations;
-        allows_minority && is_shared && !self.config.is_corosync()
+        allows_minority && is_shared && self.waits_for_nodes()
     }
 
     /// Raises the expected votes of all members to the votes present and these further ones.

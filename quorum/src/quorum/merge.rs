@@ -81,6 +81,7 @@ impl Quorum {
         self.recount(Lowering::Forbidden);
         self.review_handover(states);
         self.review_last_man_window(now);
+        self.request_safe_count();
         if states.contains_key(&self.config.me) {
             self.announce();
         }

@@ -23,7 +23,8 @@ impl Quorum {
         let votes = self.refused.iter().filter_map(|node| self.config.votes.get(node));
         let votes: u64 = votes.map(|votes| votes.to_u64()).sum();
         // Expected votes that were lowered here at run time do not apply to them.
-        let in_file = if self.config.two_node { 1 } else { self.config.expected.to_u64() / 2 + 1 };
+        let theirs = self.config.literal();
+        let in_file = if theirs.two_node { 1 } else { theirs.expected.to_u64() / 2 + 1 };
         if votes < decision.floor.max(in_file) || !decision.is_met_by(count.total) {
             return decision;
         }

@@ -14,6 +14,7 @@ mod last_quorum;
 mod merge;
 mod reconfigure;
 mod rules;
+mod safe_count;
 mod ties;
 mod what_if;
 

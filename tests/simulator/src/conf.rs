@@ -8,6 +8,8 @@ use std::fmt::Write;
 use std::sync::Arc;
 
 use confdb::Cluster;
+use confdb::load::corosync::Details;
+use daemon::settings::{self, Overrides};
 use daemon::stack::command::NodeEntry;
 use quorum::Votes;
 use totem::NodeId;
@@ -39,7 +41,7 @@ pub fn text(plan: &Plan, version: u64, serial: u64) -> Text {
 pub fn text_with(plan: &Plan, version: u64, serial: u64, change: &VoteChange) -> Text {
     let mut text = format!("<cluster name=\"simulated\" config_version=\"{version}\">\n");
     let two_node = plan.two_node && !change.strict && change.added == 0;
-    let expected = change.expected.filter(|_| !two_node);
+    let expected = change.expected.or(plan.voting.low_expected).filter(|_| !two_node);
     let two_node = if two_node { " two_node=\"1\" expected_votes=\"1\"" } else { "" };
     let expected = expected.map_or_else(String::new, |it| format!(" expected_votes=\"{it}\""));
     let keeps_out = plan.disallowed.is_some_and(|from| from <= version);
@@ -108,10 +110,13 @@ pub fn voting(
     me: NodeId,
     expected: Option<Votes>,
 ) -> quorum::Config {
+    if let Some(lines) = &plan.voting.corosync {
+        return corosync_voting(cluster, lines, me);
+    }
     let votes: BTreeMap<NodeId, Votes> =
         cluster.nodes.iter().map(|node| (id(node), Votes::new(node.votes))).collect();
     let two_node = cluster.voting.two_node && !plan.voting.strict.contains(&me);
-    let written = cluster.voting.expected_votes_configured.filter(|_| !cluster.voting.two_node);
+    let written = cluster.voting.counting().expected_votes.filter(|_| !cluster.voting.two_node);
     let expected = expected.or(written.map(Votes::new));
     let config = quorum::Config::new(me, votes, expected, two_node)
         .and_then(|config| config.with_rules(plan.voting.rules.clone()))
@@ -127,6 +132,25 @@ pub fn voting(
         return config.with_planted(bug);
     }
     config
+}
+
+/// The settings that the daemon takes from a `corosync.conf` with the nodes of `cluster`, and these
+/// lines in `quorum`.
+fn corosync_voting(cluster: &Cluster, lines: &str, me: NodeId) -> quorum::Config {
+    let mut text = format!(
+        "totem {{\nversion: 2\ncluster_name: simulated\n}}\n\
+         quorum {{\nprovider: corosync_votequorum\n{lines}\n}}\nnodelist {{\n"
+    );
+    for confdb::cluster::nodes::ClusterNode { name, id, votes, .. } in &cluster.nodes {
+        let _ =
+            writeln!(text, "node {{\nring0_addr: {name}\nnodeid: {id}\nquorum_votes: {votes}\n}}");
+    }
+    text.push_str("}\n");
+    let read = confdb::load::configuration("corosync.conf", text.as_bytes());
+    let read = read.expect("plans draw options that fit together");
+    let (details, nodes) = (Details::of(&read.tree, &read.cluster), entries(cluster));
+    settings::voting::config(&read.cluster, details.as_ref(), me, &nodes, &Overrides::default())
+        .expect("nothing is overridden")
 }
 
 fn id(node: &confdb::cluster::nodes::ClusterNode) -> NodeId {

@@ -99,6 +99,10 @@ pub struct Voting {
     pub strict: Vec<NodeId>,
     /// Features that CMAN does not have.
     pub rules: Rules,
+    /// An `expected_votes` below the sum of the votes, in every file.
+    pub low_expected: Option<u32>,
+    /// Lines of `quorum`, if votes are counted by a `corosync.conf`.
+    pub corosync: Option<String>,
     /// A quorum device is lost after this time without a reply.
     pub device_timeout: Option<Duration>,
     /// Maximum time for a device to decide about a new membership.

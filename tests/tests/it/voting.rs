@@ -7,7 +7,9 @@
 use simulator::campaign::run;
 use simulator::plan::Plan;
 use simulator::plan::draw::restarts::restarted;
-use simulator::plan::draw::votes::{beyond, configured, mismatched, operated, witnessed};
+use simulator::plan::draw::votes::{
+    beyond, configured, misconfigured, mismatched, operated, witnessed,
+};
 use simulator::script::replay;
 use simulator::trace::Detail;
 
@@ -59,6 +61,11 @@ fn additional_quorum_rules_never_allow_two_quorate_partitions() {
 #[test]
 fn no_restart_makes_two_partitions_quorate() {
     check(restarted);
+}
+
+#[test]
+fn unsafe_files_never_allow_two_quorate_partitions() {
+    check(misconfigured);
 }
 
 #[test]

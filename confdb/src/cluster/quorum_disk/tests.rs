@@ -63,10 +63,12 @@ fn a_takeover_must_end_before_the_token_timeout() {
 
 #[test]
 fn votes_of_the_disk_must_be_expected() {
+    let disk = "<quorumd label=\"q\" votes=\"2\"/>";
+    assert_eq!((good(disk).voting.expected_votes, problems(disk)), (4, (true, vec![])));
     assert_warned(
-        "<quorumd label=\"q\" votes=\"2\"/>",
-        "cluster.quorumd: with 2 votes, both the nodes with the quorum disk and those without it \
-         can be quorate",
+        &format!("<cman expected_votes=\"2\"/>{disk}"),
+        "cluster.cman.expected_votes: \"2\" would let two partitions be quorate, so all 4 votes \
+         are expected",
     );
     assert_eq!(
         problems("<cman expected_votes=\"4\"/><quorumd label=\"q\" votes=\"2\"/>"),

@@ -17,6 +17,7 @@ fn defaults_are_those_of_cman() {
         startup_config_timeout: Duration::ZERO,
         rules: Rules::default(),
         max_queued: 128,
+        literal: None,
     };
     assert_eq!(voting, expected);
 }
@@ -39,12 +40,24 @@ fn configured_values_override_defaults() {
 }
 
 #[test]
-fn expected_votes_below_the_sum_cause_a_warning() {
+fn expected_votes_that_allow_two_quorums_are_replaced_by_the_sum() {
     assert_warned(
         "<cman expected_votes=\"1\"/>",
-        "cluster.cman.expected_votes: \"1\" is less than the votes of all nodes, 2: two \
-         partitions that start separately can both be quorate",
+        "cluster.cman.expected_votes: \"1\" would let two partitions be quorate, so all 2 votes \
+         are expected",
     );
+    let device = |votes: u32| format!("<quorum><device model='net' votes='{votes}'/></quorum>");
+    for (sections, safe, literal) in [
+        ("<cman expected_votes='1'/>".to_owned(), 2, Some(1)),
+        (format!("<cman expected_votes='3'/>{}", device(2)), 4, Some(3)),
+        (format!("<cman expected_votes='2'/>{}", device(1)), 2, None),
+        ("<cman expected_votes='1' two_node='1'/>".to_owned(), 1, None),
+        ("<cman expected_votes='1' allow_downscale='1' wait_for_all='1'/>".to_owned(), 1, None),
+    ] {
+        let voting = good(&sections).voting;
+        assert_eq!(voting.counting().expected_votes, Some(safe), "{sections}");
+        assert_eq!(voting.literal.and_then(|it| it.expected_votes), literal, "{sections}");
+    }
 }
 
 #[test]

@@ -53,6 +53,41 @@ pub const ALL: &[Difference] = &[
         scope: Scope::Files(|it| written(it, &["quorum"], "provider").is_none()),
     },
     Difference {
+        name: "two-node-of-more",
+        subject: "`two_node` with more than two nodes",
+        corosync: "any one or two nodes are quorate",
+        clusterd: "ignores the key",
+        reason: "a minority is not quorate",
+        scope: Scope::Files(|it| {
+            it.cluster
+                .voting
+                .literal
+                .is_some_and(|literal| literal.two_node && !it.cluster.voting.two_node)
+        }),
+    },
+    Difference {
+        name: "low-expected-votes",
+        subject: "`expected_votes` allows two quorums, without `two_node` or `allow_downscale`",
+        corosync: "uses the number",
+        clusterd: "expects all votes",
+        reason: "a minority is not quorate",
+        scope: Scope::Files(|it| {
+            let voting = &it.cluster.voting;
+            voting.expected_votes_configured.is_some_and(|votes| votes < voting.expected_votes)
+        }),
+    },
+    Difference {
+        name: "lowering-waits",
+        subject: "`last_man_standing` or `allow_downscale`, without `wait_for_all: 0`",
+        corosync: "waits only with `wait_for_all`, and for the lowered votes",
+        clusterd: "after a start or a loss of quorum, waits for all configured nodes",
+        reason: "the other nodes may have stayed quorate with fewer votes",
+        scope: Scope::Files(|it| {
+            let rules = &it.cluster.voting.rules;
+            rules.wait_for_all && (rules.last_man_standing.is_some() || rules.allow_downscale)
+        }),
+    },
+    Difference {
         name: "default-pause",
         subject: "none of `token`, `token_coefficient` and `consensus`, with five or more nodes",
         corosync: "a silent node stays a member for `token` + `consensus`",

@@ -1,9 +1,10 @@
 //! Converts `quorum`. Votes are counted as documented in votequorum(5), and options that exclude
-//! each other are turned off as by Corosync.
+//! each other are turned off as by Corosync. Options that allow a split brain get a safe meaning.
 
 use super::keys::{DEVICE, QUORUM, WITNESS};
 use super::translation::Translation;
-use crate::error::quoted;
+use crate::error::{Fault, quoted};
+use crate::hazard::Hazard;
 use crate::tree::Handle;
 use crate::witness::MODEL;
 
@@ -44,6 +45,7 @@ pub(super) fn translate(it: &mut Translation<'_>) {
     let votes = votes(it);
     let has_provider = provider(it, quorum, &votes);
     store_written(it, &written, has_provider && votes == [1, 1]);
+    let written_wait = written.wait_for_all;
     let mut rules = in_force(it, quorum, written, &votes);
     // Without a provider, Corosync treats every partition as quorate, as with two_node.
     rules.two_node |= !has_provider && votes == [1, 1] && rules.tie_breaker.is_none();
@@ -52,6 +54,7 @@ pub(super) fn translate(it: &mut Translation<'_>) {
         rules.two_node &= votes == [1, 1];
     }
     device(it, quorum, &rules, votes.len());
+    make_safe(it, quorum, &mut rules, written_wait, votes.len());
     for (key, on) in [
         ("two_node", rules.two_node),
         ("last_man_standing", rules.last_man_standing),
@@ -111,11 +114,6 @@ fn in_force(it: &mut Translation<'_>, quorum: Option<Handle>, all: Rules, votes:
         rules.two_node = false;
         warn("two_node", "no effect beside auto_tie_breaker: remove one of the two");
     }
-    if rules.two_node && votes.len() > 2 {
-        let what = "there are more than two nodes: any one or two of them are quorate, also beside \
-                    the others. Remove two_node";
-        warn("two_node", what);
-    }
     if votes.iter().sum::<u64>() % 2 == 1 && !waits && rules.tie_breaker.take().is_some() {
         warn("auto_tie_breaker", "no effect with an odd number of votes: write wait_for_all: 1");
     }
@@ -123,12 +121,40 @@ fn in_force(it: &mut Translation<'_>, quorum: Option<Handle>, all: Rules, votes:
         rules.last_man_standing = false;
         warn("last_man_standing", "no effect: a node has more than one vote");
     }
-    if rules.last_man_standing && !waits {
-        let what = "nodes that were left out can become quorate beside the others: write \
-                    wait_for_all: 1";
-        warn("last_man_standing", what);
-    }
     rules
+}
+
+/// Ignores `two_node` with more than two nodes, and lets rules that lower the expected votes wait
+/// for all nodes. Stores the replaced settings for [`crate::cluster::voting::Voting::literal`].
+fn make_safe(
+    it: &mut Translation<'_>,
+    quorum: Option<Handle>,
+    rules: &mut Rules,
+    written_wait: Option<bool>,
+    nodes: usize,
+) {
+    let (two_node, waits) = (rules.two_node, rules.wait_for_all == Some(true));
+    if two_node && nodes > 2 {
+        (rules.two_node, rules.wait_for_all) = (false, written_wait);
+        let what =
+            format!("two_node is ignored: it would let each of the {nodes} nodes be quorate");
+        let fault = Fault::new(what).expected("no two_node");
+        it.hazard(Hazard::TwoNodeWithMoreNodes, quorum, "two_node", fault);
+    }
+    if rules.last_man_standing || rules.allow_downscale {
+        rules.wait_for_all = written_wait.or(Some(true));
+        if written_wait == Some(false) && !rules.two_node {
+            let what = "the expected votes can fall, so nodes that were left out can become \
+                        quorate beside the others";
+            let fault = Fault::new(what).expected("no wait_for_all, or 1");
+            it.hazard(Hazard::LoweringWithoutWait, quorum, "wait_for_all", fault);
+        }
+    }
+    if (two_node, waits) != (rules.two_node, rules.wait_for_all == Some(true)) {
+        for (key, on) in [("literal_two_node", two_node), ("literal_wait_for_all", waits)] {
+            it.put(it.cman, key, if on { "1" } else { "0" }, None);
+        }
+    }
 }
 
 /// Parses `auto_tie_breaker_node`. As in Corosync, a list ends with the first character that is

@@ -311,9 +311,14 @@ fn votes_are_counted_as_documented() {
     assert_eq!((voting.rules.tie_breaker, warnings), (None, 1), "an odd number of votes");
     let (voting, warnings) = rules("last_man_standing: 1\nlast_man_standing_window: 20000");
     assert_eq!(voting.rules.last_man_standing, Some(Duration::from_secs(20)));
-    assert_eq!((voting.rules.wait_for_all, warnings), (false, 1));
-    let (voting, warnings) = rules("two_node: 1");
-    assert_eq!((voting.two_node, voting.rules.wait_for_all, warnings), (true, true, 1));
+    assert_eq!((voting.rules.wait_for_all, warnings), (true, 0));
+    assert_eq!(voting.literal.map(|it| it.wait_for_all), Some(false));
+    let (voting, warnings) = rules("allow_downscale: 1\nwait_for_all: 0");
+    assert_eq!((voting.rules.wait_for_all, voting.literal, warnings), (false, None, 1));
+    let (voting, warnings) = rules("two_node: 1\nexpected_votes: 1");
+    assert_eq!((voting.two_node, voting.rules.wait_for_all, warnings), (false, false, 2));
+    let literal = voting.literal.map(|it| (it.two_node, it.wait_for_all, it.expected_votes));
+    assert_eq!((voting.expected_votes, literal), (3, Some((true, true, Some(1)))));
     let (voting, _) = rules("device {\nmodel: net\nnet {\nhost: q\n}\n}");
     assert_eq!((voting.device_votes, voting.expected_votes), (Some(2), 5));
     assert_eq!(voting.device_timeout, Some(Duration::from_secs(10)));

@@ -6,6 +6,7 @@ use core::ops::RangeInclusive;
 use super::NAMELESS;
 use super::keys::{OBSOLETE, SECTIONS, SYSTEM};
 use crate::error::{Fault, Location, Problems, Severity, quoted};
+use crate::hazard::Hazard;
 use crate::tree::{Handle, Key, Position, Tree};
 use crate::value::Value;
 use crate::{boolean, spelling};
@@ -244,7 +245,7 @@ impl<'w> Translation<'w> {
         key: Option<&str>,
         what: impl Into<String>,
     ) {
-        self.note(Severity::Error, section, key, what.into());
+        self.note(Severity::Error, section, key, Fault::new(what));
     }
 
     pub(super) fn warning(
@@ -253,12 +254,22 @@ impl<'w> Translation<'w> {
         key: Option<&str>,
         what: impl Into<String>,
     ) {
-        self.note(Severity::Warning, section, key, what.into());
+        self.note(Severity::Warning, section, key, Fault::new(what));
+    }
+
+    pub(super) fn hazard(
+        &mut self,
+        hazard: Hazard,
+        section: Option<Handle>,
+        key: &str,
+        fault: Fault,
+    ) {
+        self.note(Severity::Unsafe, section, Some(key), fault.risking(hazard));
     }
 
     /// A value above a limit. Validation fails, but a node starts with it, as Corosync does.
     pub(super) fn excess(&mut self, section: Option<Handle>, key: &str, what: String) {
-        self.note(Severity::Schema, section, Some(key), what);
+        self.note(Severity::Schema, section, Some(key), Fault::new(what));
     }
 
     fn refuse(&mut self, section: Handle, what: &str) {
@@ -270,20 +281,16 @@ impl<'w> Translation<'w> {
         severity: Severity,
         section: Option<Handle>,
         key: Option<&str>,
-        what: String,
+        fault: Fault,
     ) {
         let Some(section) = section else {
-            return self.problems.add(severity, Location::default(), Fault::new(what));
+            return self.problems.add(severity, Location::default(), fault);
         };
         let path = self.written.path(section);
         let position = key.and_then(|key| self.position(Some(section), key));
         let position = position.or_else(|| self.written.position(section));
         let path = if let Some(key) = key { path.join(key, None) } else { path };
-        self.problems.add(
-            severity,
-            Location { position, path: path.to_string() },
-            Fault::new(what),
-        );
+        self.problems.add(severity, Location { position, path: path.to_string() }, fault);
     }
 }
 

@@ -42,10 +42,29 @@ pub(crate) fn check(
              the loss, {FORCE}"
         )));
     }
+    if let Some(Rivals { votes, needed }) = quorum.rivals_with_old_witness(new) {
+        return Err(Rejection::SplitsQuorum(format!(
+            "absent nodes could return with the old witness. With its vote they have {votes} and \
+             need {needed}. Start them first. If they stay off for certain, {FORCE}"
+        )));
+    }
+    check_device(quorum, new)?;
     match rivals(quorum, new).filter(|_| !keeps) {
         Some(rivals) => Err(splits(quorum, new, &verdict, rivals)),
         None => Ok(()),
     }
+}
+
+/// Refuses the rules with which a registered quorum device could not register again.
+fn check_device(quorum: &Quorum, new: &Config) -> Result<(), Rejection> {
+    let is_added = new.rules().excludes_device() && !quorum.rules().excludes_device();
+    // A configured device ends with the version that removes it.
+    if is_added && quorum.device().is_some() && !quorum.config().has_device() {
+        let why = "a program has registered a quorum device, whose votes the new rules would not \
+                   expect. Stop that program first";
+        return Err(Rejection::SplitsQuorum(why.to_owned()));
+    }
+    Ok(())
 }
 
 /// Refuses a version that would make members quorate that are not, while nodes that are not members

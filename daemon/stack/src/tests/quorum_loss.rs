@@ -1,9 +1,11 @@
 //! Configuration changes that would cost the members their quorum, or make other nodes quorate too.
 
 use confdb::edit::batch::PathEdit;
-use quorum::Tally;
+use confdb::replica::Rejection::SplitsQuorum;
+use quorum::{Quorum, Rules, Tally, TieBreaker};
 
 use super::super::command::{TreeCommand, VoteCommand, Wanted};
+use super::super::database::quorum_check::check;
 use super::super::effect::{NotReloaded, Reloaded};
 use super::versions::{browse, edits, reload};
 use super::*;
@@ -76,6 +78,39 @@ fn two_node_mode_ends_without_the_peer_only_if_that_cannot_start_alone() {
             reload(&mut world, 1, FORCED).expect("the operator's choice");
         }
     }
+}
+
+#[test]
+fn a_tie_breaker_is_refused_while_a_program_has_a_quorum_device() {
+    let plain = config(1, 1, RingSeq::default(), File { nodes: 1, ..THREE }).voting;
+    let rules = Rules { tie_breaker: Some(TieBreaker::Lowest), ..Rules::default() };
+    let new = plain.clone().with_rules(rules).expect("it fits one node");
+    let mut quorum = with_members(&plain, &[1]);
+    assert_eq!(check(&quorum, &new, false, &NodeSet::new()), Ok(()));
+    quorum.register_device("disk", Votes::ONE).expect("no rule excludes it yet");
+    assert!(matches!(check(&quorum, &new, false, &NodeSet::new()), Err(SplitsQuorum(_))));
+}
+
+#[test]
+fn a_witness_is_not_dropped_while_an_absent_node_could_be_quorate_with_it() {
+    let of = |file| config(1, 1, RingSeq::default(), file).voting;
+    let witnessed = |url: &str| of(File { nodes: 2, ..THREE }).with_witness(url.to_owned(), None);
+    for members in [&[1][..], &[1, 2]] {
+        let mut quorum = with_members(&witnessed("old"), members);
+        let vote = quorum::Message::WitnessStatus { votes: Votes::ONE, losses: 0 };
+        quorum.on_message(node(1), &vote).expect("a vote is never refused");
+        assert!(quorum.verdict().quorate);
+        let result = check(&quorum, &of(TWO), false, &NodeSet::new());
+        assert_eq!(matches!(result, Err(SplitsQuorum(_))), members.len() == 1, "{result:?}");
+    }
+}
+
+/// A vote counter whose members have all started with this configuration.
+fn with_members(config: &quorum::Config, ids: &[u32]) -> Quorum {
+    let mut quorum = Quorum::new(config);
+    let states = ids.iter().map(|id| (node(*id), quorum.state())).collect();
+    quorum.on_states(Instant::ORIGIN, &states);
+    quorum
 }
 
 /// The others may have started with the version that this node reverts.

@@ -42,6 +42,17 @@ impl Cluster {
 
     /// Changes the partitions, and exchanges states in each of them.
     pub(super) fn divide(&mut self, parts: &[u8], leaving: &NodeSet) {
+        self.divide_with(parts, leaving, |_, _| {});
+        self.counters.iter_mut().for_each(|counter| while counter.poll().is_some() {});
+    }
+
+    /// Like [`Self::divide`], but keeps the outputs, and calls `prepare` before each node counts.
+    pub(super) fn divide_with(
+        &mut self,
+        parts: &[u8],
+        leaving: &NodeSet,
+        prepare: impl Fn(usize, &mut Quorum),
+    ) {
         for me in self.all() {
             let left =
                 |other: &usize| self.parts[*other] == self.parts[me] && parts[*other] != parts[me];
@@ -57,8 +68,8 @@ impl Cluster {
         for me in self.all() {
             let here = self.members(self.parts[me]);
             let received = here.iter().map(|&other| (id(other), states[other].clone())).collect();
+            prepare(me, &mut self.counters[me]);
             self.counters[me].on_states(NOW, &received);
-            while self.counters[me].poll().is_some() {}
         }
     }
 

@@ -16,13 +16,16 @@ const VOTES: &[&str] =
     &["Expected votes", "Highest expected", "Quorum", "Quorate", "Flags", "status"];
 
 /// Intended differences, and the values that they may change.
-const EFFECTS: [(&str, &[&str]); 6] = [
+const EFFECTS: [(&str, &[&str]); 9] = [
     ("device-votes-expected", VOTES),
     ("expected-votes-tracking", VOTES),
     ("high-bit-on", &[]),
     ("large-quorum", VOTES),
     ("last-man-votes", &["Flags"]),
+    ("low-expected-votes", VOTES),
+    ("lowering-waits", VOTES),
     ("no-provider", &[]),
+    ("two-node-of-more", VOTES),
 ];
 
 /// Intended refusals, with a part of their error message.

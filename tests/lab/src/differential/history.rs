@@ -285,6 +285,12 @@ fn intended(
         _ if merges && now.has_runtime_votes && differing().all(expects_other) => "one-count",
         Some(Step::Resume(_)) if differing().all(waits) => "stale-quorum",
         _ if merges && differing().all(awaits_last_quorum) => "last-quorum",
+        _ if differing().all(|(theirs, ours)| theirs.is_quorate() || !ours.is_quorate()) => {
+            let text = now.conf.text(0, 0);
+            let is_unsafe = |name: &&str| applies(name, text.as_bytes());
+            let names = ["two-node-of-more", "low-expected-votes"].into_iter().find(is_unsafe);
+            names.or(differing().all(waits).then_some("lowering-waits"))?
+        }
         Some(_) | None => return None,
     };
     applies(name, now.conf.text(0, 0).as_bytes()).then_some(name)

@@ -299,7 +299,7 @@ const OPTIONS: [&str; 10] = [
     "auto_tie_breaker: 1\nwait_for_all: 1",
     "auto_tie_breaker: 1\nauto_tie_breaker_node: highest",
     "auto_tie_breaker: 1\nauto_tie_breaker_node: 2 1",
-    "last_man_standing: 1",
+    "last_man_standing: 1\nwait_for_all: 0",
     "last_man_standing: 1\nwait_for_all: 1",
     "last_man_standing: 1\nwait_for_all: 1\nauto_tie_breaker: 1",
 ];

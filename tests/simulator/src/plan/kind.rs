@@ -40,11 +40,13 @@ pub enum Kind {
     Restarted,
     /// A witness (quorum device) decides between partitions.
     Witnessed,
+    /// A file that allows two quorate partitions in CMAN or Corosync.
+    Misconfigured,
 }
 
 impl Kind {
     /// All kinds, with their names on the command line.
-    pub const ALL: [(&str, Self); 16] = [
+    pub const ALL: [(&str, Self); 17] = [
         ("usual", Self::Usual),
         ("deaf", Self::Deaf),
         ("disks", Self::Disks),
@@ -61,6 +63,7 @@ impl Kind {
         ("beyond", Self::Beyond),
         ("restarted", Self::Restarted),
         ("witnessed", Self::Witnessed),
+        ("misconfigured", Self::Misconfigured),
     ];
 
     #[must_use]
@@ -87,6 +90,7 @@ impl Kind {
             Self::Beyond => votes::beyond(seed),
             Self::Restarted => restarts::restarted(seed),
             Self::Witnessed => votes::witnessed(seed),
+            Self::Misconfigured => votes::misconfigured(seed),
         };
         Plan { kind: Some(self), ..plan }
     }

@@ -81,9 +81,9 @@ fn ip_version_selects_the_address_of_a_name() {
 #[ignore = "root"]
 fn quorum_options_combine_as_in_corosync() {
     assert_same_files(&[
-        file("", "two_node: 1", 3, LINK0),
+        file("", "two_node: 1", 2, LINK0),
         file("", "two_node: 1\nauto_tie_breaker: 1", 2, LINK0),
-        file("", "last_man_standing: 1", 3, LINK0),
+        file("", "last_man_standing: 1\nwait_for_all: 0", 3, LINK0),
         file("", "auto_tie_breaker: 1", 4, LINK0),
     ]);
 }
@@ -91,8 +91,8 @@ fn quorum_options_combine_as_in_corosync() {
 #[test]
 #[ignore = "root"]
 fn a_device_that_does_not_vote_raises_too_few_expected_votes() {
-    let quorum = "expected_votes: 3\ndevice {\nmodel: net\nvotes: 1\n}";
-    assert_same_files(&[file("", quorum, 3, &format!("{LINK0}\nquorum_votes: 3"))]);
+    let quorum = "expected_votes: 2\ndevice {\nmodel: net\nvotes: 1\n}";
+    assert_same_files(&[file("", quorum, 1, &format!("{LINK0}\nquorum_votes: 2"))]);
 }
 
 #[test]
@@ -344,6 +344,6 @@ mod histories {
     #[ignore = "root"]
     fn the_last_two_of_four_nodes_stand() {
         let steps = vec![Step::Kill(3), Step::Kill(2), Step::Kill(1)];
-        assert_history(Conf::new(4, "last_man_standing: 1"), steps);
+        assert_history(Conf::new(4, "last_man_standing: 1\nwait_for_all: 0"), steps);
     }
 }

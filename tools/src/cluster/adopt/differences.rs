@@ -32,7 +32,11 @@ pub(super) fn differences(hosts: &[Host], nodes: usize, to: Engine) -> Vec<Findi
 }
 
 /// The intended differences from Corosync that a change of the file avoids, with that change.
-const AVOIDABLE: [(&str, &str); 6] = [
+const AVOIDABLE: [(&str, &str); 7] = [
+    (
+        "lowering-waits",
+        "to start without all nodes, run corosync-quorumtool -e; or remove the option",
+    ),
     ("no-provider", "set provider: corosync_votequorum in quorum, and check the votes"),
     ("default-pause", "to keep the time of Corosync, set token_coefficient: 650 in totem"),
     ("tie-is-only-kept", "if half of the nodes must be able to start alone, add a quorum device"),

@@ -219,9 +219,6 @@ pub(crate) fn objections(socket: &Path, daemon: &mut Connection, text: &[u8]) ->
     let Some((old, new)) = old.zip(configuration(CONF, text).ok()) else { return Vec::new() };
     let mut findings = dropped_nodes(&old, &new);
     findings.extend(dropped_witness(&old, &new));
-    let members = daemon.nodes().into_iter().flatten().filter(|it| it.state == NodeState::Member);
-    let members: Vec<String> = members.map(|it| it.name).collect();
-    findings.extend(left_with_witness(&old, &new, &members));
     findings.extend(store::unproved(&old, &new).map(|it| it.at(&hostname())));
     findings.extend(ring::objection(&old, &new).map(|it| it.at(&hostname())));
     lost_fencing(&old.tree, &new.tree, &mut findings);
@@ -422,9 +419,7 @@ fn obstacles(draft: &Draft, old: &Configuration, new: &Configuration) -> Vec<Fin
     let known = ignored_elements(&old.tree);
     let mut typos = ignored_elements(tree);
     typos.retain(|it| drops_service && !known.contains(it));
-    let absent = left_with_witness(old, new, &live::members(&draft.facts));
-    let objections =
-        witness.into_iter().chain(absent).chain(typos.into_iter().map(|it| it.at(here)));
+    let objections = witness.into_iter().chain(typos.into_iter().map(|it| it.at(here)));
     found.extend(objections.map(|it| if draft.force { it.into_warning() } else { it }));
     found
 }
@@ -449,22 +444,6 @@ fn dropped_witness(old: &Configuration, new: &Configuration) -> Option<Finding> 
     Some(Finding::problem([witness], what, "remove it first: cluster witness remove"))
 }
 
-/// Absent nodes that would miss the removal or change of a witness, whose record may list them.
-fn left_with_witness(
-    old: &Configuration,
-    new: &Configuration,
-    members: &[String],
-) -> Option<Finding> {
-    let is_dropped = store::address(old).is_some_and(|it| store::address(new) != Some(it));
-    let mut absent = node_names(old);
-    absent.retain(|it| is_dropped && !members.contains(it));
-    let what = "it is absent, and could return with the old witness, get its vote, and continue \
-                with old data beside the other nodes";
-    let remedy = "start it first; or keep it off until it has the new configuration, or the old \
-                  record is deleted";
-    (!absent.is_empty()).then(|| Finding::problem(absent, what, remedy))
-}
-
 /// Nodes that the new text lacks. `cman_tool` cannot lock their hosts out.
 fn dropped_nodes(old: &Configuration, new: &Configuration) -> Vec<Finding> {
     let what = "its host keeps the credentials of the cluster, until cluster remove locks it out";
@@ -482,31 +461,5 @@ fn lost_fencing(old: &Tree, new: &Tree, findings: &mut Vec<Finding>) {
         let what = "no fence device is left for it, or none was added: nothing can prove that the \
                     node has stopped";
         findings.push(Finding::warning(&lost, what, "cluster fence add adds one"));
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::{CONF, configuration, left_with_witness};
-
-    #[test]
-    fn a_witness_is_not_removed_or_changed_while_a_node_is_absent() {
-        let conf = |witness: &str| {
-            let text = format!(
-                "<cluster name='web' config_version='1'><cman keyfile='/etc/cluster/key'/>\
-                 {witness}<clusternodes><clusternode name='a' nodeid='1'/>\
-                 <clusternode name='b' nodeid='2'/></clusternodes></cluster>"
-            );
-            configuration(CONF, text.as_bytes()).unwrap()
-        };
-        let [old, other, none] =
-            ["<witness url='http://nas/web'/>", "<witness url='http://nas/new'/>", ""].map(conf);
-        let all = ["a", "b"].map(str::to_owned);
-        for new in [&other, &none] {
-            assert_eq!(left_with_witness(&old, new, &all[1..]).unwrap().nodes, ["a"]);
-            assert_eq!(left_with_witness(&old, new, &all), None);
-        }
-        assert_eq!(left_with_witness(&old, &old, &all[1..]), None);
-        assert_eq!(left_with_witness(&none, &old, &all[1..]), None);
     }
 }

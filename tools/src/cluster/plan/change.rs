@@ -301,7 +301,9 @@ impl<'a> Running<'a> {
     }
 
     fn device(&self) -> u32 {
-        self.conf.cluster.voting.device_votes.unwrap_or(0)
+        let cluster = &self.conf.cluster;
+        let disk = cluster.quorum_disk.as_ref().map(|disk| disk.votes);
+        cluster.voting.device_votes.or(disk).unwrap_or(0)
     }
 
     /// Votes of the current members and the quorum device.

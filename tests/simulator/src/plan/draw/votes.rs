@@ -160,3 +160,30 @@ pub fn beyond(seed: u64) -> Plan {
     }
     plan
 }
+
+/// A file that allows two quorate partitions in CMAN or Corosync. Each node has one vote.
+#[must_use]
+pub fn misconfigured(seed: u64) -> Plan {
+    let mut worlds = (0_u64..).map(|turn| remembering(seed ^ (turn << 40)));
+    let plan = worlds.find(|plan| plan.machines.len() > 2).expect("most have more nodes");
+    let mut plan = Plan { seed, two_node: false, ..plan };
+    for machine in &mut plan.machines {
+        machine.votes = Votes::ONE;
+    }
+    let mut rng = Rng::new(seed ^ 0x756e_7361_6665);
+    let nodes = u32::try_from(plan.machines.len()).expect("plans have few nodes");
+    let (low, window) = (rng.between_u32(1, nodes - 2), rng.between_u32(50, 800));
+    let corosync =
+        |counting, lines| Voting { counting, corosync: Some(lines), ..Voting::default() };
+    plan.voting = match rng.size(0, 4) {
+        0 => Voting { low_expected: Some(low), ..Voting::default() },
+        1 => corosync(Counting::Fixed, format!("expected_votes: {low}")),
+        2 => corosync(Counting::Fixed, "two_node: 1".to_owned()),
+        3 => corosync(Counting::Dynamic, format!("allow_downscale: 1\nexpected_votes: {low}")),
+        _ => corosync(
+            Counting::Dynamic,
+            format!("last_man_standing: 1\nlast_man_standing_window: {window}"),
+        ),
+    };
+    plan
+}
