@@ -68,7 +68,7 @@ pub(super) fn section(
         section #services {
             h2 { "Services" }
             @if !view.acting {
-                p { "This node has no quorum, and does not know what runs elsewhere." }
+                p { "rgmanager has no quorum here, and does not know what runs elsewhere." }
             }
             ul.tiles { @for (_, tile) in tiles { (tile) } }
             (operator::buttons(&offered(Vec::from_iter(Action::for_cluster(view)))))
