@@ -2316,6 +2316,8 @@ pub enum FaultKind {
     Witness = 9,
     /// A group of files needs attention, as `detail` describes.
     Files = 10,
+    /// The configuration in use has the unsafe setting in `detail`.
+    UnsafeSetting = 11,
 }
 impl FaultKind {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -2335,6 +2337,7 @@ impl FaultKind {
             Self::LocksBlocked => "FAULT_KIND_LOCKS_BLOCKED",
             Self::Witness => "FAULT_KIND_WITNESS",
             Self::Files => "FAULT_KIND_FILES",
+            Self::UnsafeSetting => "FAULT_KIND_UNSAFE_SETTING",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -2351,6 +2354,7 @@ impl FaultKind {
             "FAULT_KIND_LOCKS_BLOCKED" => Some(Self::LocksBlocked),
             "FAULT_KIND_WITNESS" => Some(Self::Witness),
             "FAULT_KIND_FILES" => Some(Self::Files),
+            "FAULT_KIND_UNSAFE_SETTING" => Some(Self::UnsafeSetting),
             _ => None,
         }
     }

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use client::faults::{Fault, FaultKind};
 use client::proto::FaultList;
+use confdb::replica::Edition;
 use totem::Instant;
 
 use super::Shell;
@@ -15,6 +16,9 @@ use super::Shell;
 /// the ring wakes the loop.
 const INTERVAL: Duration = Duration::from_millis(500);
 
+/// Maximum number of unsafe settings in a report. `ccs_config_validate` lists all.
+const MAX_HAZARDS: usize = 4;
+
 #[derive(Debug)]
 pub(super) struct Faults {
     started: Instant,
@@ -22,11 +26,29 @@ pub(super) struct Faults {
     pub(super) due: Instant,
     /// Why the configuration in use is not in its file.
     pub(super) unstored: Option<String>,
+    /// The version in use at the last collection, and its unsafe settings.
+    edition: Option<Edition>,
+    hazards: Vec<Fault>,
 }
 
 impl Faults {
     pub(super) const fn new(now: Instant) -> Self {
-        Self { started: now, due: now, unstored: None }
+        Self { started: now, due: now, unstored: None, edition: None, hazards: Vec::new() }
+    }
+
+    /// Finds the unsafe settings of the text in use, unless it is the same as last time.
+    fn review(&mut self, edition: Edition, text: &[u8]) {
+        if self.edition.replace(edition) == Some(edition) {
+            return;
+        }
+        let fault = |confdb::Problem { path, what, expected, .. }: &confdb::Problem| {
+            let expected = expected.as_ref().map(|it| format!("; expected: {it}"));
+            let detail = format!("{path}: {what}{}", expected.unwrap_or_default());
+            Fault::new(FaultKind::UnsafeSetting, &detail)
+        };
+        let read = confdb::load::configuration("", text).ok();
+        let hazards = read.iter().flat_map(confdb::Configuration::hazards);
+        self.hazards = hazards.take(MAX_HAZARDS).map(fault).collect();
     }
 }
 
@@ -35,6 +57,7 @@ impl Shell {
     pub(super) fn report_faults(&mut self, now: Instant) {
         self.faults.due = now + INTERVAL;
         self.compare_files_if_due(now);
+        self.faults.review(self.stack.edition(), self.stack.text());
         let started = self.wall.saturating_add(self.faults.started.since(Instant::ORIGIN));
         let started = i64::try_from(started.as_secs()).unwrap_or(i64::MAX);
         let list = FaultList { faults: self.faults(now), started };
@@ -56,6 +79,6 @@ impl Shell {
         let links = self.sources.net.rows().filter(|row| row.dead).map(|row| {
             Fault::new(FaultKind::LinkDown, &row.link.to_string()).about(row.way.node.get())
         });
-        texts.chain(old).chain(waits).chain(links).collect()
+        texts.chain(old).chain(waits).chain(links).chain(self.faults.hazards.clone()).collect()
     }
 }

@@ -99,6 +99,10 @@ fn judge(picture: &Picture, node: &Node, program: &str, fault: &Fault) -> List {
         FaultKind::LocksBlocked => {
             found(Code::LocksBlocked, "", ["no lock is granted", detail, ""])
         }
+        FaultKind::UnsafeSetting => {
+            let texts = ["the configuration has an unsafe setting", detail, "correct it"];
+            found(Code::UnsafeSetting, "", texts)
+        }
         FaultKind::Unspecified => {
             found(Code::NodeFault, name, ["is reporting a problem", detail, CHECK])
         }

@@ -151,14 +151,14 @@ pub(super) fn missing_packages(hosts: &[Host], conf: &Configuration) -> Vec<Find
     missing.into_iter().map(Finding::into_warning).collect()
 }
 
-/// The warnings of `ccs_config_validate` about services and typing errors. Those about keys and
-/// fencing have findings of their own.
+/// The warnings of `ccs_config_validate` about unsafe settings, services and typing errors. Those
+/// about keys and fencing have findings of their own.
 fn ineffective_settings(hosts: &[Host], conf: &Configuration) -> Vec<Finding> {
-    let Some(host) = hosts.first().filter(|_| conf.tree.original().is_none()) else {
-        return Vec::new();
+    let Some(host) = hosts.first() else { return Vec::new() };
+    let is_ineffective = |it: &confdb::Problem| {
+        conf.tree.original().is_none() && (it.misspelled || it.path.starts_with("cluster.rm"))
     };
-    let warnings =
-        conf.warnings.iter().filter(|it| it.misspelled || it.path.starts_with("cluster.rm"));
+    let warnings = conf.warnings.iter().filter(|it| it.hazard.is_some() || is_ineffective(it));
     warnings.map(|it| finding_of(it.clone(), &host.name, false)).collect()
 }
 

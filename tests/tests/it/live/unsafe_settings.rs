@@ -5,6 +5,8 @@ use std::fs;
 
 use lab::{Lab, Setup};
 
+use super::faults::until_shown;
+
 /// A `cluster.conf` for three nodes, with these attributes of `cman`.
 pub(super) fn cluster_conf(version: u32, cman: &str) -> String {
     let node = |n: usize| format!("<clusternode name=\"iscsi{n}\" nodeid=\"{n}\"/>");
@@ -73,4 +75,16 @@ fn cman_tool_and_objctl_cannot_add_an_unsafe_setting() {
         assert!(ran.code == Some(1) && ran.stderr.contains("adds unsafe settings"), "{ran:?}");
     }
     lab.wait_for_version(&[0, 1, 2], 1);
+}
+
+#[test]
+#[ignore = "root"]
+fn the_status_shows_an_unsafe_setting_until_it_is_corrected() {
+    let lab = started(&cluster_conf(1, "expected_votes=\"1\""));
+    let shown = until_shown(&lab, 1, "has an unsafe setting");
+    assert!(shown.contains("expected: 3, or no expected_votes"), "{shown}");
+    assert_eq!(reload(&lab, &cluster_conf(2, "expected_votes=\"1\"")).code, Some(0));
+    assert_eq!(reload(&lab, &cluster_conf(3, "")).code, Some(0));
+    let ran = lab.run(1, "while cluster status --full | grep -q unsafe; do sleep .1; done");
+    assert_eq!(ran.code, Some(0), "{ran:?}");
 }
