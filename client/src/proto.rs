@@ -2318,6 +2318,8 @@ pub enum FaultKind {
     Files = 10,
     /// The configuration in use has the unsafe setting in `detail`.
     UnsafeSetting = 11,
+    /// The quorum device votes on other members, but not on this one.
+    NoDeviceVote = 12,
 }
 impl FaultKind {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -2338,6 +2340,7 @@ impl FaultKind {
             Self::Witness => "FAULT_KIND_WITNESS",
             Self::Files => "FAULT_KIND_FILES",
             Self::UnsafeSetting => "FAULT_KIND_UNSAFE_SETTING",
+            Self::NoDeviceVote => "FAULT_KIND_NO_DEVICE_VOTE",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -2355,6 +2358,7 @@ impl FaultKind {
             "FAULT_KIND_WITNESS" => Some(Self::Witness),
             "FAULT_KIND_FILES" => Some(Self::Files),
             "FAULT_KIND_UNSAFE_SETTING" => Some(Self::UnsafeSetting),
+            "FAULT_KIND_NO_DEVICE_VOTE" => Some(Self::NoDeviceVote),
             _ => None,
         }
     }

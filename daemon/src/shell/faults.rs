@@ -66,9 +66,12 @@ impl Shell {
 
     /// The faults, the most important first, since a long list is cut.
     fn faults(&self, now: Instant) -> Vec<Fault> {
+        // The program of a witness reports its vote itself, with the cause.
+        let lacks_vote = self.stack.lacks_device_vote() && !self.stack.has_witness();
         let texts = [
             (FaultKind::Unstored, self.faults.unstored.as_deref()),
             (FaultKind::CachedCopy, self.follower.copy()),
+            (FaultKind::NoDeviceVote, lacks_vote.then_some("")),
             (FaultKind::Unused, self.corosync.differences()),
         ];
         let texts = texts.into_iter().filter_map(|(kind, text)| Some(Fault::new(kind, text?)));

@@ -127,6 +127,14 @@ impl Stack {
 
 /// Local faults.
 impl Stack {
+    /// Whether the votes of the quorum device come only from other members.
+    #[must_use]
+    pub fn lacks_device_vote(&self) -> bool {
+        let quorum = self.members.voting.quorum();
+        let own = quorum.voter(self.members.nodes.me()).device;
+        self.is_member() && quorum.verdict().device.get() > 0 && own.get() == 0
+    }
+
     /// Replaces the faults of the daemon itself. No report is sent before the first call.
     pub fn set_faults(&mut self, now: Instant, list: bytes::Bytes) {
         if !self.members.has_left() && self.services.faults.set_own(list) {

@@ -128,7 +128,8 @@ codes! {
         "the configuration in use has a setting that a new version could not add";
     NodeWaits, "node_waits", Waiting, Warning,
         "a node waits, for example for a network or for other nodes";
-    VotesMissing, "votes_missing", Waiting, Warning, "the quorum disk or the witness does not vote";
+    VotesMissing, "votes_missing", Waiting, Warning,
+        "the quorum device does not vote, on one node or all";
     WitnessUnavailable, "witness_unavailable", Waiting, Warning,
         "the witness is slow, gone or full, for one node or all";
     WitnessDenied, "witness_denied", Waiting, Warning,

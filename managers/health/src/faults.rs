@@ -96,6 +96,12 @@ fn judge(picture: &Picture, node: &Node, program: &str, fault: &Fault) -> List {
                 [&predicate, &why, &format!("on {other_name}: {UPGRADE}")],
             )
         }
+        FaultKind::NoDeviceVote => {
+            let why =
+                "the quorum device votes only on other nodes, so their loss may cost the quorum";
+            let remedy = "check the program of the device there, its log, and its disk or server";
+            found(Code::VotesMissing, name, ["is without the vote of the device", why, remedy])
+        }
         FaultKind::LocksBlocked => {
             found(Code::LocksBlocked, "", ["no lock is granted", detail, ""])
         }

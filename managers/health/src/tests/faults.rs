@@ -31,6 +31,7 @@ fn each_fault_of_another_node_is_one_problem() {
         (fault(FaultKind::Unused), Code::FileUnused),
         (fault(FaultKind::Unstored), Code::ConfigurationUnstored),
         (fault(FaultKind::LinkDown), Code::LinkDown),
+        (fault(FaultKind::NoDeviceVote), Code::VotesMissing),
         (fault(FaultKind::OldManager), Code::OldManager),
         (fault(FaultKind::LocksBlocked), Code::LocksBlocked),
         (Fault { kind: 999, ..Fault::default() }, Code::NodeFault),

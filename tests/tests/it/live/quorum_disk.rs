@@ -196,6 +196,17 @@ fn a_new_qdiskd_does_not_inherit_the_vote_of_a_crashed_one() {
 
 #[test]
 #[ignore = "root"]
+fn the_master_shows_that_the_disk_does_not_vote_on_the_other_host() {
+    let mut pair = Pair::start();
+    let (master, text) = (pair.master(), "is without the vote of the device");
+    let voting = format!("while cluster status --full | grep '{text}'; do sleep .1; done");
+    assert_eq!(pair.lab.run(master, &voting).code, Some(0), "{}", pair.log(1 - master));
+    drop(pair.daemons.remove(1 - master));
+    super::faults::until_shown(&pair.lab, master, &format!("WARNING iscsi{} {text}", 2 - master));
+}
+
+#[test]
+#[ignore = "root"]
 fn a_dead_disk_is_a_warning() {
     let pair = Pair::start();
     File::create(pair.disk()).expect("the test owns it");
