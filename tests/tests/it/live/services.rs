@@ -19,6 +19,7 @@ mod many;
 mod names;
 mod no_fencing;
 mod outage;
+mod owners;
 mod partition;
 mod programs;
 mod promotion;

@@ -193,9 +193,6 @@ gives 0 'Cluster name: web' with_defaults ccs_tool lsnode
 cp job second
 gives 0 'service:vip runs' cluster service add vip --ip 192.168.10.101/24 --script "$PWD/second"
 sed 's,<ip [^>]*>,,; s,<script name="www",<ip address="192.168.10.101/24"/>&,' "$CLUSTER_CONF" >changed
-gives 3 'service:www could use 192.168.10.101 before service:vip' cluster apply changed
-has 'cluster service disable service:vip' output
-cluster service disable service:vip
 gives 0 'the cluster matches' cluster apply changed
 gives 0 192.168.10.101 ip address
 
@@ -211,9 +208,10 @@ test -e slow.iscsi1
 sed -i 's/^stop) /&exit 1; /' job
 gives 1 'failed' cluster service remove www
 gives 3 'has failed to stop, and may still run' cluster service remove www --force
-has 'cluster service disable' output
+gives 1 'cluster service disable --force service:www' cluster service disable www
+gives 0 failed clustat
+gives 0 'without a proof' cluster service disable --force service:www
 rm job.iscsi1
-cluster service disable service:www
 gives 0 'stopped and removed' cluster service remove www
 
 # A service fails between the question of the button Stop and its answer.

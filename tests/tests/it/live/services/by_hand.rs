@@ -17,7 +17,7 @@ case $1 in start) touch "$file" ;; stop) rm -f "$file" ;; status) test -e "$file
 "#;
 
 /// A cluster whose service has a non-critical part, and the path of its script.
-fn with_part(dir: &Scratch) -> (Lab, String) {
+pub(super) fn with_part(dir: &Scratch) -> (Lab, String) {
     let path = dir.path().join("part").display().to_string();
     fs::write(&path, PART).expect("the directory is writable");
     fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).expect("the file is ours");
@@ -29,7 +29,7 @@ fn with_part(dir: &Scratch) -> (Lab, String) {
 }
 
 #[track_caller]
-fn expect(lab: &Lab, host: usize, line: &str, code: i32, text: &str) {
+pub(super) fn expect(lab: &Lab, host: usize, line: &str, code: i32, text: &str) {
     let ran = lab.run(host, &format!("({line}) 2>&1"));
     assert!(ran.code == Some(code) && ran.stdout.contains(text), "{line}: {ran:?}");
 }
@@ -127,7 +127,7 @@ fn the_removal_of_a_disabled_service_fails_if_its_copy_does_not_stop() {
     run("until cluster status | grep 'may run on iscsi1'; do sleep 0.1; done", 0, "NOTE");
     run("cluster service remove www", 1, "service:www is removed, but may still run");
     run("cluster service show service:www", 0, "failed");
-    run(&format!("rm {part}.iscsi1*; cluster service disable service:www"), 0, "without a proof");
+    run(&format!("rm {part}.iscsi1*; cluster service disable service:www"), 0, "is disabled");
     run("while cluster status | grep service:www; do sleep 0.1; done", 0, "");
 }
 
@@ -190,7 +190,6 @@ mod long {
         let config = lab.home(0).config().display().to_string();
         let apply = |edit| format!("sed '{edit}' {config} >{part}.conf; cluster apply {part}.conf");
         run(&apply(r#"s,</service>,<ip address="192.168.10.101/24"/>&,"#), 0, "");
-        run(&apply(r#"s,name="www",name="web","#), 3, "has released it: a copy");
         run("cluster service remove www", 3, "could not be stopped on");
         run(&format!("test ! -e {part}.{owner} && rm {part}.{other}"), 0, "");
         // The lab ends each command after a minute.

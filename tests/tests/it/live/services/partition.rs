@@ -66,7 +66,7 @@ fn a_request_tells_what_a_peer_that_is_not_fenced_leaves_open() {
     }
     for line in ["cluster service freeze www", "clusvcadm -U www"] {
         let (code, text) = run(line);
-        assert!(code == Some(0) && text.contains("its return can undo"), "{code:?} {text}");
+        assert!(code != Some(0) && text.contains("its return can undo"), "{code:?} {text}");
     }
     let _ = rack.off(0);
     assert_eq!(run("fence_tool confirm iscsi1").0, Some(0));

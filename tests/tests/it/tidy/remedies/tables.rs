@@ -36,8 +36,8 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
     ),
     ("a_removed_node_is_erased_or_locked_out", &[("cluster/key.rs", "cluster replace {}")]),
     (
-        "a_running_service_keeps_its_address_to_itself",
-        &[("gate/handover.rs", "cluster service disable")],
+        "the_removal_of_a_service_does_not_confirm_its_failed_stop",
+        &[("gate/failed_stops.rs", "cluster service disable")],
     ),
     (
         "an_incomplete_lock_out_is_reported_and_completed",

@@ -44,7 +44,7 @@ fn a_name_with_a_blank_at_its_end_is_refused() {
 
 #[test]
 #[ignore = "root"]
-fn a_running_service_keeps_its_address_to_itself() {
+fn an_address_passes_between_running_services() {
     on_cluster("An address passes");
 }
 
