@@ -3,11 +3,13 @@
 //!
 //! A check has no start and no stop, and says nothing about whether a resource still runs. So
 //! starts, stops and probes skip it, and the service manager runs it separately. An attempt that
-//! exceeds its timeout has failed. One that this host could not make has no result.
+//! exceeds its timeout has failed. One that this host could not make has no result, as after a
+//! failed name lookup. The lookup is no part of the timeout.
 
 mod attempt;
 
-use std::net::IpAddr;
+use std::fmt;
+use std::net::{IpAddr, Ipv6Addr};
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
@@ -38,7 +40,7 @@ pub struct Check {
 enum Target {
     Http { url: String, statuses: Vec<RangeInclusive<u16>>, text: String },
     Tcp { address: String, text: String },
-    Gateway(IpAddr),
+    Gateway(String),
     Command(String),
 }
 
@@ -49,8 +51,20 @@ pub enum CheckResult {
     Failed(String),
     /// The attempt has failed, because there was no answer within this time.
     Overdue(Duration),
+    /// Enough attempts have failed, the last with this reason, but the grace time excuses them.
+    InGrace(String),
     /// The check could not be made, for this reason.
     Unknown(String),
+}
+
+impl fmt::Display for CheckResult {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Passed => f.write_str("it passes"),
+            Self::Overdue(timeout) => write!(f, "no answer within {} s", timeout.as_secs_f64()),
+            Self::Failed(why) | Self::InGrace(why) | Self::Unknown(why) => f.write_str(why),
+        }
+    }
 }
 
 /// An attribute of a check that is missing, or has this invalid value.
@@ -131,6 +145,8 @@ struct Counter {
     has_passed: bool,
     /// Number of failed attempts in a row.
     failed: u32,
+    /// Number of failed attempts in a row during the grace time.
+    excused: u32,
     /// Age from which a gateway that has failed may pass again. By then all nodes have noticed its
     /// return, so that the first one does not attract the service.
     stable_at: Duration,
@@ -144,19 +160,22 @@ impl Counter {
                 self.failed = 0;
                 return None;
             }
-            CheckResult::Passed => (self.has_passed, self.failed) = (true, 0),
-            CheckResult::Unknown(_) => self.failed = 0,
-            CheckResult::Failed(_) | CheckResult::Overdue(_) => {
-                if !self.has_passed && age < check.grace {
-                    return None;
+            CheckResult::Passed => (self.has_passed, self.failed, self.excused) = (true, 0, 0),
+            CheckResult::Unknown(_) => (self.failed, self.excused) = (0, 0),
+            CheckResult::Failed(_) | CheckResult::Overdue(_) | CheckResult::InGrace(_) => {
+                let is_excused = !self.has_passed && age < check.grace;
+                let count = if is_excused { &mut self.excused } else { &mut self.failed };
+                *count = count.saturating_add(1);
+                if self.failed < check.failures {
+                    let fails = self.excused.saturating_add(self.failed) >= check.failures;
+                    return fails.then(|| CheckResult::InGrace(attempt.to_string()));
                 }
-                self.failed = self.failed.saturating_add(1);
             }
         }
         if self.failed >= check.failures && check.is_gateway() {
             self.stable_at = age + 2 * (check.interval + check.timeout);
         }
-        (self.failed == 0 || self.failed >= check.failures).then_some(attempt)
+        Some(attempt)
     }
 }
 
@@ -188,12 +207,23 @@ impl Target {
             }
             "check_gateway" => {
                 let address = required("address")?;
-                let invalid = |_| InvalidCheck::Address(address.to_owned());
-                address.parse().map(Self::Gateway).map_err(invalid)
+                if !is_gateway_address(address) {
+                    return Err(InvalidCheck::Address(address.to_owned()));
+                }
+                Ok(Self::Gateway(address.to_owned()))
             }
             _ => Ok(Self::Command(required("command")?.to_owned())),
         }
     }
+}
+
+/// Whether this is an IP address, or one of IPv6 with its interface: `fe80::1%eth0`.
+fn is_gateway_address(text: &str) -> bool {
+    let Some((address, interface)) = text.split_once('%') else {
+        return text.parse::<IpAddr>().is_ok();
+    };
+    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "._-".contains(letter);
+    address.parse::<Ipv6Addr>().is_ok() && !interface.is_empty() && interface.chars().all(is_plain)
 }
 
 /// Parses `200` or `200-299`.

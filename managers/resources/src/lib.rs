@@ -30,6 +30,7 @@ mod schedule;
 pub mod types;
 
 pub use self::check::{Check, CheckResult, InvalidCheck, checks_of};
+pub use self::plan::claims::{Claim, disks_by_uuid};
 pub use self::runner::shared::{Primary, Shared, Vetoes};
 pub use plan::{Domain, Plan, Policy, Recovery, Resource, Role, Service, Warning};
 pub use runner::{Applied, Checked, Failure, Found, Outcome, Runner};

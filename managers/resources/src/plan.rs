@@ -5,6 +5,7 @@
 //! start and reports the reason. Running a service without its disk would be worse than not running
 //! it.
 
+pub(crate) mod claims;
 mod clones;
 mod domains;
 mod policy;

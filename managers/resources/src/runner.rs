@@ -73,6 +73,8 @@ struct Memory {
     stuck: BTreeSet<(String, String)>,
     /// Resources whose status has once reported "stopped", which shows that it is meaningful.
     truthful: BTreeSet<String>,
+    /// The start or stop of a resource that each service is in, and when it began.
+    actions: BTreeMap<String, (Duration, String)>,
     /// Time of the last truncation of the output files.
     tidied: Duration,
 }
@@ -239,7 +241,7 @@ impl Runner {
             // Another service still needs the resource, or it is configured to stay.
             let left = does == JobAction::Stop && (!self.leaves(&id, service) || resource.stays());
             if resource.means != ResourceBackend::Nothing && !left {
-                (self.log)(&format!("[{}] {id}", resource.step(does == JobAction::Start)));
+                self.begin_action(service, resource, does);
             }
             let ran = self.has_run(service, &id);
             // A health check leaves nothing to stop, so it needs no record.
@@ -275,6 +277,22 @@ impl Runner {
                 }
             });
         }
+        self.memory().actions.remove(service);
+    }
+
+    fn begin_action(&self, service: &str, resource: &Resource, does: JobAction) {
+        let (step, id) = (resource.step(does == JobAction::Start), resource.id());
+        (self.log)(&format!("[{step}] {id}"));
+        let limit = resource.limit(step).as_secs();
+        let text = format!("\"{step}\" of {id}, with a time limit of {limit} s");
+        self.memory().actions.insert(service.to_owned(), (self.now(), text));
+    }
+
+    /// Describes the action of a starting or stopping service, if it has taken `min` already.
+    #[must_use]
+    pub fn slow_action(&self, service: &str, min: Duration) -> Option<String> {
+        let (began, text) = self.memory().actions.get(service)?.clone();
+        (began + min <= self.now()).then_some(text)
     }
 
     /// Checks the status of all resources in parallel.

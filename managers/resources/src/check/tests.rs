@@ -51,6 +51,8 @@ fn invalid_checks_name_the_attribute() {
         ("check_http url=\"http://a\" status=\"300-200\"", "status \"300-200\" is not a list"),
         ("check_tcp address=\"a\"", "address \"a\" is not HOST:PORT"),
         ("check_gateway address=\"-f\"", "address \"-f\" is not an IP address"),
+        ("check_gateway address=\"fe80::1%\"", "address \"fe80::1%\" is not an IP address"),
+        ("check_gateway address=\"10.0.0.1%a\"", "address \"10.0.0.1%a\" is not an IP address"),
         ("check_command command=\"true\" interval=\"0\"", "interval \"0\" is not a time"),
         ("check_command command=\"true\" timeout=\"2d\"", "timeout \"2d\" is not a time"),
         ("check_command command=\"true\" failures=\"0\"", "failures \"0\" is not a number"),
@@ -61,21 +63,26 @@ fn invalid_checks_name_the_attribute() {
 }
 
 #[test]
-fn only_failures_in_a_row_count_and_none_while_the_server_starts() {
+fn only_failures_in_a_row_count_and_the_grace_time_only_excuses_them() {
     let results = |element: &str, attempts: &[(u64, bool)]| {
         let check = parse(element).unwrap();
         let mut counter = Counter::default();
         let count = |(age, passes): &(u64, bool)| {
             let attempt = if *passes { CheckResult::Passed } else { failed("") };
             let result = counter.count(&check, Duration::from_secs(*age), attempt);
-            result.map_or('.', |it| if it == CheckResult::Passed { '+' } else { '-' })
+            match result {
+                None => '.',
+                Some(CheckResult::Passed) => '+',
+                Some(CheckResult::InGrace(_)) => 'g',
+                Some(_) => '-',
+            }
         };
         attempts.iter().map(count).collect::<String>()
     };
     let command = "check_command command=\"true\"";
     assert_eq!(
         results(command, &[0, 1, 2, 29, 30, 31, 32, 33].map(|age| (age, false))),
-        "......--"
+        "..gggg--"
     );
     let attempts = [true, false, false, true, false, false, false, true];
     assert_eq!(results(command, &attempts.map(|passes| (1, passes))), "+..+..-+");
@@ -133,4 +140,36 @@ async fn a_command_that_cannot_run_has_no_result() {
     let check = parse(&command("/no/such -v")).unwrap();
     assert_eq!(check.obstacle(true).as_deref(), Some("there is no /no/such"));
     assert_eq!(check.obstacle(false), None, "it may be on a shared disk");
+}
+
+#[test]
+fn a_gateway_can_have_a_link_local_address() {
+    let check = parse("check_gateway address=\"fe80::1%eth0.7\"").unwrap();
+    assert_eq!(check.target, Target::Gateway("fe80::1%eth0.7".to_owned()));
+}
+
+#[tokio::test]
+async fn a_failed_name_lookup_has_no_result() {
+    // The resolver rejects an empty label without a query.
+    for element in ["check_http url=\"http://a..b/\"", "check_tcp address=\"a..b:80\""] {
+        let result = attempt(element).await;
+        assert!(matches!(result, CheckResult::Unknown(_)), "{element}: {result:?}");
+    }
+    let address = serve("HTTP/1.0 200 OK\r\n\r\n").await.replace("127.0.0.1", "localhost");
+    let http = format!("check_http timeout=\"30\" url=\"http://{address}/\"");
+    assert_eq!(attempt(&http).await, CheckResult::Passed);
+}
+
+#[test]
+fn only_the_name_in_a_url_is_looked_up() {
+    for (url, endpoint) in [
+        ("http://user:secret@shop/a@b:1", Some("shop:80")),
+        ("https://shop.example.org?a", Some("shop.example.org:443")),
+        ("http://shop:8080", Some("shop:8080")),
+        ("http://192.168.10.100/", None),
+        ("http://[fd00::1]:80/", None),
+        ("http://a\"b/", None),
+    ] {
+        assert_eq!(attempt::named_endpoint(url).as_deref(), endpoint, "{url}");
+    }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::job::Answer;
 use super::{Failure, Found, Runner};
 use crate::order::Layout;
-use crate::plan::Service;
+use crate::plan::{Resource, Role, Service};
 use crate::schedule::Watch;
 
 impl Runner {
@@ -44,6 +44,30 @@ impl Runner {
             self.watch_found(name, &layout, &answers);
             let shared = (0..layout.count()).filter(|place| layout.resource(*place).is_shared());
             shared.for_each(|place| self.uses(&layout.resource(place).id(), name));
+        }
+        found
+    }
+
+    /// The resources that run although this node does not run their service. Those that have never
+    /// been seen stopped here do not count, nor those that another service may have started.
+    pub async fn find_copies(&self, service: &Service) -> Vec<String> {
+        let counts = |resource: &Resource| {
+            let (id, memory) = (resource.id(), self.memory());
+            memory.truthful.contains(&id) && !memory.ran.is_foreign(&service.name, &id)
+        };
+        let mut found = Vec::new();
+        for resource in service.root.all() {
+            let is_own = resource.role == Role::Plain
+                && !resource.is_shared()
+                && !self.only_checks(resource);
+            // Another service may start the resource during its status.
+            if is_own
+                && counts(resource)
+                && self.observe(resource).await == Answer::Done
+                && counts(resource)
+            {
+                found.push(resource.id());
+            }
         }
         found
     }

@@ -37,6 +37,16 @@ impl StartedResources {
         !self.contains(service, resource) && self.0.keys().any(|(_, it)| it == resource)
     }
 
+    /// Whether this service has started the resource, and no other one has.
+    pub(super) fn is_only_user(&self, service: &str, resource: &str) -> bool {
+        self.contains(service, resource) && self.0.keys().filter(|it| it.1 == resource).count() == 1
+    }
+
+    pub(super) fn has_service(&self, service: &str) -> bool {
+        let mut later = self.0.range((service.to_owned(), String::new())..);
+        later.next().is_some_and(|((it, _), _)| it == service)
+    }
+
     pub(super) fn insert(&mut self, folder: &Path, service: &str, resource: &str) {
         if self.contains(service, resource) {
             return;

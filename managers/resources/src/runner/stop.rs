@@ -143,7 +143,7 @@ impl Runner {
     }
 
     /// Whether a resource is a script that owns nothing, so that there is nothing to stop.
-    fn only_checks(&self, resource: &Resource) -> bool {
+    pub(super) fn only_checks(&self, resource: &Resource) -> bool {
         let ResourceBackend::Script(file) = &resource.means else { return false };
         match script::find(file, &self.host) {
             Ok(script::Found::File(file)) => check_script::is_check(&file),
