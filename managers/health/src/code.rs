@@ -72,7 +72,8 @@ codes! {
     SecondCopy, "second_copy", ServiceFailed, Critical,
         "a service may also run on another node than its owner";
     ServiceDown, "service_down", ServiceDown, Critical, "a service should run, and does not";
-    CheckFails, "check_fails", ServiceDown, Critical, "a service runs, and its health check fails";
+    CheckFails, "check_fails", ServiceDown, Critical,
+        "the health check of a service fails, or has not passed since a recovery";
     FencingFailed, "fencing_failed", FencingFailed, Critical, "a lost node could not be fenced";
     StopUnfinished, "stop_unfinished", Waiting, Critical,
         "services are stopped and nodes are locked, as after an interrupted stop of all nodes";
@@ -154,6 +155,8 @@ codes! {
     PromotionVetoed, "promotion_vetoed", Waiting, Warning,
         "the agent of an instance forbids its promotion";
     CrashLoop, "crash_loop", Waiting, Warning, "a service was restarted 3 times in 15 minutes";
+    StartFailed, "start_failed", Waiting, Warning,
+        "a service runs, and its last start on another node has failed";
     PartMissing, "part_missing", Waiting, Warning, "a service runs without a non-critical resource";
     GatewayLost, "gateway_lost", Waiting, Warning, "another node lacks the gateway of a service";
     FilesFailed, "files_failed", Waiting, Warning, "a group of files needs attention on a node";

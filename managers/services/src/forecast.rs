@@ -207,11 +207,12 @@ fn complete_jobs(
 ) {
     for _ in 0..=MAX_ROUNDS * services.services().len() {
         services.assume_reports(late);
+        let has_released = services.assume_releases();
         let mut due = jobs(services);
         due.retain(|(node, name, job, _)| {
             *job != Job::Look || !hanging.contains(&(*node, name.clone()))
         });
-        if due.is_empty() {
+        if due.is_empty() && !has_released {
             return;
         }
         for (node, service, job, generation) in due {

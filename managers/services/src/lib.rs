@@ -2,7 +2,8 @@
 //! after failures (failover).
 //!
 //! A service starts only after proof that it has stopped on all other nodes, or that the node where
-//! it ran has stopped. This prevents that two nodes write to the same data.
+//! it ran has stopped. This prevents that two nodes write to the same data. The same holds for a
+//! resource that passes to another service, or whose service is renamed.
 //!
 //! | module | purpose |
 //! |---|---|
@@ -32,6 +33,7 @@ pub mod tools;
 
 pub use self::machine::caveats::Caveat;
 pub use self::machine::changes::ChangeReport;
+pub use self::machine::claims::ServiceClaims;
 pub use self::machine::promotion::{CONSENT, Message};
 pub use self::machine::recovery::{CheckOutcome, CheckStatus, HealthReport, Restarts};
 pub use self::machine::strays::Stray;

@@ -10,6 +10,7 @@
 
 pub(crate) mod caveats;
 pub(crate) mod changes;
+pub(crate) mod claims;
 mod clones;
 mod command;
 mod explain;
@@ -31,6 +32,7 @@ use runtime::planted;
 use serde::{Deserialize, Serialize};
 
 use self::changes::ChangeReport;
+use self::claims::Claims;
 use self::index::LazyIndex;
 use self::recovery::Health;
 use self::worklist::Worklist;
@@ -93,6 +95,8 @@ pub struct Services {
     /// service is proven to have stopped there.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     failed_stops: BTreeMap<String, BTreeSet<u32>>,
+    #[serde(skip_serializing_if = "Claims::is_empty")]
+    claims: Claims,
     /// The addresses of each service. Only in the copy of the state that clients get.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) addresses: BTreeMap<String, Vec<String>>,
@@ -106,7 +110,10 @@ pub struct Services {
 }
 
 /// Newest version of the rules that this release supports.
-pub(crate) const RULES: u32 = 4;
+pub(crate) const RULES: u32 = 5;
+
+/// The rules that have added claims, and the evidence of failed starts, checks and copies.
+const CLAIM_RULES: u32 = 5;
 
 impl Services {
     /// Policy from the active configuration.
@@ -161,7 +168,28 @@ impl Services {
     /// Sets the version of the rules that all managers support.
     pub fn on_rules(&mut self, rules: u32) {
         self.rules = rules;
+        if !self.has_claims() {
+            // The replica of an older manager drops these fields.
+            self.claims = Claims::default();
+            self.policies.drop_claims();
+            self.health.values_mut().for_each(Health::drop_new_fields);
+            self.changes.values_mut().for_each(ChangeReport::drop_new_fields);
+        }
         self.touch_all();
+    }
+
+    /// Whether all managers have the [`CLAIM_RULES`].
+    pub(crate) const fn has_claims(&self) -> bool {
+        self.rules >= CLAIM_RULES
+    }
+
+    /// A policy as this state would store it.
+    pub(crate) fn accept(&self, policies: ClusterPolicy) -> ClusterPolicy {
+        let mut policies = policies.with_instances();
+        if !self.has_claims() {
+            policies.drop_claims();
+        }
+        policies
     }
 
     /// Applies a new view, which consists of the participating managers and their process ids.
@@ -259,6 +287,7 @@ impl Services {
                     service.on_unanswered(shorten(words), stopped, at);
                 }
             }
+            Command::Holds { version, holdings } => self.on_holdings(from, version, &holdings),
             Command::Ask(request) => {
                 self.clock = request.at;
                 self.ask(from, &request);
@@ -302,7 +331,8 @@ impl Services {
         if policies.version < self.policies.version {
             return;
         }
-        let policies = policies.with_instances();
+        self.settle_gains();
+        let policies = self.accept(policies);
         let before = std::mem::replace(&mut self.policies, policies);
         for (name, policy) in &self.policies.services {
             // The service was being removed, and is now configured again.
@@ -323,6 +353,9 @@ impl Services {
         for name in self.policies.services.keys() {
             let new = || Service { local_states: local_states.clone(), ..Service::default() };
             self.services.entry(name.clone()).or_insert_with(new);
+        }
+        if self.has_claims() {
+            self.pass_claims(&before);
         }
         self.on_modes(&before);
     }
@@ -444,7 +477,8 @@ impl Services {
             service.goal = Goal::Off;
         }
         let why = format!("it did not start on {}: {words}", self.policies.name(from));
-        service.tried.insert(from, words);
+        service.tried.insert(from, words.clone());
+        self.record_failed_start(name, from, words);
         self.enter(name, Phase::Stopping, &why);
     }
 
@@ -466,6 +500,9 @@ impl Services {
         if service.why != why {
             self.start_reasons.remove(name);
             why.clone_into(&mut service.why);
+        }
+        if phase == Phase::Started {
+            self.claims.on_started(name);
         }
         if let Some(evidence) = self.evidence.get_mut(name)
             && matches!(phase, Phase::Started | Phase::Stopping)

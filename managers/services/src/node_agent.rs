@@ -8,6 +8,7 @@
 //! The module does no I/O and reads no clock. Times are relative to a point that the caller
 //! chooses.
 
+mod claims;
 mod commands;
 pub(crate) mod fencing;
 mod notes;
@@ -21,6 +22,7 @@ use runtime::outbox::Outbox;
 use runtime::planted;
 pub use runtime::replica::Standing;
 
+use self::claims::LocalClaims;
 use self::fencing::Fencing;
 use self::promotion::Promotions;
 use crate::machine::{
@@ -102,7 +104,8 @@ pub struct NodeAgent {
     jobs: BTreeMap<String, Work>,
     /// Services that may be running on this node, even if the replicated state does not show it.
     local: BTreeSet<String>,
-    /// Those that were frozen or in maintenance mode when this node last acted. A manager that
+    claims: LocalClaims,
+    /// Local services that were frozen or in maintenance mode when this node last acted. A manager that
     /// refuses an older one has dropped the replicated state.
     held: BTreeSet<String>,
     /// Whether quorum was lost and this node has not rejoined the group since.
@@ -150,6 +153,7 @@ impl NodeAgent {
             requests: Vec::new(),
             jobs: BTreeMap::new(),
             local: BTreeSet::new(),
+            claims: LocalClaims::default(),
             held: BTreeSet::new(),
             lost: false,
             stop_at: None,
@@ -261,6 +265,7 @@ impl NodeAgent {
         if self.has_joined(services) {
             self.promotions.iter_mut().for_each(|it| it.observe(services));
             self.attend(services, &mut actions);
+            self.update_claims(services);
             self.clear(now, services, &mut actions);
             let nodes = self.fencing.next(now, self.me, services);
             actions.extend(nodes.into_iter().map(Action::Fence));
@@ -306,9 +311,11 @@ impl NodeAgent {
             Input::Unanswered { service, report } => drop(self.unanswered.insert(service, report)),
             Input::Configured(policies) => {
                 // A new service may already be running here, until a check shows otherwise.
-                let [old, new] =
-                    [&self.policies, &*policies].map(|it| it.clone().with_instances().services);
-                self.local.extend(new.into_keys().filter(|name| !old.contains_key(name)));
+                let new = policies.clone().with_instances().services;
+                let old = &self.claims.configured;
+                self.local.extend(new.keys().filter(|name| !old.contains_key(*name)).cloned());
+                self.claims.configured =
+                    new.into_iter().map(|(name, it)| (name, it.claims)).collect();
                 self.policies = *policies;
             }
             Input::Proven(proofs) => self.proofs = proofs,
@@ -322,6 +329,7 @@ impl NodeAgent {
         let nothing = matches!(outcome, Outcome::Absent | Outcome::Stopped);
         if nothing {
             self.local.remove(service);
+            self.claims.held.remove(service);
         } else {
             self.local.insert(service.to_owned());
         }
@@ -343,6 +351,7 @@ impl NodeAgent {
     /// Ends the attempts to stop a service of which, by the word of an operator, nothing runs here.
     pub(crate) fn forget(&mut self, service: &str) {
         self.local.remove(service);
+        self.claims.held.remove(service);
         self.half_stopped.remove(service);
     }
 
@@ -429,6 +438,9 @@ impl NodeAgent {
                 if let Err(why) = permit {
                     let outcome = Some(Outcome::NotStarted(why.to_string()));
                     self.jobs.insert(service.to_owned(), Work { task, outcome });
+                    continue;
+                }
+                if !self.take_claims(services, service) {
                     continue;
                 }
                 self.local.insert(service.to_owned());

@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-pub use resources::Recovery;
+pub use resources::{Claim, Recovery};
 use serde::{Deserialize, Serialize};
 
 use crate::clones::ClonePolicy;
@@ -84,6 +84,9 @@ pub struct Policy {
     pub apart_from: BTreeSet<String>,
     /// Whether a node is fenced if the service fails to stop there.
     pub fences: bool,
+    /// The identities of its resources.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub claims: BTreeSet<Claim>,
 }
 
 impl Default for Policy {
@@ -100,6 +103,7 @@ impl Default for Policy {
             depend_hard: true,
             apart_from: BTreeSet::new(),
             fences: true,
+            claims: BTreeSet::new(),
         }
     }
 }
@@ -110,6 +114,14 @@ impl ClusterPolicy {
     pub fn standby_nodes(&self) -> Vec<String> {
         let standby = self.nodes.values().filter(|node| node.standby);
         standby.map(|node| node.name.clone()).collect()
+    }
+
+    /// Drops the claims, as a manager of the last release does.
+    pub(crate) fn drop_claims(&mut self) {
+        let of_clones = self.clones.values_mut().flat_map(|ClonePolicy { instance, primary }| {
+            primary.iter_mut().map(|(_, policy)| policy).chain([instance])
+        });
+        self.services.values_mut().chain(of_clones).for_each(|policy| policy.claims.clear());
     }
 
     /// Whether a node is in standby.

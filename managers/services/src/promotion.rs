@@ -26,6 +26,8 @@ use runtime::copies::Ballot;
 use runtime::planted;
 use serde::{Deserialize, Serialize};
 
+use crate::policy::Claim;
+
 /// Number of promotions whose ids a record keeps.
 const MAX_TERMS: usize = 64;
 
@@ -52,9 +54,18 @@ pub struct LastPrimary {
     /// without it since. Other nodes do not copy this.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_in_sync: bool,
+    /// The claims of the instance, which identify the clone after a rename. They are not reported.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) claims: BTreeSet<Claim>,
 }
 
 impl LastPrimary {
+    /// The record for the other nodes.
+    pub(crate) fn for_report(&self) -> Self {
+        let before = self.before.as_ref().map(|it| Box::new(it.for_report()));
+        Self { before, claims: BTreeSet::new(), ..self.clone() }
+    }
+
     pub(crate) fn is_blank(&self) -> bool {
         self.promotions.is_empty()
     }

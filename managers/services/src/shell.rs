@@ -6,8 +6,10 @@
 
 mod changes;
 mod checks;
+mod claims;
 mod clients;
 pub mod control;
+mod copies;
 pub(crate) mod events;
 mod fence_client;
 mod fence_domain;
@@ -42,13 +44,15 @@ use tokio::task::JoinSet;
 
 use self::checks::Checks;
 use self::control::{ControlRequest, ServiceView};
-use self::jobs::{Jobs, News};
+use self::copies::Copies;
+use self::jobs::{Jobs, News, SLOW_ACTION};
 use self::journal::Journal;
 use self::requests::Requests;
 pub use self::serve::{ClusterDown, serve};
 pub use self::settings::cluster_policy;
 use self::settings::{Settings, Text, text};
 use crate::machine::changes::ChangeReport;
+use crate::machine::claims::ServiceClaims;
 use crate::machine::promotion::Message;
 use crate::machine::recovery::HealthReport;
 use crate::machine::{LocalState, Outcome, Phase, Services};
@@ -86,7 +90,10 @@ pub struct Manager {
     node_agent: NodeAgent,
     version: u64,
     jobs: Jobs,
+    /// The claims in the run directory; `None` until this manager has written them.
+    stored_claims: Option<ServiceClaims>,
     checks: Checks,
+    copies: Copies,
     changes: Outbox<ChangeReport>,
     events: EventLog,
     chores: JoinSet<Chore>,
@@ -199,7 +206,9 @@ impl Manager {
             witness: Link::default(),
             vetoes: jobs.shared().vetoes(),
             jobs,
+            stored_claims: None,
             checks: Checks::default(),
+            copies: Copies::default(),
             changes: Outbox::default(),
             events: EventLog::open(paths.lib_dir.join(SERVICE_LOG)),
             daemon,
@@ -228,6 +237,9 @@ impl Manager {
             step_at: None,
         };
         manager.load_records();
+        if !first {
+            manager.load_claims();
+        }
         manager.configured(settings);
         Ok(manager)
     }
@@ -299,7 +311,8 @@ impl Manager {
             let settled = Some(self.changed + SETTLED).filter(|at| *at > now);
             let agent = self.checks.deadlines().chain(self.changes.deadlines());
             let agent = agent.chain(self.node_agent.deadline()).min().map(|at| self.began + at);
-            let times = [agent, settled, self.guard_at, self.requests.deadline()];
+            let slow = self.jobs.is_working().then_some(self.stepped + SLOW_ACTION);
+            let times = [agent, settled, slow, self.guard_at, self.requests.deadline()];
             times.into_iter().flatten().fold(now + Duration::from_secs(3600), Instant::min)
         })
     }
@@ -319,6 +332,7 @@ impl Manager {
                 Ok(()) = self.vetoes.changed() => Own::Changed,
                 () = self.witness.changed() => Own::Changed,
                 () = self.checks.changed() => Own::Changed,
+                () = self.copies.changed() => Own::Changed,
             }
         };
         let (replica, daemon) =
@@ -425,8 +439,12 @@ impl Manager {
         let before = self.node_agent.policies();
         self.node_agent.set_redefined(settings.redefined(before, self.jobs.definitions()));
         self.checks.configure(self.version, &settings.services, &self.state.shared);
+        self.node_agent
+            .receive(self.began.elapsed(), Input::Configured(Box::new(settings.policies)));
+        self.identify_disks();
+        self.jobs.defer_changes(self.node_agent.deferred_changes());
         self.jobs.configure(settings.services);
-        self.step(Input::Configured(Box::new(settings.policies)));
+        self.step(Input::Nothing);
     }
 
     fn on_state(&mut self, state: State) {
@@ -468,7 +486,9 @@ impl Manager {
         reports.into_iter().for_each(|it| self.replica.send(it));
         self.report_changes(now, acting);
         self.prepare_promotions();
+        self.node_agent.release_claims(|name| self.jobs.is_applied(name));
         let actions = self.node_agent.step(now, &services, standing, input);
+        self.store_claims();
         self.flush_promotions();
         for action in actions {
             match action {
@@ -498,6 +518,7 @@ impl Manager {
                 }
             }
         }
+        self.jobs.resume_changes();
         if self.version >= services.policies().version {
             let state = |name: &str| services.services().get(name)?.local_states.get(&self.me);
             let may_run = |name: &str| state(name).is_some_and(|it| *it != LocalState::Clean);

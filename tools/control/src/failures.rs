@@ -1,5 +1,5 @@
-//! Failed health checks, restarts, changes, copies and missing parts of services, as problems
-//! and as text.
+//! Failed health checks and starts, restarts, changes, copies and missing parts of services, as
+//! problems and as text.
 
 use health::{Code, Problem, Remedy, duration};
 use services::{CheckOutcome, Restarts, Stray};
@@ -13,14 +13,46 @@ pub(crate) fn problems(view: &ServiceView, now: i64) -> Vec<Problem> {
     let of = |name: &String| {
         [
             change(view, name),
-            check(view, name),
+            check_problem(view, name),
             restarts(view, name, now),
             gateway(view, name),
             stray_problem(view, name),
             missing_part_problem(view, name),
         ]
     };
-    names.flat_map(of).flatten().collect()
+    names
+        .flat_map(|name| of(name).into_iter().flatten().chain(standby_problems(view, name)))
+        .collect()
+}
+
+/// The problems of a service on the nodes that do not run it: failed starts, and resources that
+/// somebody has started there.
+#[must_use]
+pub fn standby_problems(view: &ServiceView, name: &str) -> Vec<Problem> {
+    let Some(service) = view.services.services().get(name) else { return Vec::new() };
+    let problem = |code, texts| Problem::new(code, vec![name.to_owned()], texts);
+    let node = |id| view.services.policies().name(id);
+    let failed_start = |(id, why): (u32, &str)| {
+        let (service, target) = (quote(name), quote(&node(id)).into_owned());
+        let clear = format!("cluster service clear {service}");
+        let remedy = if view.services.policies().clone_of(name).is_some() {
+            format!("repair the cause; then: {clear}")
+        } else {
+            format!("repair the cause; then: cluster service move {service} {target}, or: {clear}")
+        };
+        let what = format!("{name} did not start on {}", node(id));
+        problem(Code::StartFailed, [what, why.replace('\n', "; "), remedy])
+    };
+    let copy = |(id, resources): (u32, &[String])| {
+        let code = if service.owner.is_some() { Code::SecondCopy } else { Code::ServiceUnmanaged };
+        let what =
+            format!("a part of {name} runs on {}, outside the control of the cluster", node(id));
+        let why = format!("somebody has started {} there", resources.join(", "));
+        problem(code, [what, why, "stop it there by hand".to_owned()])
+    };
+    // A service that runs nowhere has that as its problem, or is not meant to run.
+    let failed = view.services.failed_starts(name).filter(|_| service.phase == Phase::Started);
+    failed.map(failed_start).chain(view.services.copies(name).map(copy)).collect()
 }
 
 /// The problem of a service that was found on a node where the cluster has not started it.
@@ -69,24 +101,34 @@ pub fn missing_part_problem(view: &ServiceView, name: &str) -> Option<Problem> {
 
 fn change(view: &ServiceView, name: &str) -> Option<Problem> {
     view.services.is_changing(name).then(|| {
-        let why = "its resources follow a new configuration, and may restart".to_owned();
-        let texts = [format!("{name} is being changed"), why, String::new()];
+        let wait = view.services.wait_of_change(name, &view.members);
+        let remedy = wait.as_ref().and_then(|it| it.remedy.as_ref()).map(ToString::to_string);
+        let why = wait.map_or_else(
+            || "its resources follow a new configuration, and may restart".to_owned(),
+            |wait| format!("it waits for {wait}"),
+        );
+        let texts = [format!("{name} is being changed"), why, remedy.unwrap_or_default()];
         Problem::new(Code::ResourcesChanging, vec![name.to_owned()], texts)
     })
 }
 
-fn check(view: &ServiceView, name: &str) -> Option<Problem> {
+/// The problem of a service whose health checks fail, or give no result.
+#[must_use]
+pub fn check_problem(view: &ServiceView, name: &str) -> Option<Problem> {
     let (code, what, why) = match view.services.check_verdict(name)? {
         CheckOutcome::Passes | CheckOutcome::Pending => return None,
         CheckOutcome::Unknown(why) => (Code::CheckUnknown, "checks give no result", why),
         CheckOutcome::Fails(why) => (Code::CheckFails, "its check fails", why),
     };
-    let remedy = "repair the cause, or correct the check; the service is left running".to_owned();
-    Some(Problem::new(
-        code,
-        vec![name.to_owned()],
-        [format!("{name} runs, but {what}"), why, remedy],
-    ))
+    let (state, next) = match view.services.final_check_verdict(name) {
+        None => ("recovers, because", "it is being started again"),
+        Some(CheckOutcome::Pending) => ("runs, but", "a recovery waits for the grace time"),
+        Some(CheckOutcome::Passes | CheckOutcome::Unknown(_) | CheckOutcome::Fails(_)) => {
+            ("runs, but", "the service is left running")
+        }
+    };
+    let remedy = format!("repair the cause, or correct the check; {next}");
+    Some(Problem::new(code, vec![name.to_owned()], [format!("{name} {state} {what}"), why, remedy]))
 }
 
 /// A crash loop is a warning, and other restarts are a note.

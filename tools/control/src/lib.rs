@@ -36,7 +36,10 @@ pub use services::shell::control::{
 
 pub use self::adoption::{ADOPTION_JOURNAL, unfinished_adoption};
 pub use self::facts::{Assessment, Facts, Sources, modes};
-pub use self::failures::{checks_text, missing_part_problem, restarts_text, stray_problem};
+pub use self::failures::{
+    check_problem, checks_text, missing_part_problem, restarts_text, standby_problems,
+    stray_problem,
+};
 pub use self::managers::{Managers, Unknown};
 pub use self::power::ignored_trust;
 pub use self::resource_lists::{fence_device_lines, resource_lines, resource_lists};

@@ -72,6 +72,14 @@ impl OpenProblems {
                 events.push((event("problem_began", true, text), problem.code));
             }
         }
+        // A service that is starting does not run yet.
+        let is_starting = |name: &String| {
+            problems.iter().any(|it| it.code == Code::ServiceChanging && it.names.contains(name))
+        };
+        self.0.extend(
+            before
+                .extract_if(.., |(code, name), _| *code == Code::ServiceDown && is_starting(name)),
+        );
         let ended = before.into_iter().filter_map(|((code, _), it)| Some((code, it.reported?)));
         let mut ended: BTreeSet<(Code, String)> = ended.collect();
         // One event has reported several names. Its problem ends with the last of them.
@@ -96,6 +104,17 @@ fn needs_event(problem: &Problem) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_service_is_down_until_its_start_has_ended() {
+        let problem =
+            |code| [Problem::new(code, vec!["db".to_owned()], [const { String::new() }; 3])];
+        let mut open = OpenProblems::default();
+        open.update(0, &problem(Code::ServiceDown));
+        assert_eq!(open.update(10, &problem(Code::ServiceDown)).len(), 1);
+        assert!(open.update(11, &problem(Code::ServiceChanging)).is_empty());
+        assert_eq!(open.update(18, &[])[0].0.kind, "problem_ended");
+    }
 
     #[test]
     fn a_lasting_problem_has_one_event_at_its_start_and_one_at_its_end() {

@@ -12,8 +12,8 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use confdb::load::Configuration;
-use control::Unknown;
-use health::hang_remedy;
+use control::{ServiceView, Unknown, check_problem, standby_problems};
+use health::{Severity, hang_remedy};
 
 use super::backend::{Backend, Inspect, RealCluster};
 use super::collect::{self, Unreached, apply_corosync_conf, request};
@@ -238,7 +238,18 @@ pub(super) fn stopped_services(cluster: &dyn Backend) -> Vec<Finding> {
     let finding = |(name, _): (&String, _)| {
         Finding::problem([facts.here()], live::describe(view, name), gate::show_command(name))
     };
-    down.map(finding).collect()
+    let impaired = view.services.services().keys().flat_map(|name| impairments(view, name));
+    down.map(finding).chain(impaired.map(|it| it.at(facts.here()))).collect()
+}
+
+/// The failed checks of a service, its failed starts and its copies, as the status has them.
+fn impairments(view: &ServiceView, name: &str) -> Vec<Finding> {
+    let found = check_problem(view, name).into_iter().chain(standby_problems(view, name));
+    let finding = |it: health::Problem| {
+        let finding = Finding::new(format!("{}: {}", it.what, it.why), it.remedy);
+        if it.code.severity() == Severity::Critical { finding } else { finding.into_warning() }
+    };
+    found.map(finding).collect()
 }
 
 /// Leaves out nodes that ignore the packets of the others for a known reason, such as another key.

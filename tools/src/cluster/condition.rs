@@ -186,6 +186,26 @@ fn being_changed(name: &str) -> String {
     format!("the resources of {name} are being changed")
 }
 
+/// Why a running service lacks the resources of its definition.
+fn unchanged(facts: &Facts, view: &ServiceView, name: &str) -> Unmet {
+    let Some(wait) = view.services.wait_of_change(name, &view.members) else {
+        return Unmet::Pending(being_changed(name));
+    };
+    let what = format!("the change of {name} waits for {wait}");
+    if gets_its_resources(facts, view, name) == Some(false) {
+        Unmet::Failed(what)
+    } else {
+        Unmet::Pending(what)
+    }
+}
+
+/// Whether the resources for which a service waits are released without an operator. `None` if it
+/// waits for none.
+fn gets_its_resources(facts: &Facts, view: &ServiceView, name: &str) -> Option<bool> {
+    let is_fencing = || being_fenced(facts).any(|id| view.services.awaits(id));
+    view.services.gets_its_resources(name).map(|gets_them| gets_them || is_fencing())
+}
+
 fn moved(view: &ServiceView, node: &str, leaves: bool) -> Result<(), Unmet> {
     let policies = view.services.policies();
     let is_left = |(name, record): &(&String, &ServiceRecord)| {
@@ -217,7 +237,7 @@ fn running(facts: &Facts, view: &ServiceView, names: &[String]) -> Result<(), Un
         }
         let mut all = names.iter().flat_map(|name| parts(view, name));
         if let Some((name, _)) = all.find(|(name, _)| view.services.may_change(name)) {
-            return Err(Unmet::Pending(being_changed(name)));
+            return Err(unchanged(facts, view, name));
         }
         probed(view, names)?;
         single(facts, view, names)?;
@@ -229,11 +249,14 @@ fn running(facts: &Facts, view: &ServiceView, names: &[String]) -> Result<(), Un
         return if instances.is_empty() { Ok(()) } else { settled(facts, view, &instances) };
     }
     let is_busy = is_busy(facts, view);
-    let may_start = |(_, it): &(&String, &ServiceRecord)| match it.phase {
+    let is_underway = |it: &ServiceRecord| match it.phase {
         Phase::New | Phase::Starting | Phase::Stopping => true,
         // The next check clears `stopped`, or begins a recovery.
         Phase::Idle | Phase::Started => it.goal == Goal::Run && (is_busy || it.stopped),
         Phase::Failed => false,
+    };
+    let may_start = |(name, it): &(&String, &ServiceRecord)| {
+        gets_its_resources(facts, view, name).unwrap_or_else(|| is_underway(it))
     };
     if down.iter().any(may_start) {
         let lines: Vec<String> = down.iter().map(|(name, _)| progress(view, name)).collect();
@@ -301,7 +324,7 @@ fn resumed(
     settled(facts, view, names)?;
     let is_open = |name: &&String| {
         !failing.contains(name)
-            || view.services.check_verdict(name) == Some(CheckOutcome::Pending)
+            || view.services.final_check_verdict(name) == Some(CheckOutcome::Pending)
             || view.services.may_change(name)
             || parts(view, name).any(|(name, it)| !is_running(view, name, it))
     };
@@ -310,7 +333,7 @@ fn resumed(
 
 /// A service with a failed check that is still running will not be recovered.
 fn passes_checks(view: &ServiceView, name: &str, record: &ServiceRecord) -> Result<(), Unmet> {
-    match view.services.check_verdict(name).filter(|_| is_due(view, name, record)) {
+    match view.services.final_check_verdict(name).filter(|_| is_due(view, name, record)) {
         None | Some(CheckOutcome::Passes) => Ok(()),
         Some(CheckOutcome::Pending) => Err(Unmet::Pending(format!("the checks of {name}"))),
         Some(CheckOutcome::Unknown(why) | CheckOutcome::Fails(why)) => {

@@ -5,7 +5,7 @@ use std::fmt;
 
 use control::forecast::jobs;
 use control::{
-    Caveat, CheckOutcome, Facts, Job, LocalState, Operation, Phase, ServiceRecord, ServiceView,
+    CheckOutcome, Facts, Job, LocalState, Operation, Phase, ServiceRecord, ServiceView,
     missing_part_problem, stray_problem,
 };
 use health::Remedy;
@@ -135,7 +135,7 @@ pub(super) fn await_probes(names: Vec<String>) -> Step {
     })
 }
 
-/// Fails or warns if an absent node or a copy leaves the result of `operation` open.
+/// Fails if an absent node or a copy leaves the result of `operation` open.
 pub(super) fn check_caveats(name: String, operation: Operation) -> Step {
     Step::later(move |cluster| {
         let facts = cluster.facts()?;
@@ -150,13 +150,7 @@ pub(super) fn check_caveats(name: String, operation: Operation) -> Step {
         };
         let names = Vec::from_iter(parts(view, &name).map(|(part, _)| part.clone()));
         let Some(caveat) = view.caveat(&names, operation) else { return Ok(Vec::new()) };
-        let (here, what, remedy) = ([facts.here()], caveat.to_string(), caveat.remedy());
-        match caveat {
-            Caveat::MayRun(_) | Caveat::NotStopped(_) | Caveat::Runs(_) => {
-                Err(vec![Finding::problem(here, what, remedy)])
-            }
-            Caveat::MayBeUndone(_) => Ok(vec![Step::Warn(Finding::warning(here, what, remedy))]),
-        }
+        Err(vec![Finding::problem([facts.here()], caveat.to_string(), caveat.remedy())])
     })
 }
 

@@ -5,7 +5,7 @@
 
 pub(super) mod approval;
 pub(crate) mod config;
-pub(super) mod handover;
+pub(super) mod failed_stops;
 
 use client::{Node, NodeState};
 use control::forecast::{Change, Effect, EffectKind, forecast};

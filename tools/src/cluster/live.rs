@@ -175,7 +175,9 @@ pub(super) fn progress(view: &ServiceView, name: &str) -> String {
         (view.services.policies().name(owner), view.services.services()[name].phase);
     if view.services.unresponsive().contains(&owner) {
         format!("{name} is {} on {node}, where rgmanager does not answer", shown.state)
-    } else if view.services.remedy(name, &view.members).is_some() {
+    } else if view.services.remedy(name, &view.members).is_some()
+        || view.services.gets_its_resources(name).is_some()
+    {
         describe(view, name)
     } else if phase == Phase::Starting {
         format!("{name} is starting on {node}")

@@ -181,7 +181,7 @@ fn waiting_to_start(view: &ServiceView) -> BTreeSet<String> {
 
 /// The health check that a service does not pass, with the reason.
 fn failed_check(view: &ServiceView, name: &str) -> Option<String> {
-    match view.services.check_verdict(name)? {
+    match view.services.final_check_verdict(name)? {
         CheckOutcome::Unknown(why) | CheckOutcome::Fails(why) => Some(why),
         CheckOutcome::Passes | CheckOutcome::Pending => None,
     }

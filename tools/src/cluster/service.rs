@@ -24,7 +24,7 @@ use super::draft::Draft;
 use super::elements::{descendants, value};
 use super::finding::Finding;
 use super::gate::config::Words;
-use super::gate::handover::{check_stoppable, refuse_new_failures};
+use super::gate::failed_stops::{check_stoppable, refuse_new_failures};
 use super::{Session, gate, live};
 
 impl Session<'_, '_, '_> {
@@ -58,6 +58,9 @@ impl Session<'_, '_, '_> {
             }
             ServiceCommand::Reload(Target { name, options }) => {
                 return self.command(options.steps, |_, facts| reload::plan(facts, name));
+            }
+            ServiceCommand::Clear(Target { name, options }) => {
+                return self.command(options.steps, |_, facts| verbs::clear(facts, name));
             }
             ServiceCommand::Move { target, node } => (target, Verb::Move(node.as_deref())),
             ServiceCommand::Enable(target) => (target, Verb::Enable),

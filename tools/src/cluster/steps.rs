@@ -403,7 +403,8 @@ impl<'a> Steps<'a> {
         let replies = self.cluster.operate(names, operation, self.seconds);
         let is_done = |code: Code| {
             // The record of a removed service ends with its stop.
-            let is_gone = code == Code::NoService && operation == Operation::Disable;
+            let is_gone = code == Code::NoService
+                && matches!(operation, Operation::Disable | Operation::Stop);
             is_gone || matches!(code, Code::Success | Code::Runs)
         };
         let is_refused = |reply: &Result<Code, Unknown>| match reply {
@@ -496,6 +497,7 @@ const fn verb(operation: Operation) -> &'static str {
         Operation::Thaw => "unfreeze",
         Operation::Lock => "lock",
         Operation::Unlock => "unlock",
+        Operation::Clear => "clear",
     }
 }
 

@@ -4,17 +4,17 @@ use std::fmt;
 
 use super::{LocalState, Operation, Services};
 
-/// Why an operator has to repeat a request. Each variant has the name of that node.
+/// Why a request counts as failed, and has to be repeated. Each variant has the name of that node.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Caveat {
-    /// Nothing proves that the service has stopped there, so the request has failed.
+    /// Nothing proves that the service has stopped there.
     MayRun(String),
     /// A copy has failed to stop there. The node probes it every minute.
     NotStopped(String),
     /// A probe has found the whole service there, and the cluster leaves that copy alone.
     Runs(String),
     /// In two-node mode a lost node is quorate too, and its state may replace this one.
-    MayBeUndone(String),
+    Apart(String),
 }
 
 impl Caveat {
@@ -28,7 +28,7 @@ impl Caveat {
             Self::Runs(_) => {
                 "to stop that copy, enable the service and disable it again".to_owned()
             }
-            Self::MayRun(node) | Self::MayBeUndone(node) => {
+            Self::MayRun(node) | Self::Apart(node) => {
                 format!("run this again when {node} is fenced, or its rgmanager is back")
             }
         }
@@ -45,7 +45,7 @@ impl fmt::Display for Caveat {
                 write!(f, "a copy of the service could not be stopped on {node}")
             }
             Self::Runs(node) => write!(f, "the last probe has found the service running on {node}"),
-            Self::MayBeUndone(node) => {
+            Self::Apart(node) => {
                 write!(f, "{node} is not fenced, so its return can undo this change")
             }
         }
@@ -66,13 +66,14 @@ impl Services {
             !is_off && !self.present.contains_key(id)
         };
         let stops = matches!(operation, Operation::Disable | Operation::Stop);
+        let is_lasting = !matches!(operation, Operation::Restart | Operation::Repair);
         let caveat = |id: &u32| {
             let mut services = names.iter().filter_map(|name| self.services.get(name));
             if stops && services.any(|it| it.local_states.get(id) != Some(&LocalState::Clean)) {
                 return Some(Caveat::MayRun(self.policies.name(*id)));
             }
-            let is_rival = self.policies.contest && !members.contains(id);
-            is_rival.then(|| Caveat::MayBeUndone(self.policies.name(*id)))
+            let is_rival = is_lasting && self.policies.contest && !members.contains(id);
+            is_rival.then(|| Caveat::Apart(self.policies.name(*id)))
         };
         let copies = names.iter().filter(|_| stops).filter_map(|name| self.caveat_of_copies(name));
         self.policies.nodes.keys().filter(is_absent).filter_map(caveat).chain(copies).min()

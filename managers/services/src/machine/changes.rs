@@ -2,18 +2,18 @@
 //!
 //! The owner applies a new definition without a step of the service, and may restart resources for
 //! that. Each manager reports these services, so that the status and waiting commands do not take
-//! them for running.
+//! them for running. The same report has the copies on its node, and the actions that take long.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::{Phase, Services};
+use super::{LocalState, Phase, Service, Services};
 
 /// The state of a service in its event for a change.
 const CHANGING: &str = "changing";
 
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct ChangeReport {
     /// Version of the configuration that the manager has read.
     pub version: u64,
@@ -22,11 +22,28 @@ pub struct ChangeReport {
     /// The non-critical resources that it has given up, by service.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub missing: BTreeMap<String, Vec<String>>,
+    /// The resources that run there although their service does not, by service.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub copies: BTreeMap<String, Vec<String>>,
+    /// The action that delays each start or stop.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub slow_actions: BTreeMap<String, String>,
+}
+
+impl ChangeReport {
+    /// Drops the fields that the last release lacks.
+    pub(super) fn drop_new_fields(&mut self) {
+        self.copies.clear();
+        self.slow_actions.clear();
+    }
 }
 
 impl Services {
-    pub(super) fn on_changes(&mut self, from: u32, report: ChangeReport, at: u64) {
+    pub(super) fn on_changes(&mut self, from: u32, mut report: ChangeReport, at: u64) {
         self.clock = at;
+        if !self.has_claims() {
+            report.drop_new_fields();
+        }
         let before = self.changes.remove(&from).map(|it| it.services).unwrap_or_default();
         for name in report.services.difference(&before) {
             self.log_state(name, CHANGING, "its resources follow the new configuration");
@@ -35,17 +52,33 @@ impl Services {
     }
 
     /// The report that the manager of `node` has to send; `None` if the state has it already.
-    /// `names` are the services that the manager has not changed completely.
-    pub(crate) fn due_changes<'n>(
-        &self,
-        node: u32,
-        version: u64,
-        names: impl Iterator<Item = &'n String>,
-        missing: BTreeMap<String, Vec<String>>,
-    ) -> Option<ChangeReport> {
-        let services = names.filter(|name| self.changer(name) == Some(node)).cloned().collect();
-        let report = ChangeReport { version, services, missing };
+    /// `report` lists all services that the manager has not changed completely.
+    pub(crate) fn due_changes(&self, node: u32, mut report: ChangeReport) -> Option<ChangeReport> {
+        report.services.retain(|name| self.changer(name) == Some(node));
+        if !self.has_claims() {
+            report.drop_new_fields();
+        }
         (self.changes.get(&node) != Some(&report)).then_some(report)
+    }
+
+    /// Whether a node watches for resources of a service that somebody starts there by hand.
+    pub(crate) fn expects_none(&self, name: &str, node: u32) -> bool {
+        let is_absent = |it: &Service| {
+            it.looked.contains(&node) && it.local_states.get(&node) == Some(&LocalState::Clean)
+        };
+        self.services.get(name).is_some_and(is_absent) && !self.is_held(name)
+    }
+
+    /// The resources of a service that somebody has started by hand, by node.
+    pub fn copies<'s>(&'s self, name: &'s str) -> impl Iterator<Item = (u32, &'s [String])> {
+        let reports = self.changes.iter().filter(|(node, _)| self.expects_none(name, **node));
+        reports.filter_map(|(node, it)| Some((*node, it.copies.get(name)?.as_slice())))
+    }
+
+    /// The action that delays the start or the stop of a service.
+    pub(super) fn slow_action(&self, name: &str) -> Option<&str> {
+        let report = self.changes.get(&self.services.get(name)?.owner?)?;
+        report.slow_actions.get(name).map(String::as_str)
     }
 
     /// Describes a service that runs without some of its non-critical resources.

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::claims::Holdings;
 use crate::policy::ClusterPolicy;
 
 /// Command that all replicas apply at the same position of the total order. Times are the Unix time
@@ -70,6 +71,8 @@ pub enum Command {
         #[serde(default)]
         at: u64,
     },
+    /// The sender may use these resources, although this version of the configuration lacks them.
+    Holds { version: u64, holdings: Holdings },
     /// An operator has sent a request.
     Ask(Request),
 }
@@ -88,6 +91,7 @@ impl Command {
             | Self::Again { at, .. }
             | Self::Unanswered { at, .. }
             | Self::Ask(Request { at, .. }) => *at = clock,
+            Self::Holds { .. } => {}
         }
         self
     }
@@ -100,6 +104,7 @@ impl Command {
             | Self::Leave { .. }
             | Self::Configure(..)
             | Self::Off { .. }
+            | Self::Holds { .. }
             | Self::Spared { .. } => None,
             Self::Done(Done { service, .. })
             | Self::Again { service, .. }
@@ -201,6 +206,8 @@ pub enum Operation {
     Lock,
     /// Allow services to start on this node again (`-u`).
     Unlock,
+    /// Forget the failed starts and the restarts of the service.
+    Clear,
 }
 
 /// Result of a request. Numbers and texts equal those of rgmanager.

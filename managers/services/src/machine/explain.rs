@@ -7,6 +7,7 @@
 use health::{Precondition, Remedy, Wait};
 use serde::{Deserialize, Serialize};
 
+use super::claims::Holder;
 use super::{Goal, LocalState, Phase, Service, Services};
 
 /// Recorded reason of a service in backoff after a start has failed on every node.
@@ -233,6 +234,14 @@ impl Services {
         {
             return self.waits_for(*id, node, members);
         }
+        if let Some(holder) = self.awaited_holder(name).filter(|_| service.phase != Phase::Started)
+        {
+            return self.waits_for_holder(holder, members);
+        }
+        let agents = |verb: &str| match self.slow_action(name) {
+            Some(action) => plain(&format!("the action {action}")),
+            None => plain(&format!("its agents, which {verb} it")),
+        };
         match (service.phase, service.goal) {
             (Phase::New, _) => {
                 let looking = self.nodes.iter().filter(|(_, node)| node.here);
@@ -257,10 +266,10 @@ impl Services {
                 Wait::new(format!("{text}{failed}{words}"), Some(Remedy::Fence(node)))
             }
             (Phase::Starting, _) => self.awaited_peer(name).map_or_else(
-                || plain("its agents, which start it"),
+                || agents("start"),
                 |id| self.waits_for(id, &self.policies.name(id), members),
             ),
-            (Phase::Stopping, _) => plain("its agents, which stop it"),
+            (Phase::Stopping, _) => agents("stop"),
             (Phase::Started, _) if self.forbidden(name).is_some() => {
                 let node = owner.unwrap_or_default().1;
                 let event = "another node that may run it";
@@ -275,6 +284,28 @@ impl Services {
                 )
             }
         }
+    }
+
+    /// The event for which a running service waits before its resources change.
+    #[must_use]
+    pub fn wait_of_change(&self, name: &str, members: &[u32]) -> Option<Wait> {
+        self.awaited_holder(name).map(|holder| self.waits_for_holder(holder, members))
+    }
+
+    fn waits_for_holder(&self, holder: Holder<'_>, members: &[u32]) -> Wait {
+        let (service, node) = (holder.service, self.policies.name(holder.node));
+        let event = match holder.claim {
+            Some(claim) => format!("{service} to release {} on {node}", claim.resource()),
+            None => format!("{service}, which was removed, to stop on {node}"),
+        };
+        if !self.present.contains_key(&holder.node) {
+            return Wait { event, ..self.waits_for(holder.node, &node, members) };
+        }
+        let is_stuck = |it: &Service| it.frozen || it.phase == Phase::Failed;
+        if self.services.get(service).is_some_and(is_stuck) {
+            return Wait { event, ..self.waits(service, None, members) };
+        }
+        Wait::new(event, None)
     }
 
     fn waits_to_start(&self, name: &str, free: Option<u32>, members: &[u32]) -> Wait {

@@ -37,6 +37,9 @@ impl Services {
         if self.is_blocked_by_stray(name) {
             return Some(Code::Fence);
         }
+        if self.holder(name, self.services.get(name)?.owner?).is_some() {
+            return Some(Code::Depend);
+        }
         let refusal = self.forbidden(name).or_else(|| self.stuck_rival(name))?;
         Some(if refusal == Refusal::Exclusive {
             Code::Exclusive

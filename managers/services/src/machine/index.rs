@@ -38,6 +38,8 @@ impl fmt::Debug for LazyIndex {
 #[derive(Default)]
 pub(super) struct Index {
     pub(super) constraints: Constraints,
+    /// The services that have each exclusive claim.
+    pub(super) claimants: BTreeMap<String, BTreeSet<String>>,
     /// The nodes on which each service counts: its owner, and its target while it is active.
     places: BTreeMap<String, [Option<u32>; 2]>,
     /// Number of services on each node, according to `places`.
@@ -85,7 +87,8 @@ impl Services {
     pub(super) fn index(&self) -> &Index {
         self.index.0.get_or_init(|| {
             let constraints = Constraints::new(&self.policies);
-            let mut index = Index { constraints, ..Index::default() };
+            let claimants = self.claims.claimants(&self.policies);
+            let mut index = Index { constraints, claimants, ..Index::default() };
             self.services.iter().for_each(|(name, service)| index.update(name, Some(service)));
             index
         })

@@ -343,7 +343,7 @@ fn messages_with_node_ids_as_keys_are_decoded() {
         Message::Command(Command::Configure(Box::new(policy), 7)),
         Message::Health("service:db".to_owned(), HealthReport::Checks(None), 7),
         Message::Changes(
-            ChangeReport { version: 2, services: ["vm:a".to_owned()].into(), missing: [].into() },
+            ChangeReport { version: 2, services: ["vm:a".to_owned()].into(), ..Default::default() },
             7,
         ),
         Message::Report("service:db".to_owned(), Report { record, confirmed, ..Report::default() }),

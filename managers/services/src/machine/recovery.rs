@@ -1,4 +1,4 @@
-//! Recovery after a failed health check, and the count of recent restarts.
+//! Recovery after a failed health check, and the record of restarts and failed starts.
 //!
 //! A failed check stops a service only if it can start at once on a node that has not been tried
 //! since the checks last passed. So a check that fails everywhere leaves the service running. Every
@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use serde::{Deserialize, Serialize};
 
-use super::{Goal, Phase, Services, shorten};
+use super::{Code, Goal, Phase, Services, shorten};
 use crate::policy::Recovery;
 
 /// Seconds for which a restart is counted, and the maximum number for one service.
@@ -39,6 +39,9 @@ pub struct CheckStatus {
     pub gateway: CheckOutcome,
     /// The other checks with the generation of the service, while it runs on that node.
     pub server: Option<(u64, CheckOutcome)>,
+    /// Why one of them fails, while its grace time delays the recovery.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub in_grace: Option<String>,
 }
 
 /// A report of a node about the health of a service.
@@ -62,6 +65,17 @@ pub(crate) struct Health {
     restarts: VecDeque<u64>,
     /// Node and reason of the last one.
     last_failure: String,
+    /// Nodes on which the last start has failed, with the output of the agents.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    failed_starts: BTreeMap<u32, String>,
+}
+
+impl Health {
+    /// Drops the fields that the last release lacks.
+    pub(super) fn drop_new_fields(&mut self) {
+        self.failed_starts.clear();
+        self.checks.values_mut().for_each(|status| status.in_grace = None);
+    }
 }
 
 /// Recent restarts of a service after failures.
@@ -83,11 +97,15 @@ impl Services {
             return;
         }
         self.clock = at;
+        let has_claims = self.has_claims();
         let health = self.health.entry(name.to_owned()).or_default();
         match report {
             HealthReport::Checks(None) => drop(health.checks.remove(&from)),
             HealthReport::Checks(Some(status)) => {
                 health.checks.insert(from, status);
+                if !has_claims {
+                    health.drop_new_fields();
+                }
             }
             HealthReport::Repaired(words) => {
                 let words = shorten(words);
@@ -125,11 +143,50 @@ impl Services {
         health.last_failure = format!("on {}: {words}", self.policies.name(owner));
     }
 
-    /// Forgets the failures of a service, which an operator has restarted or enabled.
+    /// Forgets the restarts of a service, which an operator has restarted or enabled.
     pub(super) fn forget_failures(&mut self, name: &str) {
         if let Some(health) = self.health.get_mut(name) {
-            *health = Health { checks: std::mem::take(&mut health.checks), ..Health::default() };
+            let Health { checks, failed_starts, .. } = std::mem::take(health);
+            *health = Health { checks, failed_starts, ..Health::default() };
         }
+    }
+
+    pub(super) fn record_failed_start(&mut self, name: &str, node: u32, words: String) {
+        if self.has_claims() {
+            self.health.entry(name.to_owned()).or_default().failed_starts.insert(node, words);
+        }
+    }
+
+    /// Forgets that a service has failed to start on the node where it runs now.
+    pub(super) fn forget_failed_start(&mut self, name: &str) {
+        let owner = self.services.get(name).and_then(|it| it.owner);
+        if let Some((health, owner)) = self.health.get_mut(name).zip(owner) {
+            health.failed_starts.remove(&owner);
+        }
+    }
+
+    /// Forgets the failed starts and the restarts of a service, at the request of an operator.
+    pub(super) fn clear(&mut self, name: &str) -> Code {
+        if !self.has_claims() {
+            return Code::Invalid;
+        }
+        if let Some(health) = self.health.get_mut(name) {
+            health.failed_starts.clear();
+            health.restarts.clear();
+        }
+        self.log_event(name, "an operator cleared its failures");
+        Code::Success
+    }
+
+    /// The nodes that may run a service, and on which its last start has failed, with the reasons.
+    pub fn failed_starts(&self, name: &str) -> impl Iterator<Item = (u32, &str)> {
+        let domain = self.policies.services.get(name).and_then(|it| self.policies.domain_of(it));
+        let is_allowed = move |id: &u32| {
+            self.policies.nodes.contains_key(id)
+                && domain.is_none_or(|it| !it.restricted || it.members.contains_key(id))
+        };
+        let all = self.health.get(name).into_iter().flat_map(|it| &it.failed_starts);
+        all.filter(move |(id, _)| is_allowed(id)).map(|(id, words)| (*id, words.as_str()))
     }
 
     /// The recent restarts of a service at the Unix time `now`.
@@ -155,9 +212,31 @@ impl Services {
         self.health.iter().filter_map(move |(name, it)| Some((name, it.checks.get(&node)?)))
     }
 
-    /// The result of the health checks of a running service; `None` if none is made.
+    /// The result of the health checks of a service for operators; `None` if none is made. They
+    /// also fail during their grace time, and from a recovery until they pass.
     #[must_use]
     pub fn check_verdict(&self, name: &str) -> Option<CheckOutcome> {
+        let (service, health) = (self.services.get(name)?, self.health.get(name)?);
+        let owner = service.owner.filter(|id| self.present.contains_key(id))?;
+        let recovers = !health.tried.is_empty() && service.goal == Goal::Run;
+        let recovery = recovers.then(|| format!("it last failed {}", health.last_failure));
+        if matches!(service.phase, Phase::Starting | Phase::Stopping) {
+            return recovery.map(CheckOutcome::Fails);
+        }
+        let verdict = self.final_check_verdict(name)?;
+        let in_grace = self.owner_checks(name).and(health.checks.get(&owner));
+        let failure = in_grace.and_then(|it| it.in_grace.clone()).or(recovery);
+        Some(
+            failure
+                .filter(|_| verdict == CheckOutcome::Pending)
+                .map_or(verdict, CheckOutcome::Fails),
+        )
+    }
+
+    /// The result that decides on the recovery of a running service. It is pending while the checks
+    /// may still pass in time.
+    #[must_use]
+    pub fn final_check_verdict(&self, name: &str) -> Option<CheckOutcome> {
         let service = self.services.get(name).filter(|it| it.phase == Phase::Started)?;
         self.present().find(|id| service.owner == Some(*id))?;
         self.last_check_verdict(name)

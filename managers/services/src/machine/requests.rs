@@ -29,6 +29,7 @@ impl Services {
             }
             _ if !self.services.contains_key(name) => Err(Code::NoService),
             Operation::Migrate => Err(Code::Invalid),
+            Operation::Clear => Err(self.clear(name)),
             Operation::Freeze | Operation::Thaw => {
                 Err(self.freeze(name, request.wish == Operation::Freeze))
             }
@@ -177,6 +178,7 @@ impl Services {
 
     /// Stops a service until it is enabled, or until the membership changes (`clusvcadm -s`).
     fn rest(&mut self, name: &str, goal: Goal) -> Result<(), Code> {
+        let has_claims = self.has_claims();
         let Some(service) = self.services.get_mut(name) else { return Err(Code::NoService) };
         let (phase, before) = (service.phase, std::mem::replace(&mut service.goal, goal));
         (service.target, service.avoid, service.recovers) = (None, None, false);
@@ -200,6 +202,10 @@ impl Services {
                 // As in rgmanager, disabling a failed service confirms that it is not running. This
                 // also counts if the stop fails again.
                 service.sure = goal == Goal::Off;
+                if has_claims && before == Goal::Off {
+                    // Another attempt to stop a disabled service must not let it start later.
+                    service.goal = before;
+                }
                 self.retry_stop(name, why);
             }
         }
@@ -249,6 +255,9 @@ impl Services {
             Some(target) => self.refuses(name, target).map_or(Ok(target), Err)?,
             None => self.best_except(name, owner).ok_or_else(|| self.why_it_stays(name))?,
         };
+        if self.holder(name, goal).is_some() {
+            return Err(Code::Depend);
+        }
         if !self.is_free(name, goal) {
             return Err(Code::Fence);
         }

@@ -57,7 +57,7 @@ impl Services {
             return Some(Job::Stop);
         }
         if !service.looked.contains(&me) && !planted!(LookSkipped) {
-            return Some(Job::Look);
+            return (owns || !self.defers_probe(name, me)).then_some(Job::Look);
         }
         if !moves {
             let is_checked = !service.frozen && owns && service.phase == Phase::Started;
@@ -89,7 +89,8 @@ impl Services {
         let gone = || !self.policies.services.contains_key(name);
         // A disabled service is left alone, but must not outlive the manager of its node.
         let leaves = || self.nodes.get(&me).is_some_and(|node| node.leaving);
-        strays && (service.goal == Goal::Run || gone() || leaves()) && !planted!(StrayStays)
+        let is_due = || service.goal == Goal::Run && !self.may_be_foreign(name, me);
+        strays && (is_due() || gone() || leaves()) && !planted!(StrayStays)
     }
 
     /// Generation of a service in backoff: no node could start it, or it failed to stop on a node
@@ -124,7 +125,8 @@ impl Services {
             return false;
         }
         let waits = |(name, service): (&String, &Service)| {
-            let owned = service.owner == Some(node) && service.phase != Phase::Failed;
+            let owned = service.owner == Some(node) && service.phase != Phase::Failed
+                || self.retires_on(name, node);
             let idle = service.phase == Phase::Idle && service.goal == Goal::Run;
             let free = || self.judge(name).into_iter().find(|(_, verdict)| verdict.is_ok());
             let doubted = || free().is_some_and(|(id, _)| self.doubts(name, id).contains(&node));

@@ -13,7 +13,7 @@ use super::{Code, Goal, LocalState, Phase, REMEMBERED, Reply, Services, Waiter};
 use crate::placement::{self, Host, Rank, Refusal};
 
 /// Reason for stopping a service that was removed from the configuration.
-const GONE: &str = "it is not in the configuration any more";
+pub(super) const GONE: &str = "it is not in the configuration any more";
 
 /// Reason for starting such a service if it returns.
 const CONFIGURED: &str = "it was added to the configuration again";
@@ -92,6 +92,7 @@ impl Services {
             }
             // The service is stopped there as soon as a manager can do so.
             Some(_) => false,
+            None if self.claims.has_retired(name) => false,
             None => {
                 self.outages.remove(name);
                 self.health.remove(name);
@@ -111,6 +112,7 @@ impl Services {
         let Some(owner) = service.local_states.iter().find_map(runs) else { return false };
         (service.owner, service.holder, service.goal) = (Some(owner), Some(owner), Goal::Run);
         (service.target, service.returns) = (None, false);
+        self.forget_failed_start(name);
         let why = format!("it was found running on {}", self.policies.name(owner));
         self.enter(name, Phase::Started, &why);
         true
@@ -156,9 +158,10 @@ impl Services {
             }
             return tried && !looking;
         };
-        if !self.doubts(name, node).is_empty() {
+        if !self.doubts(name, node).is_empty() || self.holder(name, node).is_some() {
             return false;
         }
+        self.take_claims(name, node);
         // Each of two quorate partitions applies its last commands before the view that separates
         // them. The peer may not know of this decision, so only a completed start makes a holder.
         let is_shared = !self.policies.contest;
@@ -193,6 +196,7 @@ impl Services {
         (service.target, service.avoid) = (None, None);
         service.tried.clear();
         let why = service.why.clone();
+        self.forget_failed_start(name);
         self.enter(name, Phase::Started, &why);
     }
 
@@ -257,6 +261,8 @@ impl Services {
         } else if self.policies.is_standby(owner) {
             let later = format!("it was stopped for the standby of {node}");
             (Goal::Run, format!("{node} is in standby"), Some(later))
+        } else if self.is_deadlocked(name) {
+            (Goal::Run, "it exchanges resources with another service".to_owned(), None)
         } else if let Some(needed) = self.lacks(name)
             && (starts || policy.is_some_and(|policy| policy.depend_hard))
             && !self.is_sought(needed)
@@ -326,6 +332,7 @@ impl Services {
     pub(super) fn is_free(&self, name: &str, node: u32) -> bool {
         let owner = self.services[name].owner;
         self.doubts(name, node).into_iter().all(|doubt| Some(doubt) == owner)
+            && self.holder(name, node).is_none()
     }
 
     /// A service that this one needs, if it is not running.
@@ -482,7 +489,7 @@ impl Services {
 
     /// Lasting obstacle that keeps a service from starting, if any.
     fn obstacle(&self, name: &str) -> Option<Code> {
-        if self.lacks(name).is_some() {
+        if self.lacks(name).is_some() || self.gets_its_resources(name) == Some(false) {
             return Some(Code::Depend);
         }
         let judged = self.judge(name);

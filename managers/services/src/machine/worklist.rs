@@ -56,6 +56,7 @@ impl Services {
 
     /// Advances all services as far as possible, and replies to the completed requests.
     pub(super) fn settle(&mut self) {
+        self.release_claims();
         for _ in 0..MAX_STEPS * self.services.len() {
             // Instances of clones advance first, because their phases decide where other services
             // run.

@@ -5,7 +5,7 @@ use std::time::Duration;
 use runtime::now::Now;
 
 use super::{Action, NodeAgent, Proof};
-use crate::machine::{Command, Done, Services};
+use crate::machine::{Command, Done, Job, Services};
 use crate::policy::ClusterPolicy;
 
 impl NodeAgent {
@@ -41,7 +41,7 @@ impl NodeAgent {
         if first
             && newer
             && differs(&self.policies)
-            && differs(&self.policies.clone().with_instances())
+            && differs(&services.accept(self.policies.clone()))
         {
             wanted.push(Command::Configure(Box::new(self.policies.clone()), at));
         }
@@ -63,7 +63,13 @@ impl NodeAgent {
                 wanted.push(Command::Off { node, boot, how, at });
             }
         }
-        for (service, work) in &self.jobs {
+        // The result of a probe tells the state that it has the claims of this node.
+        let report = self.report_claims(services);
+        let has_reported = report.is_none();
+        wanted.extend(report);
+        for (service, work) in
+            self.jobs.iter().filter(|it| has_reported || it.1.task.job != Job::Look)
+        {
             if let Some(outcome) = &work.outcome {
                 let (service, result) = (service.clone(), outcome.clone());
                 wanted.push(Command::Done(Done {

@@ -4,6 +4,7 @@
 //! The observations follow from the phases and generations of services alone. So they work
 //! although the node agent does not see every intermediate state.
 
+mod rename;
 mod witness;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -138,7 +139,9 @@ impl Promotions {
 
     /// Reports that these records are on the disk.
     pub fn set_stored(&mut self, records: Records) {
-        self.stored = records;
+        // A write that began before a rename lacks the new name.
+        self.stored.retain(|name, _| self.records.contains_key(name));
+        self.stored.extend(records);
     }
 
     /// Sets the latest answers of the local agents.
@@ -177,10 +180,15 @@ impl Promotions {
         let mut needed = Vec::new();
         for (clone, name) in services.primaries() {
             let Some(primary) = services.services().get(name) else { continue };
+            let claims = &services.policies().clones[clone].instance.claims;
+            self.inherit(services, name, claims);
             let veto = self.vetoes.get(clone).cloned().map(shorten);
             let is_current = self.observe_clone(services, name, primary, veto.is_some());
             self.update_record(services, name, primary);
-            let record = self.stored.get(name).cloned().unwrap_or_default();
+            if let Some(record) = self.records.get_mut(name).filter(|_| !claims.is_empty()) {
+                record.claims.clone_from(claims);
+            }
+            let record = self.stored.get(name).map(LastPrimary::for_report).unwrap_or_default();
             let run = self.observed[name].run.map(|(_, since)| since);
             let confirmed = self.confirmed_runs(services, name, primary);
             let mut report =
@@ -280,7 +288,8 @@ impl Promotions {
                     // An unfinished promotion says nothing about the data of this node.
                     let before = report.record.is_tentative().then(|| record.settled().clone());
                     let is_in_sync = record.is_in_sync;
-                    record.clone_from(&report.record);
+                    let claims = std::mem::take(&mut record.claims);
+                    *record = LastPrimary { claims, ..report.record.clone() };
                     (record.before, record.is_in_sync) = (before.map(Box::new), is_in_sync);
                 }
             }

@@ -4,6 +4,7 @@
 //! check has a task of its own, so that neither an agent nor another check delays it.
 
 use std::collections::BTreeMap;
+use std::mem::{Discriminant, discriminant};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -54,14 +55,30 @@ struct Running {
     _tasks: JoinSet<()>,
 }
 
-/// The verdict of a check, and its timeout if it fails for lack of an answer.
-type Finding = (CheckOutcome, Option<Duration>);
+/// The state of one check.
+struct Finding {
+    verdict: CheckOutcome,
+    /// Its timeout, if it fails for lack of an answer.
+    hang: Option<Duration>,
+    /// Why it fails during its grace time.
+    in_grace: Option<String>,
+}
+
+impl Finding {
+    const fn new(verdict: CheckOutcome) -> Self {
+        Self { verdict, hang: None, in_grace: None }
+    }
+
+    fn kind(&self) -> (Discriminant<CheckOutcome>, bool) {
+        (discriminant(&self.verdict), self.in_grace.is_some())
+    }
+}
 
 impl Running {
     fn start(checks: &[Definition], generation: u64, changed: &Arc<Notify>) -> Self {
         let (mut tasks, mut verdicts) = (JoinSet::new(), Vec::new());
         for it in checks.iter().cloned() {
-            let (sender, receiver) = watch::channel((CheckOutcome::Pending, None));
+            let (sender, receiver) = watch::channel(Finding::new(CheckOutcome::Pending));
             verdicts.push(receiver);
             tasks.spawn(run(it, generation, sender, Arc::clone(changed)));
         }
@@ -69,11 +86,19 @@ impl Running {
     }
 
     fn verdict(&self) -> CheckOutcome {
-        self.verdicts.iter().map(|it| it.borrow().0.clone()).max().unwrap_or(CheckOutcome::Passes)
+        self.verdicts
+            .iter()
+            .map(|it| it.borrow().verdict.clone())
+            .max()
+            .unwrap_or(CheckOutcome::Passes)
     }
 
     fn hang(&self) -> Option<Duration> {
-        self.verdicts.iter().filter_map(|it| it.borrow().1).max()
+        self.verdicts.iter().filter_map(|it| it.borrow().hang).max()
+    }
+
+    fn in_grace(&self) -> Option<String> {
+        self.verdicts.iter().find_map(|it| it.borrow().in_grace.clone())
     }
 }
 
@@ -89,20 +114,23 @@ async fn run(it: Definition, generation: u64, to: watch::Sender<Finding>, change
                 CheckOutcome::Fails(text(why))
             }
         };
-        let mut hang = None;
-        let verdict = match result {
-            None => CheckOutcome::Pending,
-            Some(CheckResult::Passed) => CheckOutcome::Passes,
-            Some(CheckResult::Failed(why)) => fails(why),
-            Some(CheckResult::Overdue(timeout)) => {
-                hang = Some(timeout).filter(|_| !is_new);
-                fails(format!("no answer within {} s", timeout.as_secs_f64()))
-            }
-            Some(CheckResult::Unknown(why)) => CheckOutcome::Unknown(text(why)),
+        let finding = match result {
+            None => Finding::new(CheckOutcome::Pending),
+            Some(CheckResult::Passed) => Finding::new(CheckOutcome::Passes),
+            Some(CheckResult::InGrace(why)) => Finding {
+                in_grace: (!is_new).then(|| text(why)),
+                ..Finding::new(CheckOutcome::Pending)
+            },
+            Some(CheckResult::Failed(why)) => Finding::new(fails(why)),
+            Some(overdue @ CheckResult::Overdue(timeout)) => Finding {
+                hang: (!is_new).then_some(timeout),
+                ..Finding::new(fails(overdue.to_string()))
+            },
+            Some(CheckResult::Unknown(why)) => Finding::new(CheckOutcome::Unknown(text(why))),
         };
         // The first reason stays: the output of a command may differ each time.
-        if std::mem::discriminant(&to.borrow().0) != std::mem::discriminant(&verdict) {
-            to.send_replace((verdict, hang));
+        if to.borrow().kind() != finding.kind() {
+            to.send_replace(finding);
             changed.notify_one();
         }
     };
@@ -211,8 +239,14 @@ impl Checks {
             if matches!(server, Some((_, CheckOutcome::Passes))) {
                 it.others.iter_mut().for_each(|check| check.added_in = None);
             }
-            let status =
-                CheckStatus { version: self.version, gateway: it.gateway.verdict(), server };
+            let running = it.server.as_ref().filter(|_| state.has_claims());
+            let in_grace = running.and_then(|(_, running)| running.in_grace());
+            let status = CheckStatus {
+                version: self.version,
+                gateway: it.gateway.verdict(),
+                server,
+                in_grace,
+            };
             if reported.remove(name) != Some(&status) && record.is_some() {
                 needed.push((name.clone(), Some(status)));
             }

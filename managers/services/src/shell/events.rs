@@ -5,7 +5,7 @@ use health::ServiceState;
 
 use crate::machine::{Event, Goal, LocalState, Services};
 
-fn is_start(event: &Event) -> bool {
+pub(super) fn is_start(event: &Event) -> bool {
     matches!(ServiceState::of(&event.state), ServiceState::Starting | ServiceState::Started)
 }
 

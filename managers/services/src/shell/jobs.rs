@@ -30,6 +30,9 @@ const MAX_REPORTS: usize = 64;
 /// resources of older ones.
 const MAX_DEFINITIONS: usize = old_configurations::MAX;
 
+/// The status names an action of an agent that takes longer.
+pub(super) const SLOW_ACTION: Duration = Duration::from_secs(2);
+
 pub(super) struct Jobs {
     runner: Arc<Runner>,
     journal: Journal,
@@ -55,6 +58,10 @@ pub(super) struct Jobs {
     interrupted: BTreeMap<String, Arc<Service>>,
     /// Services that the last configuration has changed while parts of them may have been running.
     redefined: BTreeSet<String>,
+    /// Services whose new definitions wait for claims, and those that have got them since the last
+    /// call of [`Jobs::resume_changes`].
+    deferred: BTreeSet<String>,
+    granted: BTreeSet<String>,
     /// Removed services that are known to have stopped here. Their definitions are gone.
     ended: BTreeSet<String>,
 }
@@ -95,6 +102,8 @@ impl Jobs {
             changes: BTreeMap::new(),
             interrupted: BTreeMap::new(),
             redefined: BTreeSet::new(),
+            deferred: BTreeSet::new(),
+            granted: BTreeSet::new(),
             ended: BTreeSet::new(),
         }
     }
@@ -117,6 +126,31 @@ impl Jobs {
     /// The non-critical resources that were given up, by service.
     pub(super) fn given_up(&self) -> BTreeMap<String, Vec<String>> {
         self.runner.given_up()
+    }
+
+    /// The services that are starting or stopping.
+    fn working(&self) -> impl Iterator<Item = &String> {
+        let is_working = |it: &Work| matches!(it.job, Job::Start | Job::Stop) && it.number > 0;
+        self.works.iter().filter(move |(_, it)| is_working(it)).map(|(name, _)| name)
+    }
+
+    pub(super) fn is_working(&self) -> bool {
+        self.working().next().is_some()
+    }
+
+    /// The action that delays each start or stop.
+    pub(super) fn slow_actions(&self) -> BTreeMap<String, String> {
+        let slow =
+            |name: &String| Some((name.clone(), self.runner.slow_action(name, SLOW_ACTION)?));
+        self.working().filter_map(slow).collect()
+    }
+
+    fn is_watched(&self, name: &str) -> bool {
+        self.works.get(name).is_some_and(|work| work.job == Job::Watch && work.number > 0)
+    }
+
+    pub(super) const fn runner(&self) -> &Arc<Runner> {
+        &self.runner
     }
 
     pub(super) fn shared(&self) -> &Shared {
@@ -322,6 +356,11 @@ impl Jobs {
     /// Applies a new configuration. Running services are changed only where their definitions
     /// differ.
     pub(super) fn configure(&mut self, services: BTreeMap<String, Arc<Service>>) {
+        // A service that reuses a name must not stop the resources of the removed one.
+        self.had.retain(|name, _| {
+            let is_added = services.contains_key(name) && !self.services.contains_key(name);
+            !is_added || self.works.contains_key(name) || self.runner.has_started(name)
+        });
         for (name, old) in std::mem::replace(&mut self.services, services) {
             let new = self.services.get(&name).cloned();
             let idle = !self.had.contains_key(&name) && !self.works.contains_key(&name);
@@ -343,10 +382,7 @@ impl Jobs {
         let redefined = self.had.keys().filter(|name| self.definitions_of(name).is_some());
         self.redefined = redefined.cloned().collect();
         self.restore_triggers();
-        let watched = |(name, work): (&String, &Work)| {
-            (work.job == Job::Watch && work.number > 0).then(|| name.clone())
-        };
-        for name in self.works.iter().filter_map(watched).collect::<Vec<String>>() {
+        for name in Vec::from_iter(self.works.keys().filter(|it| self.is_watched(it)).cloned()) {
             self.change(&name);
         }
         let known = |name: &String| self.services.contains_key(name);

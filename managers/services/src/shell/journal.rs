@@ -6,6 +6,7 @@ use std::path::Path;
 use runtime::log::{self, LogFile};
 use tracing::info;
 
+use super::events::is_start;
 use crate::machine::{Event, Service, Services};
 
 /// The log of this daemon.
@@ -78,7 +79,7 @@ fn dropped(before: &Services, after: &Services, last: u64) -> Vec<Event> {
     after.services().iter().filter_map(event).collect()
 }
 
-/// Formats an event as a log line: `service:www started on iscsi1: it starts by itself`.
+/// Formats an event as a log line: `service:www stopping on iscsi1: an operator disabled it`.
 pub(crate) fn text(services: &Services, event: &Event) -> String {
     let Event { service, state, node, why, .. } = event;
     let node = node.map_or_else(String::new, |node| {
@@ -87,5 +88,10 @@ pub(crate) fn text(services: &Services, event: &Event) -> String {
         let word = if runs { "on" } else { "(last on" };
         format!(" {word} {}{}", services.policies().name(node), if runs { "" } else { ")" })
     });
-    format!("{service} {state}{node}: {}", why.replace('\n', "; "))
+    let why = why.replace('\n', "; ");
+    if is_start(event) {
+        // The reason of a start can be a failure, which has not happened to this start.
+        return format!("{service} {state}{node} (cause: {why})");
+    }
+    format!("{service} {state}{node}: {why}")
 }

@@ -1,6 +1,6 @@
 //! Derives the cluster policy and the local services from the configuration.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use fence::tools::HostPaths;
 use resources::{Folders, Plan, Service, Types};
 
 use crate::clones::ClonePolicy;
-use crate::policy::{ClusterPolicy, Domain, NodePolicy, Policy};
+use crate::policy::{Claim, ClusterPolicy, Domain, NodePolicy, Policy};
 
 /// Configuration that the cluster applies.
 pub(super) struct Text {
@@ -145,10 +145,10 @@ fn definitions(plan: &Plan, policies: &ClusterPolicy, me: u32) -> BTreeMap<Strin
 }
 
 fn named_policy(service: &Service) -> (String, Policy) {
-    (service.name.clone(), policy(&service.policy))
+    (service.name.clone(), policy(&service.policy, service.claims()))
 }
 
-fn policy(policy: &resources::Policy) -> Policy {
+fn policy(policy: &resources::Policy, claims: BTreeSet<Claim>) -> Policy {
     Policy {
         autostart: policy.autostart,
         exclusive: policy.exclusive,
@@ -161,6 +161,7 @@ fn policy(policy: &resources::Policy) -> Policy {
         depend_hard: policy.depend_hard,
         apart_from: policy.apart_from.iter().cloned().collect(),
         fences: policy.fence_on_failed_stop,
+        claims,
     }
 }
 

@@ -278,9 +278,8 @@ fn confirm(
     let Some(caveat) = caveat else { return Ok(Code::Success) };
     writeln!(err, "\nclusvcadm: {caveat}: {}", caveat.remedy())?;
     Ok(match caveat {
-        Caveat::MayRun(_) => Code::Fence,
+        Caveat::MayRun(_) | Caveat::Apart(_) => Code::Fence,
         Caveat::NotStopped(_) | Caveat::Runs(_) => Code::Fail,
-        Caveat::MayBeUndone(_) => Code::Success,
     })
 }
 

@@ -1,6 +1,6 @@
 //! Recovery after failed health checks.
 
-use services::machine::{Operation, Phase};
+use services::machine::{Code, Operation, Outcome, Phase};
 use services::policy::Policy;
 use services::{CheckOutcome, CheckStatus, HealthReport, Message};
 
@@ -9,7 +9,12 @@ use crate::cluster::{Cluster, ENABLE, SERVICE, busy};
 /// A current result, with which the gateway is reachable.
 fn status(cluster: &Cluster, server: Option<CheckOutcome>) -> CheckStatus {
     let server = server.map(|it| (cluster.services()[SERVICE].generation, it));
-    CheckStatus { version: cluster.policies().version, gateway: CheckOutcome::Passes, server }
+    CheckStatus {
+        version: cluster.policies().version,
+        gateway: CheckOutcome::Passes,
+        server,
+        in_grace: None,
+    }
 }
 
 fn report(cluster: &mut Cluster, node: u32, status: CheckStatus) {
@@ -70,5 +75,52 @@ fn a_refused_start_or_a_move_keeps_the_record_of_restarts() {
         fail(&mut cluster);
         cluster.ask(SERVICE, wish);
         assert_eq!(cluster.recent_restarts(SERVICE, 1).is_some(), is_kept, "{wish:?}");
+    }
+}
+
+#[test]
+fn the_grace_time_delays_the_recovery_but_not_the_report() {
+    let mut cluster = Cluster::running(Policy::default());
+    let pending = status(&cluster, Some(CheckOutcome::Pending));
+    report(&mut cluster, 1, CheckStatus { in_grace: Some(busy()), ..pending });
+    assert_eq!(cluster.check_verdict(SERVICE), Some(CheckOutcome::Fails(busy())));
+    assert_eq!(cluster.final_check_verdict(SERVICE), Some(CheckOutcome::Pending));
+    assert_eq!(cluster.place(SERVICE), (Phase::Started, Some(1)));
+}
+
+#[test]
+fn a_service_that_was_restarted_for_a_check_fails_it_until_it_passes() {
+    let mut cluster = Cluster::running(Policy::default());
+    let [fails, passes] = [CheckOutcome::Fails(busy()), CheckOutcome::Passes].map(Some);
+    let failed = status(&cluster, fails);
+    report(&mut cluster, 1, failed);
+    let expected = Some(CheckOutcome::Fails("it last failed on n1: busy".to_owned()));
+    for result in [Outcome::Stopped, Outcome::Started] {
+        assert_eq!(cluster.check_verdict(SERVICE), expected);
+        cluster.finish(1, SERVICE, result);
+    }
+    assert_eq!(cluster.check_verdict(SERVICE), expected);
+    let passed = status(&cluster, passes.clone());
+    report(&mut cluster, 1, passed);
+    assert_eq!(cluster.check_verdict(SERVICE), passes);
+}
+
+#[test]
+fn a_failed_start_is_kept_until_one_succeeds_there_or_an_operator_clears_it() {
+    let to_n2 = Operation::Relocate { target: Some(2) };
+    let mut cluster = Cluster::running(Policy::default());
+    cluster.ask(SERVICE, to_n2);
+    cluster.work_until_start();
+    cluster.finish(2, SERVICE, Outcome::NotStarted(busy()));
+    cluster.work();
+    cluster.ask(SERVICE, Operation::Restart);
+    cluster.work();
+    assert_eq!(Vec::from_iter(cluster.failed_starts(SERVICE)), [(2, "busy")]);
+    for wish in [to_n2, Operation::Clear] {
+        let mut cluster = cluster.clone();
+        let ticket = cluster.ask(SERVICE, wish);
+        cluster.work();
+        assert_eq!(cluster.code(ticket), Some(Code::Success));
+        assert_eq!(cluster.failed_starts(SERVICE).count(), 0, "{wish:?}");
     }
 }

@@ -2,6 +2,7 @@
 
 use std::ops::Deref;
 
+use runtime::replica::Shared;
 use services::clones::ClonePolicy;
 use services::forecast::jobs;
 use services::machine::{
@@ -42,6 +43,7 @@ impl Cluster {
         let policy = ClusterPolicy { nodes: NODES.map(node).into(), ..ClusterPolicy::default() };
         let replica = Services::default();
         let mut cluster = Self { replica, now: 1, policy, requests: 0 };
+        cluster.replica.on_rules(<Services as Shared>::RULES);
         cluster.view(&NODES);
         for id in NODES {
             cluster.arrive(id);

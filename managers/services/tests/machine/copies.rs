@@ -124,8 +124,9 @@ fn only_a_lost_node_in_two_node_mode_can_undo_a_request() {
         cluster.lose(3);
         let mut view = cluster.seen();
         view.members.extend(is_member.then_some(3));
-        let expected = (contest && !is_member).then(|| Caveat::MayBeUndone("n3".to_owned()));
+        let expected = (contest && !is_member).then(|| Caveat::Apart("n3".to_owned()));
         assert_eq!(view.caveat(&[SERVICE.to_owned()], Operation::Disable), expected);
+        assert_eq!(view.caveat(&[SERVICE.to_owned()], Operation::Restart), None);
     }
 }
 

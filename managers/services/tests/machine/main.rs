@@ -3,6 +3,7 @@
 #![cfg(test)]
 
 mod checks;
+mod claims;
 mod clones;
 mod cluster;
 mod copies;

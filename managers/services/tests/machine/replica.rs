@@ -8,7 +8,7 @@ use crate::cluster::{Cluster, NODES, SERVICE, busy};
 
 fn report_change(cluster: &mut Cluster) {
     let services = [SERVICE.to_owned()].into();
-    let report = ChangeReport { version: 2, services, missing: [].into() };
+    let report = ChangeReport { version: 2, services, ..ChangeReport::default() };
     cluster.replica.on_message(1, Message::Changes(report, 7));
 }
 

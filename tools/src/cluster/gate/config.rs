@@ -18,7 +18,6 @@ use control::{Facts, Goal, Operation};
 use health::Remedy;
 
 use super::approval::Approval;
-use super::handover;
 use crate::cluster::access::{AccessList, ring};
 use crate::cluster::backend::{Inspect, RealCluster};
 use crate::cluster::command::{Checked, Plan, Status, Step};
@@ -271,9 +270,6 @@ impl Proposal {
     ) -> (Vec<Effect>, Vec<Finding>) {
         let mut unable = hosts::check(&cluster.remote, testers, &self.before, &self.text);
         unable.extend(self.staying(cluster, facts));
-        if let Ok(view) = &facts.services {
-            unable.extend(handover::objections(view, &self.before, &self.after));
-        }
         let unable = accept(unable, force).into_iter();
         match super::check(cluster, facts, std::slice::from_ref(&self.change), force) {
             Ok(effects) => (effects, unable.collect()),

@@ -73,6 +73,9 @@ pub(in crate::cluster) enum ServiceCommand {
     /// Start a service, now and after a restart of all nodes.
     Enable(Target),
     /// Stop a service until it is enabled, also after a restart of all nodes.
+    ///
+    /// A service whose stop has failed must stop at another attempt. --force instead confirms that
+    /// nothing of it runs.
     Disable(Target),
     /// Restart a service on its node.
     Restart(Target),
@@ -82,6 +85,8 @@ pub(in crate::cluster) enum ServiceCommand {
     Freeze(Target),
     /// Check and recover a frozen service again.
     Unfreeze(Target),
+    /// Forget the failed starts and the restarts of a service.
+    Clear(Target),
 }
 
 /// The service of an operation.

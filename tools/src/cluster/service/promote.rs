@@ -68,6 +68,10 @@ pub(in crate::cluster) fn announce_new_clones(
     }
     let primaries = |conf| policy(conf).clones.into_values().filter_map(|it| Some(it.primary?.0));
     let known: Vec<String> = primaries(old).collect();
+    // A clone that replaces another one may be that clone with a new name.
+    if known.iter().any(|name| primaries(new).all(|it| it != *name)) {
+        return None;
+    }
     let added = primaries(new).filter(|name| !known.contains(name));
     let names: Vec<String> = added.map(|name| format!("{CONSENT}{name}")).collect();
     let start = Operation::Enable { target: None, only: false };

@@ -1,7 +1,10 @@
-//! `cluster service move`, `enable`, `disable`, `restart`, `freeze`, `unfreeze` and `show`.
+//! `cluster service move`, `enable`, `disable`, `restart`, `freeze`, `unfreeze`, `clear` and
+//! `show`.
 //!
 //! A request that `rgmanager` would refuse is refused before any change. The closing line shows the
 //! service, and all others that the request has affected.
+
+use std::collections::BTreeMap;
 
 use control::forecast::Change;
 use control::{
@@ -92,7 +95,7 @@ pub(in crate::cluster) fn plan(
         make_lasting(cluster, facts, &name, verb == Verb::Disable, &mut plan)?;
     }
     if verb == Verb::Disable && !names.is_empty() {
-        plan.steps.extend(gate::handover::before_disable(view, &names));
+        plan.steps.extend(gate::failed_stops::before_disable(view, &names, force));
     }
     let waits = is_clone && verb == Verb::Restart && live::has_primary(facts) && !force;
     plan.steps.extend(requests(&names, operation, is_clone, waits));
@@ -112,7 +115,21 @@ pub(in crate::cluster) fn plan(
         plan.steps.push(await_probes(parts(view, &name).map(|(part, _)| part.clone()).collect()));
     }
     plan.steps.push(check_caveats(name.clone(), operation));
-    Ok(with_closing(plan, name, verb))
+    let confirmation = gate::failed_stops::confirmation(view, &name);
+    let plan = with_closing(plan, name, verb);
+    Ok(Plan {
+        recovery: confirmation.filter(|_| verb == Verb::Disable).unwrap_or(plan.recovery),
+        ..plan
+    })
+}
+
+/// Forgets the failures of a service, or of all instances of a clone.
+pub(super) fn clear(facts: &Facts, name: &str) -> Checked<Plan> {
+    let (name, view) = (live::service_name(facts, name)?, live::services(facts)?);
+    let names = parts(view, &name).map(|(part, _)| part.clone()).collect();
+    let steps =
+        vec![Step::Operate(names, Operation::Clear), check_caveats(name.clone(), Operation::Clear)];
+    Ok(Plan { steps, ..Plan::default() }.with_result(format!("the failures of {name} are cleared")))
 }
 
 /// The names of the parts. The instance with the `primary` is last, so that this moves only once.
@@ -219,6 +236,8 @@ impl Session<'_, '_, '_> {
         let (mut objects, mut lines) = (Vec::new(), Vec::new());
         for service in &services {
             let (nodes, mut object) = (view.explain(&service.name).nodes, json!(service));
+            let failed_starts = failed_starts(view, &service.name);
+            object["failed_starts"] = json!(failed_starts);
             object["nodes"] =
                 nodes.iter().map(|(node, why)| json!({ "name": node, "refuses": why })).collect();
             let (checks, restarts) =
@@ -231,7 +250,7 @@ impl Session<'_, '_, '_> {
             lines.extend(describe(
                 service,
                 &duration(now - service.since(&assessment.times)),
-                &nodes,
+                (&nodes, &failed_starts),
                 [resources.map(|it| it.join(", ")), checks, restarts]
                     .map(Option::unwrap_or_default),
             ));
@@ -241,16 +260,25 @@ impl Session<'_, '_, '_> {
     }
 }
 
+/// The nodes on which the last start of a service has failed, with the reasons.
+fn failed_starts(view: &ServiceView, name: &str) -> FailedStarts {
+    let failed = view.services.failed_starts(name);
+    failed.map(|(id, why)| (view.services.policies().name(id), why.to_owned())).collect()
+}
+
+type FailedStarts = BTreeMap<String, String>;
+
 fn describe(
     service: &health::Service,
     lasts: &str,
-    nodes: &[(String, String)],
+    (nodes, failed_starts): (&[(String, String)], &FailedStarts),
     [resources, checks, restarts]: [String; 3],
 ) -> Vec<String> {
     let place = service.owner.as_ref().map(|node| format!(" on {node}")).unwrap_or_default();
     let frozen = if service.frozen { ", frozen" } else { "" };
     let head = format!("{}: {}{place}{frozen}, for {lasts}", service.name, service.state);
-    let able = nodes.iter().filter(|(_, why)| why.is_empty()).map(|(node, _)| node.as_str());
+    let allowed = nodes.iter().filter(|(_, why)| why.is_empty()).map(|(node, _)| node.as_str());
+    let (failed, able): (Vec<_>, Vec<_>) = allowed.partition(|it| failed_starts.contains_key(*it));
     let reason = if service.is_running() { String::new() } else { service.reason.clone() };
     let mut rows = vec![
         ("reason", reason),
@@ -259,8 +287,9 @@ fn describe(
         ("checks", checks),
         ("restarts", restarts),
         ("waits for", service.waits_for.clone()),
-        ("may run on", able.collect::<Vec<_>>().join(", ")),
+        ("may run on", able.join(", ")),
     ];
+    rows.extend(failed.iter().map(|it| ("failed on", format!("{it}: {}", failed_starts[*it]))));
     let unable = nodes.iter().filter(|(_, why)| !why.is_empty());
     rows.extend(unable.map(|(node, why)| ("not on", format!("{node}: {why}"))));
     rows.push(("to do", service.next.clone()));

@@ -3,11 +3,17 @@
 use super::modes::{configure, maintain};
 use super::{WWW, running};
 use crate::machine::Services;
+use crate::machine::changes::ChangeReport;
 use crate::machine::promotion::Message;
+
+fn empty(services: &Services) -> ChangeReport {
+    ChangeReport { version: services.policies().version, ..ChangeReport::default() }
+}
 
 /// The owner has read the active configuration, and still has to change these services.
 fn report_changes(services: &mut Services, names: &[String]) {
-    let report = services.due_changes(1, services.policies().version, names.iter(), [].into());
+    let names = names.iter().cloned().collect();
+    let report = services.due_changes(1, ChangeReport { services: names, ..empty(services) });
     services.on_message(1, Message::Changes(report.expect("the report is new"), 4));
 }
 
@@ -28,9 +34,7 @@ fn a_change_is_pending_until_the_owner_has_applied_it() {
 
 #[test]
 fn a_report_is_due_only_if_it_is_new() {
-    let is_due = |services: &Services| {
-        services.due_changes(1, services.policies().version, [].iter(), [].into()).is_some()
-    };
+    let is_due = |services: &Services| services.due_changes(1, empty(services)).is_some();
     let mut services = running();
     assert!(is_due(&services));
     report_changes(&mut services, &[]);
@@ -44,7 +48,7 @@ fn only_the_report_of_the_owner_counts_for_missing_resources() {
     report_changes(&mut services, &[]);
     for (node, expected) in [(2, None), (1, Some(format!("{WWW} runs without fs:a, ip:b")))] {
         let missing = [(WWW.to_owned(), vec!["fs:a".to_owned(), "ip:b".to_owned()])].into();
-        let report = services.due_changes(node, services.policies().version, [].iter(), missing);
+        let report = services.due_changes(node, ChangeReport { missing, ..empty(&services) });
         services.on_message(node, Message::Changes(report.expect("the report is new"), 4));
         assert_eq!(services.missing_parts(WWW), expected);
     }

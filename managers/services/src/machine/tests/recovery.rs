@@ -44,6 +44,7 @@ fn run(services: &mut Services, gateways: &[u32], servers: &[u32], starts: &[u32
             let status = CheckStatus {
                 version: services.policies().version,
                 gateway: verdict(gateways),
+                in_grace: None,
                 server: runs.then(|| (it.generation, verdict(servers))),
             };
             let report = HealthReport::Checks(Some(status));

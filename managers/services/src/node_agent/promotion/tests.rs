@@ -13,7 +13,7 @@ use crate::clones::ClonePolicy;
 use crate::machine::promotion::CONSENT;
 use crate::machine::{Command, Job, Operation, Outcome, Phase, Request, Services, Ticket};
 use crate::node_agent::{Action, Input, NodeAgent};
-use crate::policy::{ClusterPolicy, NodePolicy, Policy};
+use crate::policy::{Claim, ClusterPolicy, NodePolicy, Policy};
 use crate::promotion::{Evidence, Obstacle, Presence, Report};
 
 const PRIMARY: &str = "service:db";
@@ -47,7 +47,8 @@ impl Pair {
         let node = |id| NodePolicy { name: format!("node{id}"), fenced: true, standby: false };
         let primary = Policy { with: Some("clone:db".to_owned()), ..Policy::default() };
         let primary = Some((PRIMARY.to_owned(), primary));
-        let clone = ClonePolicy { instance: Policy::default(), primary };
+        let claims = [Claim::Shared("the agent db".to_owned())].into();
+        let clone = ClonePolicy { instance: Policy { claims, ..Policy::default() }, primary };
         let policies = ClusterPolicy {
             version: 1,
             nodes: (1..=nodes).map(|id| (id, node(id))).collect(),
@@ -55,6 +56,7 @@ impl Pair {
             ..ClusterPolicy::default()
         };
         let mut pair = Self::default();
+        pair.services.on_rules(crate::machine::RULES);
         pair.services.on_view([(1, 10), (2, 10)]);
         for id in [1, 2] {
             let mut agent = NodeAgent::new(id, format!("boot{id}"), 1, true);
@@ -379,5 +381,21 @@ fn a_consent_needs_no_witness_if_most_nodes_store_the_promotion() {
         pair.request(&format!("{CONSENT}{PRIMARY}"), start);
         pair.request(PRIMARY, start);
         assert_eq!(pair.services.services()[PRIMARY].phase, phase, "{nodes} {stalled:?}");
+    }
+}
+
+#[test]
+fn a_renamed_clone_promotes_its_last_primary() {
+    for last in [1, 2] {
+        let mut pair = Pair::new();
+        pair.request(PRIMARY, Operation::Relocate { target: Some(last) });
+        let mut policies = pair.agents[&1].policies().clone();
+        let mut clone = policies.clones.remove("clone:db").unwrap();
+        let primary = Policy { with: Some("clone:new".to_owned()), ..Policy::default() };
+        clone.primary = Some(("service:new".to_owned(), primary));
+        (policies.version, policies.clones) = (2, [("clone:new".to_owned(), clone)].into());
+        pair.run([1, 2].map(|id| (id, Input::Configured(Box::new(policies.clone())))));
+        let primary = &pair.services.services()["service:new"];
+        assert_eq!((primary.phase, primary.owner), (Phase::Started, Some(last)));
     }
 }

@@ -65,6 +65,32 @@ impl Jobs {
         changing.chain(self.redefined.iter().filter(|name| self.definitions_of(name).is_some()))
     }
 
+    /// Whether a running service has exactly the resources of its newest definition.
+    pub(in crate::shell) fn is_applied(&self, name: &str) -> bool {
+        let Some((used, older)) = self.had.get(name).and_then(|it| it.split_first()) else {
+            return false;
+        };
+        self.is_watched(name)
+            && !self.is_changing(name)
+            && self.definitions_of(name).is_none()
+            && self.runner.leftovers(used, older).is_empty()
+    }
+
+    /// Sets the services whose new definitions wait for claims.
+    pub(in crate::shell) fn defer_changes<'n>(&mut self, names: impl Iterator<Item = &'n String>) {
+        let before = std::mem::replace(&mut self.deferred, names.cloned().collect());
+        self.granted.extend(before.difference(&self.deferred).cloned());
+    }
+
+    /// Begins the changes that have got their claims.
+    pub(in crate::shell) fn resume_changes(&mut self) {
+        for name in std::mem::take(&mut self.granted) {
+            if self.is_watched(&name) {
+                self.change(&name);
+            }
+        }
+    }
+
     /// The definition in use and the configured one, if they differ.
     pub(super) fn definitions_of(&self, name: &str) -> Option<(&Arc<Service>, &Arc<Service>)> {
         let (old, new) = (self.had.get(name)?.first()?, self.services.get(name)?);
@@ -85,9 +111,9 @@ impl Jobs {
     }
 
     /// Applies a changed definition to a running service, and watches it. Returns `false` if there
-    /// is no change, or the cluster is in maintenance mode. It is applied afterwards then.
+    /// is no change, or if it waits for claims or for the end of the maintenance mode.
     pub(super) fn change(&mut self, name: &str) -> bool {
-        let is_held = self.maintenance.load(Ordering::Relaxed);
+        let is_held = self.maintenance.load(Ordering::Relaxed) || self.deferred.contains(name);
         let Some((old, new)) = self.definitions_of(name).filter(|_| !is_held) else { return false };
         let (old, new) = (Arc::clone(old), Arc::clone(new));
         let (earlier, is_changing) = (self.changed(name), self.is_changing(name));

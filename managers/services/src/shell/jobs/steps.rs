@@ -98,6 +98,13 @@ pub(super) async fn watch(
     let mut reported = None;
     loop {
         let only_probes = maintenance.load(Ordering::Relaxed);
+        if !only_probes && !runner.leftovers(service, older).is_empty() {
+            if let Some(words) = broken(&runner.stop_leftovers(service, older).await) {
+                return Outcome::Broken(words);
+            }
+            // A full queue wakes the manager too.
+            let _ = reports.try_send(News::Applied);
+        }
         let (checked, stopped) = if only_probes {
             probed(runner.probe_with(service, older).await)
         } else {

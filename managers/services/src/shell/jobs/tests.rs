@@ -281,3 +281,49 @@ async fn without_its_definition_a_service_counts_as_stopped_only_if_that_is_know
     assert_eq!(answer(&mut node.jobs, Job::Look, true), Outcome::Absent);
     assert_eq!(answer(&mut node.jobs, Job::Stop, true), Outcome::Stopped);
 }
+
+#[tokio::test]
+async fn a_change_waits_for_its_claims() {
+    let mut node = Node::amid_a_change().await;
+    assert_eq!(node.result().await, "ac");
+    node.jobs.defer_changes([SERVICE.to_owned()].iter());
+    node.configure("d");
+    assert!(!node.jobs.is_changing(SERVICE) && !node.jobs.is_applied(SERVICE));
+    node.jobs.defer_changes([].iter());
+    node.jobs.resume_changes();
+    node.until(|node| node.jobs.is_applied(SERVICE)).await;
+    assert_eq!(node.running(), "d");
+}
+
+#[tokio::test]
+async fn the_next_manager_stops_the_resources_that_a_change_has_left() {
+    let mut node = Node::amid_a_change().await;
+    assert_eq!(node.result().await, "ac");
+    node.restart_with_unapplied("a");
+    assert_eq!(node.finish(Job::Look).await, Outcome::Runs);
+    node.jobs.run(SERVICE, Job::Watch, true, None);
+    assert!(!node.jobs.is_applied(SERVICE));
+    node.until(|node| node.jobs.is_applied(SERVICE)).await;
+    assert_eq!(node.running(), "a");
+}
+
+#[tokio::test]
+async fn a_reused_name_does_not_stop_the_resources_of_the_removed_service() {
+    let mut node = Node::amid_a_change().await;
+    assert_eq!(node.result().await, "ac");
+    assert_eq!(node.finish(Job::Stop).await, Outcome::Stopped);
+    node.jobs.configure([].into());
+    fs::write(node.dir.path().join("c.up"), "").unwrap();
+    node.configure("d");
+    assert_eq!(node.finish(Job::Stop).await, Outcome::Stopped);
+    assert_eq!(node.running(), "c");
+}
+
+#[tokio::test]
+async fn the_action_that_delays_a_stop_is_named() {
+    let mut node = Node::amid_a_change().await;
+    node.jobs.run(SERVICE, Job::Stop, false, None);
+    node.until(|node| !node.jobs.slow_actions().is_empty()).await;
+    let action = &node.jobs.slow_actions()[SERVICE];
+    assert!(action.starts_with("\"stop\" of script:b, with a time limit of "), "{action}");
+}

@@ -1,24 +1,12 @@
-//! Refuses to pass an address or a disk of a running service to another one. Nodes apply a version
-//! independently, so two of them could use it at the same time.
+//! Keeps commands from confirming a failed stop by accident. To `rgmanager`, a request to disable a
+//! failed service is the word of an operator that nothing of it runs.
 
-use std::collections::BTreeMap;
-
-use control::{Caveat, Phase, ServiceView, stray_problem};
+use control::{Caveat, Operation, Phase, ServiceView, stray_problem};
 use health::Code;
 
 use crate::cluster::command::{Checked, Step};
 use crate::cluster::finding::Finding;
 use crate::cluster::live;
-use crate::cluster::service::hosts::Definition;
-
-type Definitions = BTreeMap<String, Definition>;
-
-/// The address or disk of a resource, if only one node may use it.
-fn exclusive(kind: &str, keys: &BTreeMap<String, String>) -> Option<String> {
-    // A reference to an address may omit the prefix length, and then has no attributes.
-    let named = |name: &str| keys.get("ref").filter(|_| name == "address");
-    confdb::resources::exclusive(kind, |name| keys.get(name).or_else(|| named(name)).cloned())
-}
 
 /// Refuses a service that may keep its resources after a stop. To disable it would confirm the
 /// opposite, which only an operator can know.
@@ -40,10 +28,26 @@ pub(in crate::cluster) fn refuse_new_failures(view: &ServiceView, names: &[Strin
     })
 }
 
-/// Like [`refuse_new_failures`], with a warning for each service that has failed already.
-pub(in crate::cluster) fn before_disable(view: &ServiceView, names: &[String]) -> Vec<Step> {
-    let warnings = names.iter().filter_map(|name| warn_of_confirmation(view, name));
-    [refuse_new_failures(view, names)].into_iter().chain(warnings).collect()
+/// The steps before a request to disable these services. Those that have failed must stop at another
+/// attempt, unless the operator confirms their stop with `force`.
+pub(in crate::cluster) fn before_disable(
+    view: &ServiceView,
+    names: &[String],
+    force: bool,
+) -> Vec<Step> {
+    let mut steps = vec![refuse_new_failures(view, names)];
+    if force {
+        steps.extend(names.iter().filter_map(|name| warn_of_confirmation(view, name)));
+    } else {
+        let failed = names.iter().filter(|name| failed_stop(view, name).is_some());
+        steps.push(Step::Operate(failed.cloned().collect(), Operation::Stop));
+    }
+    steps
+}
+
+/// The advice after a failed attempt to disable a service or clone that has failed before.
+pub(in crate::cluster) fn confirmation(view: &ServiceView, id: &str) -> Option<String> {
+    failed_stop(view, id).map(|objection| objection.remedy)
 }
 
 fn warn_of_confirmation(view: &ServiceView, name: &str) -> Option<Step> {
@@ -74,41 +78,7 @@ fn failed_stop(view: &ServiceView, id: &str) -> Option<Finding> {
     let node = record.owner.map(|id| view.services.policies().name(id));
     let what = format!("{name} has failed to stop, and may still run");
     let name = text::quote(name);
-    let remedy = format!("make sure that nothing of it runs, then: cluster service disable {name}");
+    let remedy =
+        format!("make sure that nothing of it runs, then: cluster service disable --force {name}");
     Some(Finding::problem(node, what, remedy))
-}
-
-pub(super) fn objections(
-    view: &ServiceView,
-    before: &Definitions,
-    after: &Definitions,
-) -> Vec<Finding> {
-    let mut users: BTreeMap<String, Vec<&String>> = BTreeMap::new();
-    for (id, service) in before {
-        for used in service.resources.iter().filter_map(|(kind, keys)| exclusive(kind, keys)) {
-            users.entry(used).or_default().push(id);
-        }
-    }
-    let objection = |(id, (kind, keys)): (&String, &(String, _))| {
-        let used = exclusive(kind, keys)?;
-        // The last user of a promotable clone is its primary.
-        let old = *users.get(&used).filter(|all| !all.contains(&id))?.last()?;
-        if let Some(objection) = failed_stop(view, old) {
-            return Some(objection);
-        }
-        let what = format!("{id} could use {used} before {old} has released it");
-        let Some(owner) = live::parts(view, old).find_map(|(_, it)| it.owner) else {
-            let copy =
-                live::parts(view, old).find_map(|(it, _)| view.services.caveat_of_copies(it))?;
-            return Some(Finding::problem(
-                None::<String>,
-                format!("{what}: {copy}"),
-                copy.remedy(),
-            ));
-        };
-        let remedy = format!("stop it first: cluster service disable {}", text::quote(old));
-        Some(Finding::problem([view.services.policies().name(owner)], what, remedy))
-    };
-    let resources = after.iter().flat_map(|(id, it)| it.resources.iter().map(move |it| (id, it)));
-    resources.filter_map(objection).collect()
 }
