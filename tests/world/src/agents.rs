@@ -53,10 +53,14 @@ impl World {
         if job == Job::Start {
             self.may_start(id, service);
         }
+        self.start_resources(id, service, job);
         let is = self.hosts[&id].running.get(service).copied();
         let (takes, result) = match job {
             _ if !self.judge_promotion(id, service, job) => {
                 (10, Some((None, Outcome::NotStarted(words()))))
+            }
+            Job::Look if is.is_none() && self.hosts[&id].finds_foreign(service) => {
+                self.look_for(Some(Running::Partly))
             }
             Job::Look => self.look_for(is),
             Job::Start => self.start_service(id, service),
@@ -155,6 +159,7 @@ impl World {
                     // Other agents do not revive a service that has broken in the meantime.
                     let now = host.running.get(&service).copied();
                     host.put(&service, if starts { running } else { running.and(now) });
+                    host.stop_resources(&service, &outcome);
                     outcome
                 } else {
                     Outcome::Broken("it does not answer".to_owned())

@@ -11,6 +11,7 @@ impl World {
         self.log(format_args!("peace"));
         (self.calm, self.sloppy) = (true, None);
         self.end_modes();
+        self.end_shared_resources();
         self.heal();
         self.end_stall();
         self.end_hang();
@@ -100,10 +101,9 @@ impl World {
 
     fn expect_no_remains(&self, id: u32) {
         let host = &self.hosts[&id];
-        // After all managers have ended, nobody has a record of services that were removed before.
         let left = host.running.keys().find(|name| {
             let removed = !self.policies.services.contains_key(*name);
-            removed && !self.forgotten && !host.strays.contains(*name)
+            removed && !host.strays.contains(*name)
         });
         self.require(
             left.is_none(),

@@ -128,7 +128,9 @@ impl World {
     /// Injects the next fault. With `peace`, an operator only follows the advice for services of
     /// the dead host.
     pub(crate) fn interfere(&mut self, peace: bool) {
-        if !peace && self.crashes && self.rng.u32(0..3) == 0 {
+        if !peace && self.moves_resources && self.rng.u32(0..3) == 0 {
+            self.move_resources();
+        } else if !peace && self.crashes && self.rng.u32(0..3) == 0 {
             self.crash_daemon();
         } else if !peace && self.hangs && self.hang.is_none() && self.rng.u32(0..3) == 0 {
             self.begin_hang();
@@ -245,7 +247,7 @@ impl World {
     }
 
     /// Restarts `rgmanager` on all hosts at once, as a package update does.
-    fn kill_managers(&mut self) {
+    pub(crate) fn kill_managers(&mut self) {
         for id in self.hosts.keys().copied().collect::<Vec<_>>() {
             let back = self.now + self.rng.u64(200..9000);
             if self.hosts[&id].manager.node_agent.is_some() {
@@ -287,6 +289,7 @@ impl World {
             let rng = self.rng.clone();
             configurations::colocate(&mut self.policies, rng, self.lame.is_some());
         }
+        self.assign_resources();
         self.log(format_args!("configuration {:?}", self.policies));
         self.ledger.configured(&self.policies, self.now);
     }

@@ -2,11 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use services::ServiceClaims;
 use services::node_agent::{Input, Proof};
 
 use crate::agents::{Agent, Running};
 use crate::devices::{Call, Caller};
 use crate::managers::SETTLED;
+use crate::resources::Usage;
 use crate::world::World;
 
 /// Time of an event that is not scheduled.
@@ -49,6 +51,9 @@ pub(crate) struct Host {
     pub(crate) running: BTreeMap<String, Running>,
     /// Services that the host started by itself at boot.
     pub(crate) strays: BTreeSet<String>,
+    pub(crate) usage: BTreeMap<String, Usage>,
+    /// The claims that the resource manager has stored for the next one.
+    pub(crate) claims: ServiceClaims,
     pub(crate) agents: Vec<Agent>,
     /// Events that the main loop of the resource manager has missed, while it is stalled.
     pub(crate) stalled: Option<Vec<Input>>,
@@ -118,6 +123,8 @@ impl Host {
             marked: false,
             running: BTreeMap::new(),
             strays: BTreeSet::new(),
+            usage: BTreeMap::new(),
+            claims: ServiceClaims::new(),
             agents: Vec::new(),
             stalled: None,
             lost: None,

@@ -24,6 +24,7 @@ impl World {
         let host = self.hosts.get_mut(&id).expect("it exists");
         let first = !std::mem::replace(&mut host.marked, true);
         let mut node_agent = NodeAgent::new(id, host.boot.to_string(), now + 1, first);
+        node_agent.inherit_claims(host.claims.clone());
         if let Some(database) = &self.database {
             Promotions::attach(&mut node_agent, database.records(id));
         }
@@ -75,6 +76,9 @@ impl World {
         }
         let copy = &self.services.managers[&id].copy;
         let actions = node_agent.step(time, copy, standing, input);
+        if host.claims != *node_agent.claims() {
+            host.claims.clone_from(node_agent.claims());
+        }
         self.flush_promotions(id);
         for action in actions {
             match action {
@@ -199,9 +203,6 @@ impl World {
     /// ones.
     fn expect_idle(&self, id: u32) {
         let (Some(copy), host) = (self.known(id), &self.hosts[&id]) else { return };
-        // After all managers have ended, nobody has a record of services that were removed in the
-        // meantime.
-        let unknown = |name: &String| self.forgotten && !self.policies.services.contains_key(name);
         let left = |name: &&String| {
             let excused = copy.services().get(*name).map_or_else(
                 // Other nodes have no record of this service, and the manager has tried to stop it.
@@ -211,7 +212,7 @@ impl World {
                     copy.is_held(name) || it.phase == Phase::Failed || is_stuck
                 },
             );
-            !excused && !host.strays.contains(*name) && !unknown(name)
+            !excused && !host.strays.contains(*name)
         };
         let left = host.running.keys().find(left);
         self.require(left.is_none(), format_args!("the manager of {id} ends before {left:?}"));

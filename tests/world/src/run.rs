@@ -37,6 +37,20 @@ fn simulated_worlds_violate_no_property() {
 }
 
 #[test]
+fn a_resource_has_one_user_through_renames_and_moves() {
+    check(crate::resources::FIRST_SEED, kit::seeds(0..24));
+}
+
+#[test]
+fn a_resource_has_two_users_if_claims_are_ignored_or_forgotten() {
+    for bug in ["ClaimsIgnored", "ClaimsForgotten"] {
+        let seeds = kit::seeds(0..24).map(|seed| crate::resources::FIRST_SEED + seed);
+        let mut found = seeds.filter_map(|seed| violation(seed, Some(bug)));
+        assert!(found.any(|why| why.contains("uses a resource of")), "{bug}");
+    }
+}
+
+#[test]
 fn no_instance_with_old_data_is_promoted() {
     check(FIRST_SEED, kit::seeds(0..16));
 }

@@ -71,8 +71,8 @@ pub(crate) struct World {
     pub(crate) calm: bool,
     /// Running services must not be started or stopped.
     pub(crate) quiet: bool,
-    /// All resource managers had ended, and the list of former services was lost with them.
-    pub(crate) forgotten: bool,
+    /// Services are renamed, and resources move between them.
+    pub(crate) moves_resources: bool,
     /// Host that never returns, and whose fence devices do not respond.
     pub(crate) dead: Option<u32>,
     pub(crate) stall: Option<Stall>,
@@ -144,7 +144,7 @@ impl World {
             requests: 0,
             calm: quiet,
             quiet: false,
-            forgotten: false,
+            moves_resources: !quiet && crate::resources::are_used(seed),
             dead,
             stall: None,
             hangs: hangs::are_used(seed) && theme != Theme::Stalls,
@@ -177,6 +177,7 @@ impl World {
         if seed >= databases::FIRST_SEED {
             return world.play_database(seed);
         }
+        world.assign_resources();
         world.log(format_args!("{:?}, dead: {:?}, {:?}", world.theme, world.dead, world.policies));
         let quiet = world.theme == Theme::Quiet;
         let mut next = world.rng.u64(0..30_000);
@@ -245,7 +246,6 @@ impl World {
         if std::mem::take(&mut self.services.observed.recreated) {
             self.ledger.forget();
             self.forget_attempts();
-            self.forgotten |= self.now > START / 6;
         }
         for (id, manager) in &mut self.fences.managers {
             if std::mem::take(&mut manager.viewed) {
@@ -256,6 +256,7 @@ impl World {
         self.work();
         for id in self.hosts.keys().copied().collect::<Vec<_>>() {
             self.step(id);
+            self.change_resources(id);
         }
         self.continue_stall();
         self.expect_stops();
