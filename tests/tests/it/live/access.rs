@@ -53,3 +53,37 @@ fn other_users_have_read_access_and_uidgid_users_full_access() {
     root.map_delete(Map::Keys, "uidgid.uid.65534").expect("root has access");
     assert_eq!(as_user(&lab, 65534, &joins).code, Some(1));
 }
+
+#[test]
+#[ignore = "root"]
+fn other_users_and_reports_get_no_password_from_a_file_that_an_editor_has_created() {
+    let check = r#"<rm><service name="r" autostart="0"><script name="r" file="/bin/true"/>
+        <check_command name="c" command="redis-cli -a S3cret ping"/></service></rm>"#;
+    let mut lab = Lab::new(&Setup::new(THREE, 2));
+    for host in 0..2 {
+        fs::set_permissions(lab.home(host).config(), Permissions::from_mode(0o644)).unwrap();
+    }
+    lab.start_all();
+    lab.agree(&[0, 1]);
+    let edited = THREE.replace("<rm/>", check).replace("version=\"5\"", "version=\"6\"");
+    fs::write(lab.home(0).config(), edited).unwrap();
+    assert_eq!(lab.run(0, "cman_tool version -r").code, Some(0));
+    let public = "find \"$CLUSTER_CONF\"* -perm /007 | xargs -r grep -l S3cret";
+    for host in 0..2 {
+        let written =
+            format!("until grep -q S3cret \"$CLUSTER_CONF\"; do sleep 0.1; done; {public}");
+        assert_eq!(lab.run(host, &written).stdout, "");
+    }
+    let line = "cluster config show; cluster config list; r=$CLUSTER_RUN_DIR/report.tar.gz; \
+                cluster --ssh false report $r; tar -xzOf $r";
+    let shown = lab.run(0, line).stdout;
+    assert!(shown.matches("command=\"(hidden)\"").count() >= 2, "{shown}");
+    assert!(!shown.contains("S3cret"), "{shown}");
+
+    // A start corrects the files of the last release.
+    lab.kill(1);
+    let _ = lab.run(1, "cp \"$CLUSTER_CONF\" \"$CLUSTER_CONF.4\"; chmod 644 \"$CLUSTER_CONF\"*");
+    assert_eq!(lab.run(1, public).stdout.lines().count(), 2);
+    lab.start(1, &[]);
+    assert_eq!(lab.run(1, public).stdout, "");
+}

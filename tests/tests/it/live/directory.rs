@@ -101,28 +101,72 @@ fn nodes_with_a_directory_print_the_output_of_cman() {
     }
 }
 
+/// Starts a second server with the same content on the first host, with `more` at the start of its
+/// configuration. It ends with the lab, and logs to the file `log-PORT`. Returns its URL.
+fn serve(lab: &Lab, server: &Server, port: u16, more: &str) -> String {
+    let [conf, log] = ["conf", "log"].map(|name| server.file(&format!("{name}-{port}")));
+    let first = fs::read_to_string(server.file("slapd.conf")).expect("it exists");
+    fs::write(&conf, format!("{more}\n{first}")).expect("it can be written");
+    let url = format!("ldap://192.168.10.11:{port}");
+    let _ = lab.run(0, &format!("setsid slapd -d 256 -f {conf} -h {url} >{log} 2>&1 &"));
+    // `slapd` does not report when it is ready.
+    let end = Instant::now() + Duration::from_secs(30);
+    while lab.run(0, &format!("ldapsearch -x -H {url} -s base -b ''")).code != Some(0) {
+        assert!(Instant::now() < end, "slapd does not serve at {url}");
+    }
+    url
+}
+
+#[test]
+#[ignore = "root"]
+fn a_password_leaves_its_host_only_encrypted_and_tls_is_never_given_up() {
+    let server = server("starttls", THREE);
+    let lab = lab(&server, "", 2);
+    let [key, certificate] = ["key", "certificate"].map(|name| server.file(name));
+    let create = format!(
+        "openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=ldap \
+         -addext subjectAltName=IP:192.168.10.11 -keyout {key} -out {certificate}"
+    );
+    assert_eq!(lab.run(0, &create).code, Some(0));
+    let tls = format!("TLSCertificateFile {certificate}\nTLSCertificateKeyFile {key}");
+    let (plain, offering) = (serve(&lab, &server, 389, ""), serve(&lab, &server, 390, &tls));
+    let login = format!("COROSYNC_LDAP_BINDDN={ADMIN} COROSYNC_LDAP_BINDPWD={PASSWORD}");
+    // Checks the result of each program, and returns whether each login so far was encrypted.
+    let ask = |host, urls: &str, variables: &str, refusal: Option<&str>| {
+        for program in ["clusterd directory", &format!("ldap2confdb {BASE}"), "ccs_config_dump"] {
+            let set = format!("COROSYNC_LDAP_TIMEOUT=10 COROSYNC_LDAP_URL='{urls}' {variables}");
+            let ran = lab.run(host, &format!("env -u CLUSTER_CONF {set} {program}"));
+            assert_eq!(ran.code == Some(0), refusal.is_none(), "{set} {program}: {ran:?}");
+            assert!(ran.stderr.contains(refusal.unwrap_or_default()), "{set} {program}: {ran:?}");
+        }
+        let log = ["log-389", "log-390"].map(|it| fs::read_to_string(server.file(it)).unwrap());
+        let log = log.concat();
+        let logins = log.lines().filter(|it| it.contains(ADMIN) && it.contains("mech=SIMPLE"));
+        Vec::from_iter(logins.map(|it| !it.ends_with(" ssf=0")))
+    };
+    let both = format!("{plain} {offering}");
+    assert_eq!(ask(1, &both, "", None), [false; 0], "anonymous access needs no TLS");
+    assert_eq!(ask(1, &both, &login, Some("the password needs it")), [false; 0]);
+    let trusting = format!("{login} COROSYNC_LDAP_CACERT={certificate}");
+    assert_eq!(ask(1, &both, &trusting, None), [true; 3]);
+    ask(1, &plain, "", Some("has used TLS before"));
+    ask(1, &plain, &format!("{login} COROSYNC_LDAP_STARTTLS=false"), None);
+    ask(0, &plain, &login, None);
+}
+
 #[test]
 #[ignore = "root"]
 fn nodes_start_from_a_directory_with_tcp_and_a_password() {
     for nodes in [3, 5] {
         let server = server(&format!("tcp-{nodes}"), &conf(nodes, ""));
         let lab = lab(&server, "", nodes);
-        // A second server with the same content, in the network of the first host. It ends with the
-        // lab.
-        let listen = "ldap://192.168.10.11";
-        let ran = lab.run(0, &format!("slapd -f {} -h {listen}", server.file("slapd.conf")));
-        assert_eq!(ran.code, Some(0), "{ran:?}");
-        // `slapd` moves to the background before it listens, and does not report when it is ready.
-        let end = Instant::now() + Duration::from_secs(30);
-        while lab.run(0, &format!("ldapsearch -x -H {listen} -s base -b ''")).code != Some(0) {
-            assert!(Instant::now() < end, "slapd does not serve at {listen}");
-        }
+        let listen = serve(&lab, &server, 389, "");
         let password = server.file("password");
         fs::write(&password, PASSWORD).expect("it can be written");
         for host in 0..nodes {
             let line = format!(
                 "export COROSYNC_LDAP_URL='{listen}' COROSYNC_LDAP_BINDDN={ADMIN} \
-                 COROSYNC_LDAP_BINDPWD_FILE={password}; env -u CONFIG_LOADER \
+                 COROSYNC_LDAP_BINDPWD_FILE={password} COROSYNC_LDAP_STARTTLS=false; env -u CONFIG_LOADER \
                  cman_tool join -C ldapconfig"
             );
             let ran = lab.run(host, &line);
