@@ -12,7 +12,7 @@ use core::fmt;
 use core::num::NonZeroU32;
 
 use serde::Serialize;
-use text::secrets::redact;
+use text::secrets::redact_attribute;
 
 use self::effect::Context;
 pub use self::effect::changes_address;
@@ -289,7 +289,9 @@ impl<'a> Comparison<'a> {
 
     fn key(&mut self, element: &ElementPath, old: Side<'_>, new: Side<'_>) {
         let Some(name) = new.key.or(old.key).map(|key| key.name.clone()) else { return };
-        let text = |key: Option<&Key>| key.map(|key| redact(&name, &key.value.to_string()));
+        let parent = element.names.last().map_or("", String::as_str);
+        let shown = |key: &Key| redact_attribute(parent, &name, &key.value.to_string());
+        let text = |key: Option<&Key>| key.map(shown);
         let values = Values { old: text(old.key), new: text(new.key) };
         let origin = self.origin(old, new);
         self.push(element, Some(&name), values, origin);
@@ -333,18 +335,11 @@ fn origin(tree: &Tree, object: Option<Handle>, key: Option<&Key>) -> Origin {
 fn tag(tree: &Tree, object: Handle) -> String {
     let mut tag = format!("<{}", tree.name(object));
     for key in tree.keys(object) {
-        let value = redact(&key.name, &key.value.to_string());
+        let value = redact_attribute(tree.name(object), &key.name, &key.value.to_string());
         tag.push_str(&format!(" {}={}", key.name, quoted(&value)));
     }
     tag.push_str(if tree.children(object).is_empty() { "/>" } else { ">" });
     tag
-}
-
-/// Whether an attribute with this name holds a secret, such as a password or the address of a
-/// webhook. The settings of the ring whose names contain `token` do not.
-#[must_use]
-pub fn is_secret(key: &str) -> bool {
-    text::secrets::has_secret(key, "1")
 }
 
 #[cfg(test)]

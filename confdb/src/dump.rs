@@ -6,7 +6,7 @@
 
 use core::fmt::Write;
 
-use text::secrets::redact;
+use text::secrets::redact_attribute;
 
 use crate::error::TreeError;
 use crate::markup::{escape, is_xml_character, is_xml_name};
@@ -44,7 +44,8 @@ fn element(tree: &Tree, object: Handle, depth: usize, out: &mut String) -> Resul
     for key in tree.keys(object) {
         let value = key.value.to_string();
         if !is_xml_name(&key.name) || !value.chars().all(is_xml_character) {
-            return not_xml(tree.path(object).join(&key.name, None), &redact(&key.name, &value));
+            let shown = redact_attribute(name, &key.name, &value);
+            return not_xml(tree.path(object).join(&key.name, None), &shown);
         }
         let _ = write!(out, " {}=\"", key.name);
         value.chars().for_each(|c| escape(c, out));

@@ -90,6 +90,9 @@ fn pair(
     new: Option<Handle>,
 ) -> Pair {
     let (element, title) = identity(tree, object);
+    // A heuristic is identified by its command line.
+    let is_command = tree.key(object, "program").is_some();
+    let title = title.map(|it| if is_command { text::secrets::redact("program", &it) } else { it });
     let bare = tree.keys(object).is_empty() && tree.children(object).is_empty();
     Pair { whole: title.is_some() || bare, element, index, title, old, new }
 }

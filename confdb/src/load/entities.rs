@@ -9,6 +9,7 @@ use quick_xml::XmlVersion;
 use quick_xml::errors::Error;
 use quick_xml::escape::{EscapeError, resolve_predefined_entity};
 use quick_xml::events::attributes::Attribute;
+use text::secrets::redact_attribute;
 
 use crate::error::{Fault, quoted};
 use crate::markup::is_xml_name;
@@ -95,11 +96,17 @@ impl Entities {
         };
         let value = attribute.normalized_value_with(XmlVersion::Explicit1_0, MAX_NESTING, resolve);
         value.map(String::from).map_err(|error| {
-            let (name, raw) = (display_name(attribute.key.into_inner()), quoted(&attribute.value));
+            // The element is unknown here, so each address counts as that of an alert.
+            let name = display_name(attribute.key.into_inner());
+            let raw = quoted(&redact_attribute("alert", &name, &attribute.value));
             unresolved.unwrap_or_else(|| {
                 if let Error::Escape(EscapeError::UnterminatedEntity(_)) = error {
                     let what = format!("value {raw} of {name} has an '&' without ';'");
                     Fault::new(what).expected("&amp;")
+                } else if let Error::Escape(EscapeError::TooManyNestedEntities) = error {
+                    Fault::new(format!(
+                        "value {raw} of {name} nests more than {MAX_NESTING} entities"
+                    ))
                 } else {
                     Fault::new(format!("value {raw} of {name}: {error}"))
                 }

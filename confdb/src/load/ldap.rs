@@ -7,7 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use text::secrets::redact;
+use text::secrets::redact_attribute;
 
 use super::Loaded;
 use crate::directory::dn::{Dn, Rdn};
@@ -206,7 +206,8 @@ impl<'e> Loader<'e> {
                     continue;
                 }
                 if !(is_top && key == "name" && known == ROOT_NAME) {
-                    let [one, other] = [&known, &text].map(|it| quoted(&redact(&key, it)));
+                    let shown = |it| redact_attribute(self.tree.name(object), &key, it);
+                    let [one, other] = [&known, &text].map(|it| quoted(&shown(it)));
                     let what = format!("{name} has two values: {one} and {other}");
                     self.error(entry, Fault::new(what));
                 }

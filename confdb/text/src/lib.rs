@@ -38,6 +38,20 @@ pub fn quote(word: &str) -> Cow<'_, str> {
     Cow::Owned(quoted + "'")
 }
 
+/// Quotes the last argument of a printed command. A word that looks like an option follows `--`.
+#[must_use]
+pub fn operand(word: &str) -> Cow<'_, str> {
+    if word.starts_with('-') { format!("-- {}", quote(word)).into() } else { quote(word) }
+}
+
+/// Like [`operand`], with `options` that follow an ordinary word, and precede `--`.
+#[must_use]
+pub fn operand_with(word: &str, options: &str) -> String {
+    let (operand, options) = (operand(word), options.trim());
+    let words = if word.starts_with('-') { [options, &operand] } else { [&operand, options] };
+    words.join(" ").trim().to_owned()
+}
+
 /// Quotes `word` for a command line that `sh` executes and nobody reads. Control characters are
 /// kept, so the result is exact in every POSIX shell.
 #[must_use]
@@ -80,9 +94,13 @@ fn escape<'a>(text: &'a str, kept: &[char]) -> Cow<'a, str> {
     Cow::Owned(escaped)
 }
 
-/// Includes Unicode's line separators and the bidirectional overrides, which reorder a line.
-fn is_control(letter: char) -> bool {
-    letter.is_control() || matches!(letter, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+/// Whether a character must not reach a terminal. Includes Unicode's line separators and the
+/// bidirectional marks and overrides, which reorder a line.
+#[must_use]
+pub fn is_control(letter: char) -> bool {
+    letter.is_control()
+        || matches!(letter, '\u{61c}' | '\u{200e}' | '\u{200f}')
+        || matches!(letter, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
 #[cfg(test)]

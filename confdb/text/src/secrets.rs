@@ -2,20 +2,16 @@
 //!
 //! Secrets are found by their names, in any of the formats of a cluster: `cluster.conf`,
 //! `corosync.conf`, shell variables, and options inside of values such as mount options. If in
-//! doubt, a value is a secret.
-
-mod command_line;
+//! doubt, a value is a secret. So is a whole command line: any of its words can be a password.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
-
-use self::command_line::{is_option_letter, login_secret};
 
 /// Replaces a secret.
 pub const HIDDEN: &str = "(hidden)";
 
 /// Parts of the names of secrets.
-const SECRET_PARTS: [&str; 10] = [
+const SECRET_PARTS: [&str; 11] = [
     "pass",
     "pwd",
     "secret",
@@ -26,14 +22,21 @@ const SECRET_PARTS: [&str; 10] = [
     "_kg",
     "bearer",
     "authorization",
+    "webhook",
 ];
+
+/// Names that stand for a secret only in the query of a web address.
+const QUERY_SECRETS: [&str; 4] = ["auth", "code", "sig", "signature"];
+
+/// Parts of the names of command lines.
+const COMMAND_PARTS: [&str; 4] = ["command", "cmd", "program", "exec"];
 
 /// Words that precede the secret in the header `Authorization`.
 const SCHEMES: [&str; 3] = ["basic", "bearer", "token"];
 
 /// Endings of names whose values only describe a secret, such as `passwd_script` or `keyfile`.
-const HARMLESS_ENDINGS: [&str; 8] =
-    ["script", "file", "path", "dir", "type", "timeout", "bypass", "keyword"];
+const HARMLESS_ENDINGS: [&str; 9] =
+    ["script", "file", "path", "dir", "type", "timeout", "bypass", "keyword", "prompt"];
 
 /// Digits of the longest timeout of the ring.
 const MAX_TIMEOUT_DIGITS: usize = 8;
@@ -70,10 +73,11 @@ impl Syntax {
 #[must_use]
 pub fn is_secret_name(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
-    // The address of a webhook often contains its password.
-    name == "url"
-        || SECRET_PARTS.iter().any(|part| name.contains(part))
-            && !HARMLESS_ENDINGS.iter().any(|ending| name.ends_with(ending))
+    SECRET_PARTS.iter().any(|part| name.contains(part)) && !is_harmless(&name)
+}
+
+fn is_harmless(name: &str) -> bool {
+    HARMLESS_ENDINGS.iter().any(|ending| name.ends_with(ending))
 }
 
 fn is_secret(name: &str, value: &str) -> bool {
@@ -85,20 +89,56 @@ fn is_secret(name: &str, value: &str) -> bool {
     is_secret_name(name) && !is_ring_setting
 }
 
-/// The value of an attribute or parameter as it may be shown.
+/// Whether a parameter holds a command line, or options for one. The name of a program alone does
+/// not count.
+#[must_use]
+pub fn is_command_line(name: &str, value: &str) -> bool {
+    let name = name.to_ascii_lowercase();
+    let is_program = value.chars().all(|it| it.is_alphanumeric() || "/._-".contains(it));
+    let is_command = COMMAND_PARTS.iter().any(|part| name.contains(part)) && !is_harmless(&name)
+        || name.ends_with("script");
+    is_command && !is_program || has_option(value) && !matches!(&*name, "name" | "ref" | "nodes")
+}
+
+/// Whether a text has a word such as `-a` or `--password`.
+fn has_option(text: &str) -> bool {
+    let mut names = text.split_whitespace().filter_map(|word| word.strip_prefix('-'));
+    names.any(|it| it.trim_start_matches('-').starts_with(|it: char| it.is_ascii_alphabetic()))
+}
+
+/// Whether no part of an attribute may be shown. The address of an alert is its password: everybody
+/// who knows it can post there.
+fn is_all_secret(element: &str, name: &str, value: &str) -> bool {
+    is_secret(name, value) || is_command_line(name, value) || (element, name) == ("alert", "url")
+}
+
+/// The value of a parameter of an agent as it may be shown.
 #[must_use]
 pub fn redact(name: &str, value: &str) -> String {
-    if is_secret(name, value) {
+    redact_attribute("", name, value)
+}
+
+/// The value of an attribute of this element as it may be shown.
+#[must_use]
+pub fn redact_attribute(element: &str, name: &str, value: &str) -> String {
+    if is_all_secret(element, name, value) {
         return HIDDEN.to_owned();
     }
     let value = hide_private_keys(value);
-    replace(&value, in_value(&value, &mut |_| {}))
+    replace(&value, assignments(&value, Syntax::Value, &mut |_| {}))
 }
 
-/// Whether the value of an attribute is a secret, or contains one.
+/// The secrets that [`redact_attribute`] hides: the whole value, or parts of it.
 #[must_use]
-pub fn has_secret(name: &str, value: &str) -> bool {
-    !value.is_empty() && redact(name, value) != value
+pub fn of_attribute(element: &str, name: &str, value: &str) -> Vec<String> {
+    if value.is_empty() || redact_attribute(element, name, value) == value {
+        return Vec::new();
+    }
+    let mut found = inside(value);
+    if is_all_secret(element, name, value) || found.is_empty() {
+        found.push(value.to_owned());
+    }
+    found
 }
 
 /// The secrets inside of a value: options as in `ro,password=X` or `--password X`, headers as in
@@ -107,7 +147,7 @@ pub fn has_secret(name: &str, value: &str) -> bool {
 #[must_use]
 pub fn inside(value: &str) -> Vec<String> {
     let mut found = Vec::new();
-    in_value(value, &mut |secret| {
+    let mut add = |secret: &str| {
         let word = secret.split(SEPARATORS).next().unwrap_or_default();
         // The last value of a JSON object is followed by its end, and its quotes may be escaped.
         let bare = word
@@ -116,7 +156,9 @@ pub fn inside(value: &str) -> Vec<String> {
             .trim_matches(['"', '\'', '\\', '}', ']']);
         let before_pipe = bare.split('|').next().unwrap_or_default();
         found.extend([secret, word.trim_matches(QUOTES), bare, before_pipe].map(str::to_owned));
-    });
+    };
+    assignments(value, Syntax::Value, &mut add);
+    options(value, Syntax::Value, &mut add);
     found.retain(|secret| !secret.is_empty() && !secret.contains(HIDDEN));
     found.dedup();
     found
@@ -185,21 +227,13 @@ fn replace(text: &str, mut ranges: Vec<Range<usize>>) -> String {
     clean + &text[done..]
 }
 
-/// The positions of the secrets in a value, read both as plain text and as a command line. Passes
-/// each secret to `found`.
-fn in_value(value: &str, found: &mut dyn FnMut(&str)) -> Vec<Range<usize>> {
-    let mut ranges = assignments(value, Syntax::Value, found);
-    ranges.extend(command_line::secrets(value, found));
-    ranges
-}
-
-/// Replaces the values of secrets behind their name and `=` or `:`, in options of commands,
-/// private keys, and passwords in web addresses. Passes each value to `found`.
+/// Replaces the values of secrets behind their name and `=` or `:`, or behind their option, private
+/// keys, and passwords in web addresses. Passes each value to `found`.
 fn scan_file(text: &str, found: &mut dyn FnMut(&str)) -> String {
-    // The blank lets an option at the start look like all others.
-    let text = hide_attributes(&format!(" {text}"), found);
-    let text = hide_private_keys(&hide_options(&text, found)[1..]);
-    replace(&text, assignments(&text, Syntax::File, found))
+    let text = hide_private_keys(&hide_attributes(text, found));
+    let mut ranges = assignments(&text, Syntax::File, found);
+    ranges.extend(options(&text, Syntax::File, found));
+    replace(&text, ranges)
 }
 
 /// Replaces the values of all XML entities: any of them may be a part of a password.
@@ -220,13 +254,15 @@ pub fn hide_entities(text: &str) -> String {
     clean + rest
 }
 
-/// Replaces the secrets in XML comments. Each line is read as a command line.
+/// Replaces the secrets in XML comments. A line with an option counts as a command line.
 fn hide_comments(text: &str) -> String {
     let hide_line = |line: &str| {
-        let mut ranges = in_value(line, &mut |_| {});
         // `hide_private_keys` needs the first line of a key intact, and then removes it.
-        ranges.retain(|it| !begins_private_key(line) && !is_last_attribute(line, it.start));
-        replace(line, ranges)
+        if has_option(line) && !line.contains("-----") {
+            line.replacen(line.trim(), HIDDEN, 1)
+        } else {
+            line.to_owned()
+        }
     };
     let (mut clean, mut rest) = (String::with_capacity(text.len()), text);
     while let Some((before, after)) = rest.split_once("<!--") {
@@ -236,16 +272,6 @@ fn hide_comments(text: &str) -> String {
         rest = tail;
     }
     clean + rest
-}
-
-/// Whether the last attribute value of a tag begins at `start`. Its shell word would include the
-/// end of the tag, so it is left to [`hide_attributes`].
-fn is_last_attribute(line: &str, start: usize) -> bool {
-    let (before, after) = line.split_at(start);
-    let quote = before.chars().next_back().filter(|it| QUOTES.contains(it));
-    let tail = quote.and_then(|quote| after.split_once(quote)).map_or("", |it| it.1);
-    before.trim_end_matches(QUOTES).ends_with('=')
-        && (tail.starts_with("/>") || tail.starts_with('>'))
 }
 
 fn begins_private_key(line: &str) -> bool {
@@ -270,20 +296,24 @@ fn hide_private_keys(text: &str) -> String {
 /// around the `=` and inside of the value. They are kept, so that line numbers stay true.
 fn hide_attributes(text: &str, found: &mut dyn FnMut(&str)) -> String {
     let (mut clean, mut rest) = (String::with_capacity(text.len()), text);
+    let mut element = "";
     while let Some((before, after)) = rest.split_once('=') {
         clean.extend([before, "="]);
         rest = after;
+        if let Some((_, tag)) = before.rsplit_once('<') {
+            element = tag.split(char::is_whitespace).next().unwrap_or_default();
+        }
         let name = before.trim_end().rsplit(char::is_whitespace).next().unwrap_or_default();
         let (blanks, quoted) = after.split_at(after.len() - after.trim_start().len());
         let Some(quote @ ('"' | '\'')) = quoted.chars().next() else { continue };
         // An attribute contains no `<`, so a quotation mark without its partner hides little.
         let Some(end) = quoted[1..].find([quote, '<']) else { continue };
         let (value, tail) = quoted[1..].split_at(end);
-        let plain = unescape(value);
-        if tail.starts_with(quote) && has_secret(name, &plain) {
-            let all = if is_secret(name, value) { vec![value.to_owned()] } else { inside(&plain) };
-            for secret in &all {
-                found(secret);
+        let secrets = of_attribute(element, name, &unescape(value));
+        if tail.starts_with(quote) && !secrets.is_empty() {
+            secrets.iter().for_each(|secret| found(secret));
+            if is_secret(name, value) {
+                found(value);
             }
             clean.extend([blanks, &quoted[..1], HIDDEN, &"\n".repeat(value.matches('\n').count())]);
             rest = tail;
@@ -292,49 +322,28 @@ fn hide_attributes(text: &str, found: &mut dyn FnMut(&str)) -> String {
     clean + rest
 }
 
-/// Replaces `--password VALUE`, and the `-pVALUE` of database clients, in a text such as a log. Its
-/// quotation marks need not be those of a shell.
-fn hide_options(text: &str, found: &mut dyn FnMut(&str)) -> String {
-    let (mut clean, mut rest) = (String::with_capacity(text.len()), text);
-    let mut has_curl = false;
-    while let Some(at) = rest.find(" -") {
-        let option = &rest[at + 1..];
-        let name = option.split(|letter| !is_option_letter(letter)).next().unwrap_or_default();
-        let is_attached = name.starts_with("-p") && !is_secret_name(name);
-        let after = &option[if is_attached { "-p".len() } else { name.len() }..];
-        let argument = if is_attached { after } else { after.trim_start_matches([' ', '\t']) };
-        let (start, len) = argument_at(argument);
-        let value = &argument[start..start + len];
-        let is_separate = argument.len() < after.len() && !value.starts_with('-');
-        has_curl |= rest[..at].contains("curl");
-        let password = login_secret(name, value).filter(|_| has_curl);
-        let is_secret = password.is_some() || is_secret(name, value);
-        let is_hidden = len > 0 && (is_attached || (is_separate && is_secret));
-        let kept = rest.len() - if is_hidden { argument.len() - start } else { after.len() };
-        clean.push_str(&rest[..kept]);
-        rest = &rest[kept..];
-        if is_hidden {
-            // Other programs have options such as `-print`, which must not be removed everywhere.
-            if !is_attached {
-                found(password.unwrap_or(value));
-            }
-            clean.push_str(HIDDEN);
-            rest = &rest[len..];
+/// The positions of the values of options whose name is that of a secret, as in `--password VALUE`.
+/// Passes each value to `found`.
+fn options(text: &str, syntax: Syntax, found: &mut dyn FnMut(&str)) -> Vec<Range<usize>> {
+    let is_letter = |it: char| it.is_ascii_alphanumeric() || "-_".contains(it);
+    let (mut ranges, mut end) = (Vec::new(), 0);
+    for word in text.split_inclusive(char::is_whitespace) {
+        end += word.len();
+        let name = word.trim_end_matches([' ', '\t']);
+        if !name.starts_with('-') || !name.chars().all(is_letter) || !is_secret_name(name) {
+            continue;
+        }
+        let argument = text[end..].trim_start_matches([' ', '\t']);
+        let (offset, len) = value_at(argument, syntax.ends());
+        let start = text.len() - argument.len() + offset;
+        let value = &text[start..start + len];
+        let is_option = syntax == Syntax::File && value.starts_with('-');
+        if !value.is_empty() && !is_option && syntax.is_secret(name, value) {
+            found(value);
+            ranges.push(start..start + len);
         }
     }
-    clean + rest
-}
-
-/// Start and length of an argument of a command, which may stand in an XML attribute.
-fn argument_at(text: &str) -> (usize, usize) {
-    let word = |text: &str| text.find(|it: char| it.is_whitespace() || "\"'<".contains(it));
-    for quote in ["&quot;", "&apos;", "\"", "'"] {
-        if let Some(inside) = text.strip_prefix(quote) {
-            let line = &inside[..inside.find(['\n', '<']).unwrap_or(inside.len())];
-            return (quote.len(), line.find(quote).unwrap_or(0));
-        }
-    }
-    (0, word(text).unwrap_or(text.len()))
+    ranges
 }
 
 /// The positions of the secrets behind `=` or `:`. Passes each secret to `found`.
@@ -364,6 +373,13 @@ fn assigned_secret(before: &str, mark: &str, rest: &str, syntax: Syntax) -> Opti
         Syntax::File => name.rsplit(|letter| !is_letter(letter)).next()?,
         Syntax::Value => name.rsplit(SEPARATORS).next()?,
     };
+    // CIFS takes `user=NAME%PASSWORD`.
+    let is_user = matches!(name, "user" | "username");
+    let is_in_query =
+        QUERY_SECRETS.contains(&name) && before.trim_end_matches(name).ends_with(['?', '&']);
+    if !is_user && !is_in_query && !is_secret_name(name) {
+        return login_in_address(mark, before, rest, syntax);
+    }
     let mut value = rest.trim_start_matches([' ', '\t']);
     if name.to_ascii_lowercase().ends_with("authorization")
         && let Some((scheme, credentials)) = value.split_once(' ')
@@ -376,14 +392,12 @@ fn assigned_secret(before: &str, mark: &str, rest: &str, syntax: Syntax) -> Opti
     let text = &rest[start..start + len];
     // Inside of a value, a bare colon also precedes a port, a path or the tag of an image.
     let is_assigned = syntax == Syntax::File || mark == "=" || start > 0 || is_header(name);
-    // CIFS takes `user=NAME%PASSWORD`.
-    let is_user = matches!(name, "user" | "username");
-    if !text.is_empty() && is_assigned && syntax.is_secret(name, text) {
+    if !text.is_empty() && is_assigned && (is_in_query || syntax.is_secret(name, text)) {
         Some(start..start + len)
     } else if let Some(at) = text.find('%').filter(|_| is_user) {
         Some(start + at + 1..start + len)
     } else {
-        password_in_address(mark, before, rest, syntax).map(|end| 0..end)
+        login_in_address(mark, before, rest, syntax)
     }
 }
 
@@ -407,15 +421,20 @@ fn value_at(text: &str, ends: &str) -> (usize, usize) {
     (start, quoted.max(word.unwrap_or_default().trim_end_matches(QUOTES).len()))
 }
 
-/// Length of the password in `http://user:password@host`, behind the second colon.
-fn password_in_address(mark: &str, before: &str, after: &str, syntax: Syntax) -> Option<usize> {
-    let word = before.rsplit(char::is_whitespace).next()?;
-    if mark != ":" || !word.starts_with("//") {
-        return None;
+/// The position of the password in `http://USER:PASSWORD@host`, behind the second colon, or of the
+/// token in `http://TOKEN@host`, behind the first.
+fn login_in_address(mark: &str, before: &str, after: &str, syntax: Syntax) -> Option<Range<usize>> {
+    let word = before.rsplit(char::is_whitespace).next().filter(|_| mark == ":")?;
+    let is_end = |it: char| it.is_whitespace() || syntax == Syntax::File && "\"<".contains(it);
+    if word.starts_with("//") {
+        return after.split(is_end).next()?.rfind('@').filter(|end| *end > 0).map(|end| 0..end);
     }
-    let is_markup = |it: char| syntax == Syntax::File && "\"<".contains(it);
-    let rest = after.split(|it: char| it.is_whitespace() || is_markup(it)).next()?;
-    rest.rfind('@').filter(|end| *end > 0)
+    let is_web = word.ends_with("http") || word.ends_with("https");
+    let rest = after.strip_prefix("//").filter(|_| is_web)?;
+    let (token, _) = rest.split(|it| is_end(it) || "/:?".contains(it)).next()?.rsplit_once('@')?;
+    // An address of mail may be the name of the user, with a password behind it.
+    let has_password = rest.split(|it| is_end(it) || it == '/').next()?.matches('@').count() > 1;
+    (!has_password).then_some("//".len().."//".len() + token.len())
 }
 
 #[cfg(test)]

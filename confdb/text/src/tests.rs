@@ -2,7 +2,9 @@
 
 use std::process::Command;
 
-use super::{is_control, printable, printable_lines, quote, quote_for_script};
+use super::{
+    is_control, operand, operand_with, printable, printable_lines, quote, quote_for_script,
+};
 
 /// Names with every ASCII character at the start, in the middle and at the end; and injections.
 fn names() -> Vec<String> {
@@ -53,4 +55,11 @@ fn remedies_name_the_packages_of_rhel() {
     let adapted = crate::system::for_rhel("apt install ./fenced_*.deb fence-agents; true");
     assert_eq!(adapted, "dnf install ./fenced-[0-9]*.rpm fence-agents-all; true");
     assert_eq!(crate::system::for_rhel("apt install --only-upgrade a"), "dnf upgrade a");
+}
+
+#[test]
+fn a_name_that_looks_like_an_option_follows_two_dashes() {
+    assert_eq!([operand("n1"), operand("-n 1")], ["n1", "-- '-n 1'"]);
+    let with_option = ["n1", "-n1"].map(|name| operand_with(name, "--force"));
+    assert_eq!(with_option, ["n1 --force", "--force -- -n1"]);
 }

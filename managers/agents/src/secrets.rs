@@ -4,7 +4,7 @@
 //! and status displays that every user can read. Parameters count as secret by their names, and
 //! their values are also found in the usual quoted spellings.
 
-use text::secrets::{self, is_secret_name};
+use text::secrets::{self, is_command_line, is_secret_name};
 
 use crate::Call;
 
@@ -77,9 +77,14 @@ impl Secrets {
 
 /// The secrets of one parameter: its value, or parts of it.
 fn secret_values(name: &str, value: &str) -> Vec<String> {
-    // The address of a device helps to understand an error.
-    let is_address = name.trim_start_matches("OCF_RESKEY_").eq_ignore_ascii_case("url");
-    if is_secret(name) && !is_address { vec![value.to_owned()] } else { secrets::inside(value) }
+    if is_secret(name) {
+        return vec![value.to_owned()];
+    }
+    let mut found = secrets::inside(value);
+    // A single option, such as `-v`, would be removed from all other commands in the output.
+    let is_line = value.trim().contains(char::is_whitespace) && is_command_line(name, value);
+    found.extend(is_line.then(|| value.to_owned()));
+    found
 }
 
 /// A value as it is, and as shells, Python, JSON, XML and URLs quote it.

@@ -2,7 +2,7 @@
 
 use confdb::Handle;
 use confdb::edit::Document;
-use text::secrets::{HIDDEN, Secrets, has_secret, hide_entities, inside, is_secret_name, redact};
+use text::secrets::{HIDDEN, Secrets, hide_entities, of_attribute, redact_attribute};
 
 use super::CONF;
 use super::elements::{descendants, value};
@@ -23,8 +23,8 @@ fn secrets(document: &Document) -> Vec<(Handle, Secret)> {
     for object in descendants(tree, Handle::ROOT) {
         for key in tree.keys(object) {
             let (attribute, text) = (key.name.clone(), key.value.to_string());
-            if has_secret(&attribute, &text) {
-                let values = if is_secret_name(&attribute) { vec![text] } else { inside(&text) };
+            let values = of_attribute(tree.name(object), &attribute, &text);
+            if !values.is_empty() {
                 let element_name = value(tree, object, "name");
                 found.push((object, Secret { element_name, attribute, values }));
             }
@@ -39,7 +39,8 @@ pub(super) fn without_secrets(document: &Document, before: Option<&Document>) ->
     let (mut hidden, mut known) = (document.clone(), Secrets::default());
     for (object, secret) in secrets(document) {
         let is_old = old.as_ref().is_none_or(|old| old.iter().any(|it| it.1 == secret));
-        let shown = redact(&secret.attribute, &value(document.tree(), object, &secret.attribute));
+        let (tree, name) = (document.tree(), &secret.attribute);
+        let shown = redact_attribute(tree.name(object), name, &value(tree, object, name));
         let shown = if is_old { shown } else { shown.replace(HIDDEN, HIDDEN_NEW) };
         // Setting an attribute keeps the handles, and both names are valid.
         let _ = hidden.set(object, &secret.attribute, &shown);
@@ -106,7 +107,15 @@ mod tests {
             <!-- curl -u me:'S3cretB' host --><run command="mysql -p&db;"/></cluster>"#;
         let shown = any_text(text);
         assert!(!shown.contains("S3cret"), "{shown}");
-        assert!(shown.contains("<!-- curl -u (hidden) host -->"), "{shown}");
+        assert!(shown.contains("<!-- (hidden) -->"), "{shown}");
+    }
+
+    #[test]
+    fn only_an_address_with_a_secret_is_hidden() {
+        let text = r#"<cluster><witness url="http://nas/web"/><alert url="https://chat/S3cret"/>
+            <check_http url="http://me:S3cret@www/up"/></cluster>"#;
+        let expected = text.replace("https://chat/S3cret", HIDDEN).replace("S3cret", HIDDEN);
+        assert_eq!(any_text(text), expected);
     }
 
     #[test]
@@ -115,6 +124,6 @@ mod tests {
         let new = TEXT.replace("ro,", "rw,").replace("--password S3cret", "--password other");
         let shown = without_secrets(&parse(&new), Some(&parse(TEXT)));
         assert_eq!(shown.matches(HIDDEN_NEW).count(), 1, "{shown}");
-        assert!(shown.contains("--password (hidden, new) -v"), "{shown}");
+        assert!(shown.contains("command=\"(hidden, new)\""), "{shown}");
     }
 }

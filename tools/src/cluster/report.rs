@@ -177,7 +177,7 @@ fn overview(
         let state = why.map_or_else(|| "complete".to_owned(), |it| format!("MISSING: {}", it.why));
         text.push_str(&format!("{node}: {state}\n"));
     }
-    text.push_str("\nPasswords and keys are replaced by \"(hidden)\".\n");
+    text.push_str("\nPasswords, keys and command lines are replaced by \"(hidden)\".\n");
     text
 }
 

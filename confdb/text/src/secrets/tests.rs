@@ -14,6 +14,9 @@ fn secrets_of_all_sources_are_hidden() {
         "<!-- old: curl -u me:'S3cret' host -->",
         "<!-- old:\n curl -ume:S3cret host\n curl --user=me:S3cret host -->",
         "<!-- don't use: mysql --password=a,S3cret -->",
+        r#"<check_command command="redis-cli -a S3cret ping"/><heuristic program="a S3cret"/>"#,
+        r#"<alert user="a" url="https://chat.example/hooks/S3cret"/>"#,
+        "failed: load --password S3cret\n",
         "<!-- key: -----BEGIN PRIVATE KEY-----\nS3cret\n-----END PRIVATE KEY-----\n-->",
         r#"<!DOCTYPE a [<!ENTITY db "S3cret"><!ENTITY % b 'a">S3cret'>]><a b="mysql -p&db;"/>"#,
         "totem {\n  key: S3cret\n}\n",
@@ -33,6 +36,7 @@ fn everything_else_is_kept() {
         r#"<cman keyfile="/etc/cluster/key" two_node="1"/><totem token="3000" consensus="1"/>"#,
         "Nov 20 10:40:00 rgmanager service:www is started on http://192.0.2.1:80/\n",
         "a: b = c\n\n",
+        r#"<alert path="/a"/><witness url="http://nas/web"/><run command="/usr/bin/reload"/>"#,
         "<!-- Don't change:\n <totem token=\"3000\"/> --><a/>",
         "mkdir -p /srv/a; b --keyfile /etc/key --token 3000 --password --next -",
     ] {
@@ -61,17 +65,27 @@ fn a_value_keeps_everything_except_its_secrets() {
         ("passwd_script", "/etc/get", "/etc/get"),
         ("next_keyfile", "/etc/key", "/etc/key"),
         ("options", "ro,password=a,soft", "ro,password=(hidden),soft"),
-        ("options", "--password a -v", "--password (hidden) -v"),
+        ("options", "--password a -v", HIDDEN),
         ("source", "smb://me:a@b@host/c", "smb://me:(hidden)@host/c"),
         ("options", "ro,password=a>b,soft", "ro,password=(hidden),soft"),
-        ("command", "curl -H 'X-Api-Key: a' b", "curl -H 'X-Api-Key: (hidden)' b"),
-        ("command", "a password='b c' d", "a password='(hidden)' d"),
+        ("command", "curl -H 'X-Api-Key: a' b", HIDDEN),
+        ("source", "a password='b c' d", "a password='(hidden)' d"),
         ("address", "keycloak:8080", "keycloak:8080"),
-        ("command", "docker exec -u db:db a", "docker exec -u db:db a"),
+        ("url", "http://nas:5406/web?full=1", "http://nas:5406/web?full=1"),
+        ("url", "https://me:a@host/", "https://me:(hidden)@host/"),
+        ("url", "https://me@mail:a@host/", "https://me@mail:(hidden)@host/"),
+        ("url", "https://abcd@host:8443/", "https://(hidden)@host:8443/"),
+        (
+            "url",
+            "https://host/?a=1&sig=b&api_key=c",
+            "https://host/?a=1&sig=(hidden)&api_key=(hidden)",
+        ),
+        ("text", "Welcome - home", "Welcome - home"),
+        ("name", "-a", "-a"),
         ("image", "valkey:latest", "valkey:latest"),
     ] {
         assert_eq!(redact(name, value), shown);
-        assert_eq!(has_secret(name, value), shown != value);
+        assert_eq!(of_attribute("", name, value).is_empty(), shown == value);
     }
 }
 
@@ -92,7 +106,6 @@ fn an_option_is_secret_as_a_whole_whatever_its_value_is() {
         (r#"{"password":"1234"}"#, "1234"),
         (r#"curl -d "{\"password\":\"abcd\"}" a"#, "abcd"),
         ("{'password':'abcd'}", "abcd"),
-        ("curl -fsu me:1234 a", "1234"),
         ("redis-cli -u redis://me:abcd@host ping", "abcd"),
         (r#"curl -d '{"password":"abcd"}'|grep ok"#, "abcd"),
         ("X-Api-Key:7f3a", "7f3a"),
@@ -106,63 +119,23 @@ fn an_option_is_secret_as_a_whole_whatever_its_value_is() {
     }
 }
 
-/// Arguments of `curl`. The shell passes a secret with "S3cret" in each one.
-const ARGUMENTS: [&str; 24] = [
-    "-ume:S3cret",
-    "-fsU me:S3cret",
-    "--proxy-user me:S3cret",
-    "-u S3cret:",
-    "-u me:'a S3cret'",
-    r#"-u "me":"S3cret""#,
-    r"-u me:a\ S3cret\$x",
-    "--oauth2-bearer S3cret",
-    "-H 'Authorization: Bearer S3cret'",
-    "-H 'Proxy-Authorization: Negotiate S3cret'",
-    r#"-d "{\"password\":\"a&S3cret\"}""#,
-    r#"-d "{\"password\": \"a S3cret\"}""#,
-    r#"-d '{"password":"a\"S3cret"}'"#,
-    r#"-d '{"user":"me","password":"a,S3cret"}'"#,
-    "--password=a,S3cret",
-    r"--password=ä\!S3cret",
-    "--password S3cret|cat",
-    "--password\tS3cret",
-    "--password \\\n S3cret",
-    "'--password' S3cret",
-    "--password -keyS3cret",
-    "-p'a S3cret'",
-    "-psecretS3cret",
-    "PGPASSWORD=a,S3cret",
-];
-
 #[test]
-fn no_spelling_leaves_a_part_of_a_secret_in_a_command_line() {
-    for arguments in ARGUMENTS {
-        let line = format!("curl {arguments} -v host");
-        assert!(redact("command", &line).ends_with(" host"), "{line}");
-        let nested = format!("sh -c {}", crate::quote_for_script(&line));
-        for line in [line, nested] {
-            let escaped = line.replace('&', "&amp;").replace('"', "&quot;");
-            let comment = format!("<!-- <run command=\"{escaped}\"/> -->");
-            for shown in [redact("command", &line), Secrets::default().hide(&comment)] {
-                assert!(!shown.contains("S3cret") && shown.contains(HIDDEN), "{line}: {shown}");
-            }
-        }
-    }
-}
-
-#[test]
-fn the_secrets_of_a_command_line_are_learned_as_its_program_gets_them() {
-    for (arguments, secret) in [
-        (r"-u me:S3cret\$x", "S3cret$x"),
-        (r"--password=S3cret\!x", "S3cret!x"),
-        ("--password S3cret|cat", "S3cret"),
-        ("-u S3cret:", "S3cret"),
-        ("-H 'Authorization: Bearer S3cret'", "S3cret"),
-        ("-d '{&quot;password&quot;:&quot;S3cret&quot;}'", "S3cret"),
-        ("-print -pS3cret", "-pS3cret"),
+fn no_part_of_a_command_line_is_shown() {
+    for (name, line) in [
+        ("command", "redis-cli -a S3cret ping"),
+        ("command", "PGPASSWORD=S3cret"),
+        ("command", "login\tS3cret"),
+        ("program", "echo S3cret|login"),
+        ("exec_ping", "login S3cret"),
+        ("monitor_script", "login S3cret"),
+        ("mysqld_options", "-NBpS3cret"),
     ] {
+        assert_eq!(redact(name, line), HIDDEN);
         let mut secrets = Secrets::default();
-        secrets.learn(&format!("<run command=\"curl {arguments} host\"/>"));
-        assert_eq!(secrets.hide(&format!("print [{secret}]")), "print [(hidden)]", "{arguments}");
+        secrets.learn(&format!("<a {name}='{line}'/>"));
+        assert_eq!(
+            secrets.hide(&format!("cannot run [{line}]")).replace(HIDDEN, "").find("S3"),
+            None
+        );
     }
 }

@@ -17,7 +17,7 @@ async fn secrets_in_the_input_of_a_fence_agent_are_hidden() {
                  url=https://admin:hunter2@bmc/\nssh_options=-v --password swordfish\n";
     let expected = "table (hidden)\nipaddr=10.0.0.9\ncommunity=(hidden)\npasswd=(hidden)\n\
                     passwd_script=/root/ask\nurl=https://admin:(hidden)@bmc/\n\
-                    ssh_options=-v --password (hidden)";
+                    ssh_options=(hidden)";
     assert_eq!(output("echo table ab >&2; cat >&2", input, &[], 4096).await, expected);
 }
 

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use agents::Call;
 use confdb::cluster::quorum_disk::Heuristic;
+use text::secrets::redact;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::time::MissedTickBehavior;
 
@@ -41,8 +42,8 @@ impl Score {
 
     /// Processes a result. Returns a line for the log if the state changed.
     pub(super) fn on_outcome(&mut self, outcome: Outcome) -> Option<String> {
-        let Outcome { heuristic, is_good } = outcome;
-        let (heuristic, health) = self.heuristics.get_mut(heuristic)?;
+        let Outcome { heuristic: index, is_good } = outcome;
+        let (heuristic, health) = self.heuristics.get_mut(index)?;
         let before = *health;
         let after = match before {
             _ if is_good => Health::Up,
@@ -55,7 +56,10 @@ impl Score {
         let has_score = |health| matches!(health, Health::Up | Health::Failing(_));
         let has_changed = before.is_none_or(|before| has_score(before) != has_score(after));
         let state = if has_score(after) { "UP" } else { "DOWN" };
-        has_changed.then(|| format!("Heuristic: '{}' {state}", heuristic.program))
+        // Other users can read the log.
+        let shown = redact("program", &heuristic.program);
+        let name = if shown == heuristic.program { shown } else { format!("number {}", index + 1) };
+        has_changed.then(|| format!("Heuristic: '{name}' {state}"))
     }
 
     /// Whether each heuristic has run.

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use confdb::cluster::ring::Key;
 use confdb::{Configuration, Handle};
-use text::secrets::has_secret;
+use text::secrets::{is_command_line, of_attribute};
 
 use super::ssh::{self, Survey};
 use super::witness::{self, Witness};
@@ -358,8 +358,12 @@ pub(super) fn passwords(conf: &Configuration, of_fencing: bool) -> Vec<String> {
             // The key of the ring changes.
             let is_kept = move |key: &str| of_fencing || key != "key";
             let keys = tree.keys(object).iter().filter(move |key| is_kept(&key.name));
-            let keys = keys.filter(|key| has_secret(&key.name, &key.value.to_string()));
-            keys.map(move |key| format!("{} of {name}", key.name))
+            keys.filter_map(move |key| {
+                let text = key.value.to_string();
+                let any = if is_command_line(&key.name, &text) { "any in " } else { "" };
+                let secrets = of_attribute(tree.name(object), &key.name, &text);
+                (!secrets.is_empty()).then(|| format!("{any}{} of {name}", key.name))
+            })
         })
         .collect();
     passwords.sort();

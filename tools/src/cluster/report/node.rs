@@ -40,7 +40,8 @@ const SECRET_FILES: [&str; 7] = [
 /// Variable that names a file with a password.
 const PASSWORD_FILE: &str = "BINDPWD_FILE=";
 
-/// Commands whose output is part of the report. `FROM` and `TO` are Unix times.
+/// Commands whose output is part of the report. `FROM` and `TO` are Unix times. The processes of
+/// the units are left out, because their arguments can be passwords.
 const COMMANDS: [(&str, &str); 9] = [
     ("status.txt", "cluster status"),
     ("status.json", "cman_tool top --json"),
@@ -52,7 +53,8 @@ const COMMANDS: [(&str, &str); 9] = [
         "system.txt",
         "uname -a; uptime; date; ip address; ip route; df -h /etc/cluster /var/log /var/lib; \
          systemctl --no-pager status clusterd fenced rgmanager cluster-monitor cluster-actions \
-         cluster-alerts cluster-witness corosync corosync-qdevice pacemaker; \
+         cluster-alerts cluster-witness corosync corosync-qdevice pacemaker | \
+         sed '/^ *CGroup:/,/^$/d'; \
          dpkg-query -W 'clusterd' 'fenced' 'rgmanager' 'cluster-monitor' 'libcluster1' \
          'cluster-witness' 'corosync*' 'pacemaker*' 'fence-agents*' 'resource-agents*'",
     ),
@@ -304,9 +306,9 @@ mod tests {
             <run command="curl -d '{&#34;password&#34;:&#34;S3cretC&#34;}' host"/></cluster>"#;
         let (mut files, mut secrets) = (NodeFiles::default(), Secrets::default());
         files.add_configurations(&[("cluster.conf", text.to_owned())].into(), &mut secrets);
-        files.add("a.log", "S3cretA S3cretB S3cretC", &secrets);
+        files.add("a.log", "S3cretA curl -u me:'S3cretB' host S3cretC", &secrets);
         let shown = &files.files["cluster.conf"];
-        assert!(!shown.contains("S3cret") && shown.contains("curl -u (hidden) host"), "{shown}");
+        assert!(!shown.contains("S3cret") && shown.contains("command=\"(hidden)\""), "{shown}");
         assert_eq!(files.files["a.log"], "(hidden) (hidden) (hidden)");
     }
 
