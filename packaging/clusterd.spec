@@ -163,6 +163,8 @@ done
 %include %{guard}
 
 %post
+# An upgrade keeps the mode of an edited file, and of its copies.
+grep -ls 'BINDPWD *= *"*[^" ]' /etc/default/cman* /etc/sysconfig/cman* | xargs -r -d '\n' chmod o= || :
 if selinuxenabled 2>/dev/null; then
     semodule --priority 200 --install /usr/share/selinux/packages/clusterd.cil &&
         restorecon -Ri /usr/lib/systemd/system /run/cluster /var/log/cluster || :

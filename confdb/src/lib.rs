@@ -45,6 +45,7 @@ pub mod path;
 mod position;
 pub mod replica;
 pub mod resources;
+pub mod secrets;
 pub mod spelling;
 pub mod tree;
 mod validate;

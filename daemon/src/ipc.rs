@@ -30,7 +30,7 @@ pub(crate) mod session;
 mod subsystems;
 pub(crate) mod translate;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -57,6 +57,7 @@ use self::translate::context::{ReplyContext, ShellStatus};
 use crate::stack::command::{Command, RequestId, SessionId};
 use crate::stack::connections::Connections;
 use crate::stack::effect::{Admitted, Notice, Refusal, Reply};
+use crate::stack::map::is_private;
 
 /// Capacity of the event queue to the shell. A session with further events waits.
 const EVENTS: usize = 256;
@@ -139,7 +140,7 @@ pub enum Incoming {
 #[derive(Debug)]
 enum Event {
     /// A session began.
-    Arrived { session: SessionId, queue: SendQueue, key: Key, uid: u32 },
+    Arrived { session: SessionId, queue: SendQueue, key: Key, uid: u32, permitted: bool },
     /// Requests for the shell.
     Requests(SessionId, Vec<DelayedRequest>),
     /// The session asks to carry the notices of the session with this key.
@@ -159,6 +160,8 @@ pub struct Ipc {
     /// Requests that a session sent in one batch, oldest first.
     requests: VecDeque<(SessionId, DelayedRequest)>,
     sessions: BTreeMap<SessionId, SendQueue>,
+    /// Sessions that may only read, and get no secrets.
+    readers: BTreeSet<SessionId>,
     subsystems: Subsystems,
     routes: NoticeRoutes,
     stalled: DelayedRequests,
@@ -205,6 +208,7 @@ impl Ipc {
             events,
             requests: VecDeque::new(),
             sessions: BTreeMap::new(),
+            readers: BTreeSet::new(),
             subsystems: Subsystems::default(),
             routes: NoticeRoutes::default(),
             stalled: DelayedRequests::default(),
@@ -266,6 +270,11 @@ impl Ipc {
                 meaning: meaning.to_owned(),
             }));
         }
+        if let reply::What::MapPage(page) = &mut what
+            && self.readers.contains(&to.session)
+        {
+            translate::map::hide_private(page);
+        }
         self.answer(to, what);
     }
 
@@ -276,6 +285,15 @@ impl Ipc {
 
     /// Sends one notice to several sessions. The notice is encoded only once.
     pub fn notify_all(&mut self, to: &[SessionId], notice: &Notice) {
+        if matches!(notice, Notice::Key(change) if is_private(&change.key)) {
+            let permitted =
+                Vec::from_iter(to.iter().copied().filter(|it| !self.readers.contains(it)));
+            return self.broadcast(&permitted, notice);
+        }
+        self.broadcast(to, notice);
+    }
+
+    fn broadcast(&mut self, to: &[SessionId], notice: &Notice) {
         let mut receivers = to.iter().map(|&session| self.routes.receiver(session));
         if !receivers.any(|receiver| self.sessions.contains_key(&receiver)) {
             return;
@@ -335,6 +353,7 @@ impl Ipc {
 
     fn remove(&mut self, session: SessionId) -> Option<SendQueue> {
         self.subsystems.remove(session);
+        self.readers.remove(&session);
         self.sessions.remove(&session)
     }
 
@@ -412,7 +431,8 @@ impl Ipc {
 
     fn on_event(&mut self, event: Event) -> Option<Incoming> {
         match event {
-            Event::Arrived { session, queue, key, uid } => {
+            Event::Arrived { session, queue, key, uid, permitted } => {
+                self.readers.extend((!permitted).then_some(session));
                 self.sessions.insert(session, queue);
                 self.subsystems.add(session);
                 self.routes.arrived(session, key, uid);

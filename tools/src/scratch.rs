@@ -61,8 +61,8 @@ pub(crate) fn run_tool(command: Command, environment: &Environment, line: &str) 
     Output { out: text(out), err: text(err), code }
 }
 
-/// Removes the warnings about a missing key and readable passwords, which CMAN does not print.
+/// Removes the warning about a missing key, which CMAN does not print.
 pub(crate) fn without_exposure(output: Output) -> Output {
-    let is_kept = |line: &&str| !line.contains("has no key") && !line.contains("chmod o-r");
+    let is_kept = |line: &&str| !line.contains("has no key");
     Output { err: output.err.split_inclusive('\n').filter(is_kept).collect(), ..output }
 }

@@ -113,8 +113,7 @@ fn validate(
         Ok(source) => source,
         Err(unable) => return print_load_error(options, &unable, terminal),
     };
-    let is_file = source.tree.source() == path.to_string_lossy();
-    source.problems.extend(exposure::warnings(&source, is_file.then_some(path)));
+    source.problems.extend(exposure::warnings(&source));
     let copied = matches!(options.from, Input::Copy(_)).then_some(path);
     if let Err(why) = store(&source, copied, &mut temporary) {
         terminal.print_error(why);

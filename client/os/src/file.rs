@@ -1,4 +1,4 @@
-//! Lock files, and the atomic replacement of a file.
+//! Lock files, the atomic replacement of a file, and its protection from other users.
 
 use std::fs::{self, File, Permissions};
 use std::io::{self, ErrorKind, Write};
@@ -15,6 +15,34 @@ pub const PUBLIC: u32 = 0o644;
 
 /// Mode of a file whose permissions only the umask limits.
 pub const DEFAULT: u32 = 0o666;
+
+/// Permissions of the users who neither own a file nor belong to its group.
+pub const OTHERS: u32 = 0o007;
+
+/// Removes all permissions of others from a file and its copies, if `is_confidential` says so of
+/// their path. Copies are the files beside it whose names begin with its name.
+///
+/// # Errors
+/// The first file that keeps its mode. All others have been corrected.
+pub fn protect_with_copies(path: &Path, is_confidential: impl Fn(&Path) -> bool) -> io::Result<()> {
+    let path = path.canonicalize().unwrap_or_else(|_| path.to_owned());
+    let name = path.file_name().unwrap_or_default().as_encoded_bytes();
+    let entries = path.parent().and_then(|it| it.read_dir().ok()).into_iter().flatten().flatten();
+    let mut result = Ok(());
+    for entry in entries.filter(|it| it.file_name().as_encoded_bytes().starts_with(name)) {
+        // This follows no symbolic link.
+        let Some(mode) = entry.metadata().ok().filter(|it| it.is_file()).map(|it| it.mode()) else {
+            continue;
+        };
+        let file = entry.path();
+        if mode & OTHERS != 0 && is_confidential(&file) {
+            let named = |why: io::Error| io::Error::other(format!("{}: {why}", file.display()));
+            let changed = fs::set_permissions(&file, Permissions::from_mode(mode & !OTHERS));
+            result = result.and(changed.map_err(named));
+        }
+    }
+    result
+}
 
 /// Opens or creates a file for `flock(2)`, and keeps its content. The file is private, because
 /// every user who can open it can also lock it.

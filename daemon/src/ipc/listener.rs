@@ -185,7 +185,7 @@ impl Listener {
         let (task, queue) = session::open(stream, properties, events.clone());
         // The arrival is reported before any event of the session. If there is no receiver any
         // more, the daemon is shutting down, and no task is spawned.
-        let arrived = Event::Arrived { session, queue, key, uid: peer.uid };
+        let arrived = Event::Arrived { session, queue, key, uid: peer.uid, permitted };
         if events.send(arrived).await.is_err() {
             return false;
         }

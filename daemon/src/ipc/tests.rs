@@ -391,3 +391,29 @@ async fn admitted_users_are_permitted_from_their_next_connection() {
     ipc.admit(&Admitted::default());
     assert!(!permitted().await);
 }
+
+#[tokio::test]
+async fn a_reader_gets_no_command_line_from_the_map() {
+    use proto::map_request::What;
+
+    use crate::stack::map::{Found, KeyChange, Page};
+
+    let dir = Dir::new();
+    let mut ipc = Ipc::listen(Settings { policy: Policy::nobody(), ..settings(&dir) }).unwrap();
+    let mut program = Program::greet(&dir.socket()).await;
+    let key = "quorum.device.heuristics.exec_db".to_owned();
+    let value = confdb::Value::from("redis-cli -a S3cret ping");
+    let map = |what| request::What::Map(proto::MapRequest { what: Some(what) });
+    program.ask(1, map(What::Get(proto::MapGet { map: 0, key: key.clone() }))).await;
+    program.refusal(Reason::Permission).await;
+
+    program.ask(2, map(What::List(proto::MapList::default()))).await;
+    let (request, _) = command(&mut ipc).await;
+    let change = KeyChange { track: 1, key: key.clone(), old: None, new: Some(value.clone()) };
+    ipc.notify(request.session, &Notice::Key(change));
+    let page = Page { entries: vec![(key, value)], more: false };
+    ipc.reply(request, &Reply::Map(Ok(Found::Page(page))));
+    let Some(reply::What::MapPage(page)) = program.reply().await.what else { panic!("no page") };
+    let sent = frame::encode(&page, usize::MAX).unwrap();
+    assert!(String::from_utf8_lossy(&sent).contains("(hidden)"), "{page:?}");
+}

@@ -8,7 +8,7 @@ mod faults;
 mod groups;
 pub(crate) mod history;
 mod managers;
-mod map;
+pub(super) mod map;
 mod ports;
 mod ring;
 mod tree;

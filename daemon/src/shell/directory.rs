@@ -9,6 +9,7 @@
 pub(super) mod follower;
 mod notifications;
 
+use std::path::Path;
 use std::time::Duration;
 
 use tokio::sync::mpsc;
@@ -17,6 +18,7 @@ use tracing::error;
 
 use self::notifications::Notifications;
 use super::realtime;
+use super::reload::files::protect;
 use crate::directory::child::{Child, FetchError};
 use crate::directory::program;
 use crate::options::{Loader, Options};
@@ -24,6 +26,9 @@ use crate::stack::command::RequestId;
 
 /// Name of this source in error messages and in replies about a newer version.
 pub(super) const SOURCE: &str = "directory";
+
+/// The files from which the units take the settings of the client.
+const VARIABLE_FILES: [&str; 2] = ["/etc/default/cman", "/etc/sysconfig/cman"];
 
 /// Maximum number of requests that wait for a query.
 const MAX_WAITING: usize = 64;
@@ -70,7 +75,7 @@ impl Directory {
         let asked = options.loader() == Loader::Directory;
         let (answered, answers) = mpsc::channel(1);
         Self {
-            child: asked.then(|| Child::new(program(), options.loader_timeout)),
+            child: asked.then(|| client(options)),
             answers,
             answered,
             asking: None,
@@ -174,5 +179,17 @@ fn start(child: Child, to: &mpsc::Sender<Answer>) {
 /// # Errors
 /// The reason why there is no answer.
 pub(super) fn ask(options: &Options) -> Answer {
-    Child::new(program(), options.loader_timeout).run()
+    client(options).run()
+}
+
+fn client(options: &Options) -> Child {
+    let variables = vec![("CLUSTER_LIB_DIR", options.lib_dir.clone().into())];
+    Child::new(program(), options.loader_timeout).with_variables(variables)
+}
+
+/// Keeps other users from reading the password of the directory.
+pub(super) fn protect_variables(options: &Options) {
+    if options.loader() == Loader::Directory {
+        VARIABLE_FILES.iter().for_each(|file| protect(Path::new(file)));
+    }
 }

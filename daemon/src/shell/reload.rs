@@ -392,7 +392,12 @@ impl Worker {
 
     async fn fetch(&self, request: RequestId) -> Done {
         let file = self.file.clone();
-        let read = match limited("read", move || Ok(file.read()?)).await {
+        let read = move || {
+            // An editor may have created the file again. Its text can be refused, and then stays.
+            file.protect();
+            Ok(file.read()?)
+        };
+        let read = match limited("read", read).await {
             Ok(text) => self.read_local_inputs(text).await,
             Err(why) => Err(why),
         };

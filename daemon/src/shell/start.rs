@@ -338,6 +338,8 @@ fn prepare(options: &Options, logging: &mut Option<Logging>) -> Result<Prepared,
     } else if let Err(why) = ConfigFile::of(options).separate() {
         warn!(target: "confdb", "the element files stays in cluster.conf: {why}");
     }
+    ConfigFile::of(options).protect();
+    super::directory::protect_variables(options);
     for path in keys::exposed(&settings) {
         let path = path.display();
         warn!(target: "MAIN", "key file {path} can be read by others than its owner");

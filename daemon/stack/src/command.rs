@@ -98,13 +98,13 @@ impl Command {
     /// requests need it too: attaching, because raw messages contain application data, and reading
     /// the configuration, because it may contain passwords.
     #[must_use]
-    pub const fn needs_permission(&self) -> bool {
+    pub fn needs_permission(&self) -> bool {
         match self {
             Self::Status | Self::Nodes | Self::History | Self::Links | Self::Faults => false,
             Self::Watch { on: _, objects } => *objects,
             Self::Vote(command) => command.changes(),
             Self::Group(command) => command.changes(),
-            Self::Map(command) => command.changes(),
+            Self::Map(command) => command.needs_permission(),
             Self::Port(command) => command.changes(),
             Self::Manage(command) => command.changes(),
             Self::Configuration

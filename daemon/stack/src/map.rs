@@ -20,7 +20,7 @@ pub use self::name::{Owner, is_name};
 use self::track::Tracks;
 pub use super::api::map::{
     Admitted, Found, KeyChange, KeyRefused, MAX_BYTES, MAX_KEYS, MAX_NAME, MAX_TRACKS, MAX_VALUE,
-    MIN_NAME, MapCommand, Page, TrackFilter, Which,
+    MIN_NAME, MapCommand, Page, TrackFilter, Which, is_private,
 };
 use super::command::SessionId;
 use super::effect::{Effect, Notice};

@@ -1,8 +1,9 @@
 //! Reads `cluster.conf`, and replaces it atomically.
 //!
 //! A new text is written to a temporary file, synced and renamed. The previous file is kept with
-//! the suffix `.old`. Mode and owner do not change. A lock file serializes concurrent edits, so
-//! that none is lost. Only its owner can open it, so no other user can block an edit.
+//! the suffix `.old`. Mode and owner do not change, except that others cannot read secrets. A lock
+//! file serializes concurrent edits, so that none is lost.
+//! Only its owner can open it, so no other user can block an edit.
 
 use std::fs::{self, File, OpenOptions, Permissions};
 use std::io::{self, Write};
@@ -12,7 +13,8 @@ use std::sync::Arc;
 
 use confdb::edit::Document;
 use confdb::edit::own_file::{self, Separated};
-use os::file::{open_lock, replace_with, with_suffix};
+use confdb::secrets::is_confidential;
+use os::file::{OTHERS, open_lock, protect_with_copies, replace_with, with_suffix};
 use rustix::fs::{FlockOperation, flock};
 
 use super::Failure;
@@ -95,7 +97,11 @@ impl Store {
         replace_with(&self.path, &with_suffix(&self.path, ".tmp"), |new| {
             self.prepare(new, text)?;
             if self.path.exists() { keep_backup(&self.path) } else { Ok(()) }
-        })
+        })?;
+        // The new text is in place. Only root can correct the copies that other users have made.
+        let has_secret = |file: &Path| read_file(file).is_ok_and(|text| is_confidential(&text));
+        let _ = protect_with_copies(&self.path, has_secret);
+        Ok(())
     }
 
     fn prepare(&self, new: &Path, text: &str) -> io::Result<()> {
@@ -107,7 +113,8 @@ impl Store {
                 if (own.uid(), own.gid()) != (before.uid(), before.gid()) {
                     fchown(&file, Some(before.uid()), Some(before.gid()))?;
                 }
-                file.set_permissions(Permissions::from_mode(before.mode() & 0o7777))?;
+                let denied = if is_confidential(text.as_bytes()) { OTHERS } else { 0 };
+                file.set_permissions(Permissions::from_mode(before.mode() & 0o7777 & !denied))?;
             }
             Err(_) => file.set_permissions(Permissions::from_mode(MODE))?,
         }

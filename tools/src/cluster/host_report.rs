@@ -54,8 +54,6 @@ pub(super) struct HostReport {
     pub(super) conf_path: Option<String>,
     /// Whether it is the copy of an LDAP directory.
     pub(super) in_directory: bool,
-    /// Whether it has passwords, and every user may read it.
-    pub(super) conf_exposed: bool,
     /// Whether the daemon uses exactly this content.
     pub(super) conf_in_use: bool,
     /// Differences between the files and the settings in use: see [`client::map::UNUSED`].
@@ -126,6 +124,8 @@ pub(super) struct EngineReport {
     pub(super) broken_links: Vec<String>,
     /// Whether Pacemaker runs.
     pub(super) pacemaker: bool,
+    /// Whether it is known to have no resources.
+    pub(super) has_empty_cib: bool,
     /// Whether the HA manager of Proxmox VE runs.
     pub(super) proxmox_ha: bool,
     /// Whether the lock manager of GFS2 runs.

@@ -20,7 +20,6 @@ use super::host_report::{
     HostReport, KeyFile, QdeviceState, ReportRequest, Unwritable, fingerprint, key_fingerprint,
 };
 use super::{KEY, engine};
-use crate::loader::exposure::has_readable_secrets;
 use crate::loader::{Environment, interfaces, read_file};
 
 /// Directories that the daemon writes: configuration, state and logs.
@@ -56,9 +55,6 @@ pub(super) fn inspect(request: &ReportRequest, environment: &Environment) -> Hos
             && !(conf_in_use && is_newer(path, Path::new(&key_path))),
         conf_path: Some(path.display().to_string()),
         in_directory: environment.uses_directory(),
-        conf_exposed: conf.as_ref().is_some_and(|text| {
-            has_readable_secrets(&confdb::load::parse("", text.as_bytes()).tree, path)
-        }),
         next_key: request.next_key.as_deref().map(|path| key_file(path).unwrap_or_default()),
         edited_keys: request.next_key.iter().chain([&key_path]).filter_map(edited_key).collect(),
         stored_keys: stored_keys.unwrap_or_default(),

@@ -8,7 +8,7 @@ use confdb::Value;
 
 use super::{InvalidRequest, refused};
 use crate::stack::effect::{Found, KeyChange, KeyRefused};
-use crate::stack::map::{MapCommand, Page, TrackFilter, Which};
+use crate::stack::map::{MapCommand, Page, TrackFilter, Which, is_private};
 
 /// Converts a request.
 pub(super) fn request(request: proto::MapRequest) -> Result<MapCommand, InvalidRequest> {
@@ -35,6 +35,13 @@ pub(super) fn request(request: proto::MapRequest) -> Result<MapCommand, InvalidR
         }
         What::Untrack(proto::MapUntrack { track }) => MapCommand::Untrack(track),
     })
+}
+
+/// Replaces the values that need permission. The keys stay, because the next page follows the last.
+pub(in crate::ipc) fn hide_private(page: &mut proto::MapPage) {
+    for entry in page.entries.iter_mut().filter(|it| is_private(&it.key)) {
+        entry.value = Some(value_of(&text::secrets::HIDDEN.into()));
+    }
 }
 
 /// Converts a result.

@@ -15,6 +15,8 @@
 //! Staged and earlier versions are complete. Only the text in use can be in two files, and
 //! [`ConfigFile::separate`] makes them from a complete one, which is valid all the time.
 //!
+//! A text with a secret or a command line has no permissions for others, whoever has written it.
+//!
 //! If the configuration comes from an LDAP directory, the file is this node's copy of it. The copy
 //! is kept with the other persistent state of the node, and only its owner can read it. The
 //! staged and earlier versions of a `corosync.conf` are there, too: `corosync.conf.0.3` is the
@@ -29,8 +31,12 @@ use confdb::edit::own_file::{self, Separated};
 use confdb::replica::edition::MAX_ACCEPTED;
 use confdb::replica::version::{has_revision, name, number, parse, rank};
 use confdb::replica::{Digest, Edition, MAX_TEXT_LEN};
-use os::file::{PRIVATE, commit, replace_with, stage, sync_directory_of};
+use confdb::secrets::is_confidential;
+use os::file::{
+    OTHERS, PRIVATE, commit, protect_with_copies, replace_with, stage, sync_directory_of,
+};
 use rustix::fs::{Access, access};
+use tracing::warn;
 
 use crate::options::{Loader, Options};
 use crate::shell::disk::{DiskError, make_dir};
@@ -120,6 +126,15 @@ impl ConfigFile {
         Ok(text)
     }
 
+    /// Corrects the modes of the files in use and of their copies.
+    pub(in crate::shell) fn protect(&self) {
+        let part = own_file::reference(&bounded(&self.path).unwrap_or_default());
+        protect(&self.path);
+        if let Some(name) = part {
+            protect(&self.target().with_file_name(name));
+        }
+    }
+
     /// The complete text in use.
     fn in_use(&self) -> io::Result<Vec<u8>> {
         complete(&self.path, bounded(&self.path)?).map_err(io::Error::other)
@@ -167,13 +182,15 @@ impl ConfigFile {
         replaced
     }
 
-    /// Writes a file with the mode and owner of the one in use.
+    /// Writes a file with the mode and owner of the one in use, or with fewer permissions.
     fn write(&self, new: &Path, text: &[u8]) -> io::Result<()> {
-        let mut file = self.create(new)?;
+        let is_confidential = self.private || is_confidential(text);
+        let mut file = self.create(new, is_confidential)?;
         if self.private {
             file.set_permissions(fs::Permissions::from_mode(PRIVATE))?;
         } else if let Ok(old) = self.path.metadata() {
-            file.set_permissions(old.permissions())?;
+            let denied = if is_confidential { OTHERS } else { 0 };
+            file.set_permissions(fs::Permissions::from_mode(old.mode() & !denied))?;
             let now = file.metadata()?;
             if (now.uid(), now.gid()) != (old.uid(), old.gid()) {
                 fchown(&file, Some(old.uid()), Some(old.gid())).map_err(|why| {
@@ -185,11 +202,11 @@ impl ConfigFile {
         file.sync_all()
     }
 
-    fn create(&self, path: &Path) -> io::Result<File> {
+    fn create(&self, path: &Path, is_confidential: bool) -> io::Result<File> {
         let mut how = OpenOptions::new();
         how.write(true).create_new(true);
         // A user who opens the file before it gets its final mode could read it later.
-        if self.private || self.path.exists() {
+        if is_confidential || self.path.exists() {
             how.mode(PRIVATE);
         }
         how.open(path)
@@ -222,7 +239,11 @@ impl ConfigFile {
             commit(&self.target(), &new).map_err(fail("replace", &self.path))?;
         }
         self.clean(version);
-        self.separate()
+        let separated = self.separate();
+        if is_confidential(text) || is_confidential(old) {
+            self.protect();
+        }
+        separated
     }
 
     /// Keeps a text that was in use.
@@ -365,6 +386,14 @@ pub(crate) enum ReadError {
     /// That file is invalid.
     #[error("{}", .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n"))]
     Included(Vec<confdb::Problem>),
+}
+
+/// Takes the permissions of others from a file and its copies, if they have secrets.
+pub(in crate::shell) fn protect(path: &Path) {
+    let has_secret = |file: &Path| bounded(file).is_ok_and(|text| is_confidential(&text));
+    if let Err(why) = protect_with_copies(path, has_secret) {
+        warn!(target: "confdb", "every user can read the passwords in a file: cannot change the mode of {why}");
+    }
 }
 
 fn bounded(path: &Path) -> io::Result<Vec<u8>> {

@@ -63,11 +63,18 @@ pub enum MapCommand {
     Untrack(u64),
 }
 
+/// Whether the value of a key is a command line, which only clients with permission may read.
+#[must_use]
+pub fn is_private(key: &str) -> bool {
+    key.starts_with("quorum.device.heuristics.exec_")
+}
+
 impl MapCommand {
-    /// Whether the request does more than read.
-    pub(in super::super) const fn changes(&self) -> bool {
+    /// Whether the request changes the map, or reads a secret.
+    pub(in super::super) fn needs_permission(&self) -> bool {
         match self {
-            Self::Get { .. } | Self::List { .. } | Self::Track { .. } | Self::Untrack(_) => false,
+            Self::Get { key, .. } => is_private(key),
+            Self::List { .. } | Self::Track { .. } | Self::Untrack(_) => false,
             Self::Set { .. } | Self::Delete { .. } | Self::Adjust { .. } => true,
         }
     }

@@ -110,3 +110,15 @@ fn concurrent_edits_are_all_applied() {
     assert_eq!(nodes.len(), 8);
     assert!(document.text().contains("config_version=\"9\""));
 }
+
+#[test]
+fn others_can_read_neither_a_new_password_nor_the_previous_one() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("cluster.conf");
+    fs::write(&path, "<fencedevice passwd='old'/>").unwrap();
+    fs::set_permissions(&path, Permissions::from_mode(0o644)).unwrap();
+    Store::lock(&path).unwrap().write("<fencedevice passwd='new'/>").unwrap();
+    for file in [with_suffix(&path, ".old"), path] {
+        assert_eq!(file.metadata().unwrap().mode() & 0o777, 0o640);
+    }
+}

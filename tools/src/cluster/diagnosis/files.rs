@@ -15,7 +15,6 @@ use health::unused::{RELOAD, differences};
 use super::{group_by, has_known_cause, names_of, short_list, usual_and_others};
 use crate::cluster::finding::{Finding, Level};
 use crate::cluster::host_report::Host;
-use crate::loader::exposure::restriction;
 
 /// Checks keys and configurations.
 pub(in crate::cluster) fn files(hosts: &[Host]) -> Vec<Finding> {
@@ -155,20 +154,10 @@ fn unusable(text: &str, nodes: &[String]) -> Option<Finding> {
     Some(Finding::problem(nodes, errors.join("; "), remedy))
 }
 
-/// Warns of configurations with passwords that every user may read.
-fn exposed_passwords(hosts: &[Host]) -> Vec<Finding> {
-    let paths = group_by(hosts, |it| it.report.conf_exposed.then(|| it.conf_path().to_owned()));
-    let warning = |(path, nodes): (&String, &Vec<String>)| {
-        let what = format!("every user can read the passwords in {path}");
-        Finding::warning(nodes, what, restriction(Path::new(path)))
-    };
-    paths.iter().map(warning).collect()
-}
-
 /// Compares the key files. A node that was down while the key was changed also has an old
 /// configuration, so copying only the key would not help.
 pub(in crate::cluster) fn keys(hosts: &[Host]) -> Vec<Finding> {
-    let mut findings = exposed_passwords(hosts);
+    let mut findings = Vec::new();
     let Some((key, _)) = hosts.iter().filter_map(key_and_weight).max_by_key(|(_, weight)| *weight)
     else {
         return findings;

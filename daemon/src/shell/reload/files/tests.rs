@@ -190,3 +190,28 @@ fn a_copy_of_the_ldap_configuration_is_private_and_keeps_a_backup() {
     assert_eq!(mode(&scratch.path().join("cluster.conf.7.new")), 0o600);
     assert_eq!(file.left_behind(6).len(), 1, "accepted, and remembered at the next start");
 }
+
+#[test]
+fn only_texts_with_a_secret_lose_the_permissions_of_others() {
+    let (scratch, file) = config_file(5);
+    let with = |version, element: &str| {
+        let text = String::from_utf8(text(version)).expect("it is text");
+        text.replace("</cluster>", &format!("{element}</cluster>")).into_bytes()
+    };
+    let path = |name: &str| scratch.path().join(name);
+    let mode = |name: &str| path(name).metadata().expect("the file exists").mode() & 0o777;
+    for (name, text) in [
+        ("cluster.conf", text(5)),
+        ("cluster.conf.4", with(4, "<!-- passwd='a' -->")),
+        ("cluster.conf~", with(3, "<run command='redis-cli -a b save'")),
+    ] {
+        fs::write(path(name), text).expect("writable");
+        fs::set_permissions(path(name), fs::Permissions::from_mode(0o644)).expect("it is ours");
+    }
+    let secret = with(6, "<fencedevice passwd='c'/>");
+    file.stage(6, &secret).expect("writable");
+    assert_eq!(mode("cluster.conf.6.new"), 0o640);
+    file.activate(6, &secret, 5, &text(5)).expect("staged");
+    let modes = ["cluster.conf", "cluster.conf.5", "cluster.conf.4", "cluster.conf~"].map(mode);
+    assert_eq!(modes, [0o640, 0o644, 0o640, 0o640]);
+}
