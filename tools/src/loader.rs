@@ -340,7 +340,9 @@ pub(crate) fn kept_versions(path: &Path) -> Vec<PathBuf> {
 /// variables.
 fn directory(environment: &Environment) -> Result<Vec<u8>, LoadError> {
     let (program, variables) = (&environment.clusterd, environment.directory_variables.all());
-    let run = Command::new(program).arg("directory").envs(variables).stdin(Stdio::null()).output();
+    let lib_dir = environment.directory_copy.parent().map(|dir| ("CLUSTER_LIB_DIR", dir));
+    let mut command = Command::new(program);
+    let run = command.arg("directory").envs(variables).envs(lib_dir).stdin(Stdio::null()).output();
     let run = run.map_err(|error| {
         LoadError::Directory(format!("cannot run {}: {error}", program.display()))
     })?;

@@ -11,11 +11,12 @@ use confdb::directory::dn::{Dn, DnError, Rdn};
 use confdb::directory::{Attribute, Entry, ROOT_NAME};
 use confdb::{Cluster, Handle, Problem, Severity, dump, load};
 use ldap3::asn1::{PL, StructureTag};
-use ldap3::{Ldap, LdapConnAsync, LdapConnSettings, LdapError, LdapResult, ResultEntry, Scope};
+use ldap3::{Ldap, LdapError, LdapResult, ResultEntry, Scope};
 use tokio::task::JoinHandle;
 
+use super::connect::connect;
 use super::source::Source;
-use super::{DirectoryError, subtrees, tls};
+use super::{DirectoryError, subtrees};
 
 /// Maximum number of entries: each object of a configuration tree may have a container.
 const MAX_ENTRIES: usize = 2 * confdb::tree::MAX_OBJECTS;
@@ -55,28 +56,13 @@ async fn ask(source: &Source, url: &str) -> Result<Vec<Entry>, Failure> {
     answer
 }
 
-/// Connects to a server, starts TLS if requested, and binds. The task that drives the connection
-/// has to be aborted at the end.
+/// Connects to a server, and binds. The task that drives the connection has to be aborted at the
+/// end.
 pub(super) async fn open(
     source: &Source,
     url: &str,
 ) -> Result<(JoinHandle<Result<(), LdapError>>, Ldap), Failure> {
-    let timeout = source.patience;
-    let mut settings = LdapConnSettings::new();
-    let mut reason = tls::Reason::default();
-    if url.starts_with("ldaps://") || source.starttls {
-        let config;
-        (config, reason) = tls::config(source.ca.as_deref()).map_err(Failure::Ours)?;
-        settings = settings.set_config(config);
-    }
-    if url.starts_with("ldap://") && source.starttls {
-        settings = settings.set_starttls(true);
-    }
-    let opened = within(timeout, "connect", LdapConnAsync::with_settings(settings, url)).await;
-    let (connection, mut ldap) = opened.map_err(|why| match reason.get() {
-        Some(reason) => Failure::Theirs(format!("cannot connect: {reason}")),
-        None => why,
-    })?;
+    let (connection, mut ldap) = connect(source, url).await?;
     let driver = tokio::spawn(connection.drive());
     match log_in(source, &mut ldap).await {
         Ok(()) => Ok((driver, ldap)),

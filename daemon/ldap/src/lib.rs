@@ -12,6 +12,7 @@
 //! process. With `--known VERSION` the program waits until a server reports a different
 //! version, and prints only a notice.
 
+mod connect;
 mod fetch;
 mod servers;
 pub mod source;

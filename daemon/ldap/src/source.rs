@@ -45,9 +45,15 @@ pub struct DirectoryOptions {
     /// File with the password on its first line.
     #[arg(long, env = "COROSYNC_LDAP_BINDPWD_FILE", value_name = "FILE")]
     pub password_file: Option<OsString>,
-    /// Encrypt an ldap:// connection before the login (StartTLS).
-    #[arg(long, env = "COROSYNC_LDAP_STARTTLS", value_parser = FalseyValueParser::new())]
-    pub starttls: bool,
+    /// Require StartTLS on ldap:// connections, or with =false never use it. By default it is
+    /// tried, and required for a password to another host and once it has worked.
+    #[arg(long, env = "COROSYNC_LDAP_STARTTLS", value_parser = FalseyValueParser::new(),
+        value_name = "BOOLEAN", num_args = 0..=1, require_equals = true,
+        default_missing_value = "true", hide_possible_values = true)]
+    pub starttls: Option<bool>,
+    /// Directory in which this node records that TLS has worked.
+    #[arg(long, env = "CLUSTER_LIB_DIR", value_name = "DIR", default_value = "/var/lib/cluster")]
+    pub lib_dir: PathBuf,
     /// PEM file with trusted certificates; those of the system if not given.
     #[arg(long, env = "COROSYNC_LDAP_CACERT", value_name = "FILE")]
     pub ca: Option<OsString>,
@@ -72,8 +78,10 @@ pub struct Source {
     pub base: Dn,
     /// Credentials; `None` for an anonymous bind.
     pub bind: Option<Bind>,
-    /// Whether to use StartTLS on `ldap://` connections.
-    pub starttls: bool,
+    /// Whether to use StartTLS on `ldap://` connections; `None` if the operator has not decided.
+    pub starttls: Option<bool>,
+    /// File that exists once TLS has worked on this node.
+    pub tls_marker: PathBuf,
     /// File with trusted certificates.
     pub ca: Option<PathBuf>,
     /// Timeout of each step.
@@ -147,6 +155,7 @@ impl DirectoryOptions {
             base,
             bind: self.bind_as()?,
             starttls: self.starttls,
+            tls_marker: self.lib_dir.join("ldap-tls"),
             ca: file(self.ca.as_ref()),
             patience: self.timeout,
             within: self.within.map(Duration::from_millis),
@@ -157,12 +166,12 @@ impl DirectoryOptions {
     /// password stays where it is.
     pub(crate) fn variables(&self) -> Vec<(&'static str, OsString)> {
         let seconds = self.timeout.as_secs().to_string();
-        let starttls = if self.starttls { "yes" } else { "no" };
         let mut variables = vec![
-            ("COROSYNC_LDAP_STARTTLS", starttls.into()),
+            ("CLUSTER_LIB_DIR", self.lib_dir.clone().into()),
             ("COROSYNC_LDAP_TIMEOUT", seconds.into()),
         ];
         let named = [
+            ("COROSYNC_LDAP_STARTTLS", self.starttls.map(|it| it.to_string().into())),
             ("COROSYNC_LDAP_BASEDN", self.base.clone().map(OsString::from)),
             ("COROSYNC_LDAP_BINDDN", self.bind.clone().map(OsString::from)),
             ("COROSYNC_LDAP_BINDPWD_FILE", self.password_file.clone()),

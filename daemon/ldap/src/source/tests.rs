@@ -52,7 +52,7 @@ fn empty_options_have_their_default_value() {
     let words = ["--base=dc=de", "--url=", "--bind=", "--password-file=", "--ca=", "--timeout="];
     let source = asked(&words).source().expect("valid settings");
     assert_eq!((source.urls.as_slice(), source.ca), (&["ldap://localhost".to_owned()][..], None));
-    assert!(source.bind.is_none() && !source.starttls);
+    assert!(source.bind.is_none() && source.starttls.is_none());
     assert_eq!(source.patience, Duration::from_secs(5));
     let wrong =
         DirectoryOptions::try_parse_from(["x", "--timeout=0"]).expect_err("a timeout of zero");

@@ -19,7 +19,10 @@ use super::server::{ADMIN, BASE, PASSWORD, Server, run};
 use super::{FULL, tool};
 
 fn ask(words: &[&str]) -> Result<String, String> {
-    let words = ["clusterd directory", "--timeout", "2"].iter().chain(words);
+    let state = testbed::scratch::Scratch::new("directory-state").expect("it is writable");
+    let state = format!("--lib-dir={}", state.path().display());
+    let common = ["clusterd directory", "--timeout", "2", &state];
+    let words = common.iter().chain(words);
     text(&DirectoryOptions::parse_from(words)).map_err(|error| error.to_string())
 }
 
@@ -210,7 +213,7 @@ fn the_server_certificate_is_verified() {
         }
         let unknown = ask(&["--base", BASE, "--url", &ldaps]).expect_err("the issuer is unknown");
         assert!(unknown.contains("certificate"), "{unknown}");
-        assert!(ask(&["--base", BASE, "--url", &ldap]).is_ok(), "encryption is optional");
+        assert!(ask(&["--base", BASE, "--url", &ldap]).is_ok(), "the server is on this host");
     }
     fs::remove_dir_all(&dir).expect("the test created it");
 }

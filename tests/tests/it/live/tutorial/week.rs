@@ -24,6 +24,7 @@ const SERVER: &str = "include /etc/ldap/schema/core.schema\ninclude /shared/sche
 const DEFAULTS: &str = "CONFIG_LOADER = ldapconfig\nCOROSYNC_LDAP_URL=ldap://\\\nwitness\n\
                         COROSYNC_LDAP_BASEDN='dc=example,dc=com'\n\
                         COROSYNC_LDAP_BINDDN=cn=node,dc=example,dc=com\n\
+                        COROSYNC_LDAP_STARTTLS=false\n\
                         COROSYNC_LDAP_BINDPWD=\"a\\\"b\"\n";
 
 /// The option of `cluster setup` in the tutorial.
