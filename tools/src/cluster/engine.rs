@@ -34,6 +34,8 @@ use crate::loader::Environment;
 pub(super) const COROSYNC_CONF: &str = "/etc/corosync/corosync.conf";
 /// The journal of an unfinished `cluster adopt`.
 pub(super) const JOURNAL: &str = control::ADOPTION_JOURNAL;
+/// The configuration of Pacemaker.
+const CIB: &str = "/var/lib/pacemaker/cib/cib.xml";
 const AUTHKEY: &str = "/etc/corosync/authkey";
 
 pub(super) const COROSYNC: &str = "corosync.service";
@@ -146,11 +148,20 @@ pub(super) fn report(environment: &Environment, keeps_engine: bool) -> EngineRep
         quorate: now.quorate,
         broken_links: links.lines().filter(is_broken).map(|line| line.trim().to_owned()).collect(),
         pacemaker: is_active(PACEMAKER),
+        has_empty_cib: is_empty_cib(Path::new(CIB)),
         proxmox_ha: runs_proxmox_ha(),
         dlm: Path::new("/sys/kernel/dlm")
             .read_dir()
             .is_ok_and(|mut spaces| spaces.next().is_some()),
         corosync,
+    }
+}
+
+/// Whether Pacemaker is known to have no resources, as after its installation.
+fn is_empty_cib(path: &Path) -> bool {
+    match fs::read_to_string(path) {
+        Ok(cib) => cib.contains("<resources/>"),
+        Err(why) => why.kind() == io::ErrorKind::NotFound,
     }
 }
 
@@ -193,12 +204,14 @@ pub(super) fn claim() -> Result<(), EngineError> {
     let unit = Selection::Corosync.unit();
     let is_used = is_active(unit) || host::is_enabled(unit);
     let conf = fs::read_to_string(COROSYNC_CONF).unwrap_or_default();
-    if is_used && (connects_hosts(&conf) || is_active(PACEMAKER)) {
+    let runs_pacemaker = is_active(PACEMAKER);
+    if is_used && (connects_hosts(&conf) || runs_pacemaker && !is_empty_cib(Path::new(CIB))) {
         return Err(EngineError::UsesCorosync { unit });
     }
     if is_active(unit) {
-        // Debian starts it after its installation, without other nodes.
-        run("systemctl", &["stop", unit], START_TIMEOUT)?;
+        // Debian starts both after their installation, without other nodes or resources.
+        let units = Vec::from_iter(runs_pacemaker.then_some(PACEMAKER).into_iter().chain([unit]));
+        host::stop(&units, START_TIMEOUT)?;
     }
     select(&files, Selection::Alias)
 }

@@ -40,13 +40,14 @@ pub(in crate::cluster) fn broken_links(host: &Host) -> Vec<Finding> {
 }
 
 /// Hosts that must not be part of a new cluster, because they run one with a `corosync.conf`. The
-/// one-node cluster that Debian starts after the installation of Corosync does not count.
+/// one-node cluster that Debian starts after the installation does not count, also with a
+/// Pacemaker that has no resources.
 pub(in crate::cluster) fn occupied(hosts: &[Host]) -> Vec<Finding> {
     let finding = |host: &Host| {
         let engine = host.report.engine.as_ref()?;
         let is_corosync = engine.running.as_deref()? == Engine::Corosync.name();
-        let is_used =
-            engine.pacemaker || connects_hosts(engine.conf.as_deref().unwrap_or_default());
+        let is_used = engine.pacemaker && !engine.has_empty_cib
+            || connects_hosts(engine.conf.as_deref().unwrap_or_default());
         if !is_used || !is_corosync && engine.has_cluster_conf {
             return None;
         }

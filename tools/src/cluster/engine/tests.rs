@@ -12,3 +12,14 @@ fn a_default_configuration_connects_no_hosts() {
     assert!(connects_hosts(&debian.replace("127.0.0.1", "node1")));
     assert!(connects_hosts("totem {\n interface {\n  bindnetaddr: 192.168.1.0\n }\n}\n"));
 }
+
+#[test]
+fn pacemaker_is_unused_only_if_it_is_known_to_have_no_resources() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("cib.xml");
+    assert!(is_empty_cib(&path) && !is_empty_cib(dir.path()));
+    for (resources, is_empty) in [("<resources/>", true), ("<resources><primitive/>", false)] {
+        fs::write(&path, format!("<cib><configuration>{resources}")).unwrap();
+        assert_eq!(is_empty_cib(&path), is_empty);
+    }
+}

@@ -49,6 +49,10 @@ fn postgresql_with_paf_loses_no_acknowledged_write() {
     let mut hosts = prepared(image, &tutorial, scratch.path());
     let _ = hosts.run_ok(3, "install -D -m 600 /shared/key /root/.ssh/authorized_keys");
     let _ = hosts.run_ok(0, "answer-yes ssh node3 true");
+    // The image has the package already, with disabled units. Its installation starts them.
+    for host in [0, 1, 3] {
+        let _ = hosts.run_ok(host, "systemctl enable --now corosync pacemaker");
+    }
     play(&mut hosts, setup);
     expect_primary(&hosts, 0, 2);
 

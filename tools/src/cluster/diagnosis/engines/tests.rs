@@ -39,7 +39,9 @@ fn hosts_with_a_cluster_are_not_set_up_again() {
     assert_eq!(remedies(host("a", None, REAL)), "");
     let mut pacemaker = host("a", Some("corosync"), EXAMPLE);
     pacemaker.report.engine.iter_mut().for_each(|engine| engine.pacemaker = true);
-    assert!(remedies(pacemaker).ends_with("cluster adopt"));
+    assert!(remedies(pacemaker.clone()).ends_with("cluster adopt"));
+    pacemaker.report.engine.iter_mut().for_each(|engine| engine.has_empty_cib = true);
+    assert_eq!(remedies(pacemaker), "", "Debian has started both");
     let mut repeated = host("a", Some("clusterd"), REAL);
     repeated.report.engine.iter_mut().for_each(|engine| engine.has_cluster_conf = true);
     assert_eq!(remedies(repeated), "", "cluster setup may run again");
