@@ -21,7 +21,7 @@ use super::command::{Plan, Status, Step};
 use super::diagnosis::names_of;
 use super::draft::Draft;
 use super::edit::{CMAN, Editor};
-use super::finding::{Finding, list};
+use super::finding::{Finding, any_problem, list};
 use super::flags::StepOptions;
 use super::host_report::{Host, ReportRequest};
 use super::inspect::daemon::now;
@@ -42,7 +42,8 @@ const STAGED: &str = ".staged-";
 pub(super) enum KeyCommand {
     /// Change the key on all nodes, or create the first one. All nodes stay members.
     Rotate {
-        /// Continue without the nodes that are down. They cannot join until they get the key.
+        /// Continue without the witness, and without the nodes that are down. These cannot join
+        /// until they get the key.
         #[arg(short, long)]
         force: bool,
         #[command(flatten)]
@@ -102,7 +103,11 @@ impl Session<'_, '_, '_> {
         let mut steps = steps(&draft, &members, &file, obsolete)?;
         if let Some(address) = store::address(&conf) {
             let (remote, members) = (draft.cluster.remote.clone(), members.clone());
-            steps.push(Voters { remote, members, address }.await_record());
+            let voters = Voters { remote, members, address };
+            // A key that a former host knows must change even without the witness.
+            let is_checked = !force && !any_problem(&findings);
+            findings.extend(is_checked.then(|| without_witness(&voters)).flatten());
+            steps.push(voters.await_record());
         }
         let result = format!("the new key of {} is in {file}", list(&members));
         let recovery = "the cluster keeps running; to complete the change: cluster key rotate";
@@ -116,6 +121,13 @@ impl Session<'_, '_, '_> {
         };
         self.carry_out(&draft.cluster, options, plan)
     }
+}
+
+/// The refusal of a change that the record of the witness cannot follow.
+fn without_witness(voters: &Voters) -> Option<Finding> {
+    let (node, why) = voters.failure()?;
+    let what = format!("the record of the witness would keep the old key: {why}");
+    Some(Finding::problem([&node], what, "repair the witness first, or accept that with --force"))
 }
 
 /// The steps that give the `members` a new key in the file `usual`. The draft has no edits yet.

@@ -155,6 +155,15 @@ impl Voters {
         results.into_iter().collect()
     }
 
+    /// The first member on which the witness fails now, with the reason.
+    pub(in crate::cluster) fn failure(&self) -> Option<(String, String)> {
+        let views = in_parallel(&self.members, |node| view_of(&self.remote, node, &self.address));
+        self.members.iter().zip(views).find_map(|(node, view)| {
+            let lack = view.err().filter(|it| matches!(it, Lack::Failing(_) | Lack::NoReply(_)))?;
+            Some((node.clone(), lack.to_string()))
+        })
+    }
+
     /// The step that ends when all members vote, and the record has only them and the present key.
     pub(in crate::cluster) fn await_record(self) -> Step {
         self.await_record_or(Vec::new())
