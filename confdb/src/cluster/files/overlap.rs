@@ -1,33 +1,97 @@
 //! Warns of groups with common files. Each takes the installations of the other for edits.
 
+use std::collections::BTreeMap;
+
 use super::{Files, Group};
 use crate::cluster::Cluster;
 use crate::cluster::reader::Reader;
 use crate::error::Fault;
 use crate::tree::Handle;
 
+/// Maximum number of comparisons of a path with a pattern. Only groups below a common directory are
+/// compared, but with wildcards these can be all.
+const MAX_COMPARISONS: usize = 1_000_000;
+
+const WILDCARDS: [char; 3] = ['*', '?', '['];
+
+/// The comparisons have reached [`MAX_COMPARISONS`].
+struct TooMany;
+
+/// The search for common files. Groups are known by their positions.
+#[derive(Default)]
+struct Search {
+    comparisons: usize,
+    /// For each group that overlaps with an earlier one: that group, and a common path.
+    found: BTreeMap<usize, (usize, String)>,
+}
+
 pub(super) fn check(reader: &mut Reader<'_>, files: Handle, settings: &Files, cluster: &Cluster) {
-    let groups = reader.tree().children_named(files, "group").zip(&settings.groups);
-    for (index, (object, group)) in groups.enumerate() {
-        for other in &settings.groups[..index] {
-            let nodes = cluster.nodes.iter().map(|node| &node.name[..]);
-            let mut nodes = nodes.filter(|it| group.has_node(it) && other.has_node(it));
-            let common = nodes.find_map(|node| {
-                let [one, other] = [group, other].map(|it| patterns(settings, it, node));
-                let paths = one.iter().chain(&other).map(|(path, _)| path);
-                let mut paths = paths.filter(|path| path.starts_with('/'));
-                paths.find(|path| includes(&one, path) && includes(&other, path)).cloned()
-            });
-            if let Some(path) = common {
-                let text = format!(
-                    "{path} is also in the group {:?}, and each group can undo the changes of the \
-                     other: exclude it from one of them",
-                    other.name
-                );
-                reader.warning(Some(object), None, Fault::new(text));
+    let mut search = Search::default();
+    let result = cluster.nodes.iter().try_for_each(|node| search.on_node(settings, &node.name));
+    let objects = Vec::from_iter(reader.tree().children_named(files, "group"));
+    for (group, (other, path)) in search.found {
+        let text = format!(
+            "{path} is also in the group {:?}, and each group can undo the changes of the other: \
+             exclude it from one of them",
+            settings.groups[other].name
+        );
+        reader.warning(objects.get(group).copied(), None, Fault::new(text));
+    }
+    if result.is_err() {
+        let text = format!(
+            "the search for files that are in two groups has ended after {MAX_COMPARISONS} \
+             comparisons: use fewer groups with wildcards"
+        );
+        reader.warning(Some(files), None, Fault::new(text));
+    }
+}
+
+impl Search {
+    fn on_node(&mut self, settings: &Files, node: &str) -> Result<(), TooMany> {
+        let of = |it: &Group| if it.has_node(node) { patterns(settings, it, node) } else { vec![] };
+        let groups = Vec::from_iter(settings.groups.iter().map(of));
+        let paths = Vec::from_iter(groups.iter().enumerate().flat_map(|(group, patterns)| {
+            let paths = patterns.iter().filter(|(path, include)| *include && path.starts_with('/'));
+            paths.map(move |(path, _)| (group, path.as_str(), fixed_part(path)))
+        }));
+        let mut owners: BTreeMap<&[&str], Vec<usize>> = BTreeMap::new();
+        for (group, _, fixed) in &paths {
+            owners.entry(fixed.as_slice()).or_default().push(*group);
+        }
+        owners.values_mut().for_each(Vec::dedup);
+        for (group, path, fixed) in &paths {
+            let above = (0..=fixed.len()).filter_map(|depth| owners.get(&fixed[..depth])).flatten();
+            for other in above.filter(|other| *other != group) {
+                self.compare(&groups, [*group, *other], path)?;
             }
         }
+        Ok(())
     }
+
+    /// Records the path if both groups include it.
+    fn compare(
+        &mut self,
+        groups: &[Vec<(String, bool)>],
+        mut pair: [usize; 2],
+        path: &str,
+    ) -> Result<(), TooMany> {
+        pair.sort_unstable();
+        let [earlier, later] = pair;
+        self.comparisons += groups[earlier].len() + groups[later].len();
+        if self.comparisons > MAX_COMPARISONS {
+            return Err(TooMany);
+        }
+        if !self.found.contains_key(&later) && pair.iter().all(|it| includes(&groups[*it], path)) {
+            self.found.insert(later, (earlier, path.to_owned()));
+        }
+        Ok(())
+    }
+}
+
+/// The names at the start of a pattern, up to the first wildcard.
+fn fixed_part(pattern: &str) -> Vec<&str> {
+    let names = pattern.split('/').filter(|it| !it.is_empty());
+    names.take_while(|it| !it.contains(WILDCARDS)).collect()
 }
 
 /// The patterns of a group on a node, and whether each includes files.
@@ -62,6 +126,9 @@ fn includes(patterns: &[(String, bool)], path: &str) -> bool {
 
 /// Matches a name against `*`, `?` and classes such as `[1-3]`, in quadratic time.
 fn matches(pattern: &str, name: &str) -> bool {
+    if !pattern.contains(WILDCARDS) {
+        return pattern == name;
+    }
     let (mut rest, bytes) = (pattern.as_bytes(), name.as_bytes());
     // Whether the pattern so far matches the beginning of the name with each length.
     let mut ends: Vec<bool> = (0..=bytes.len()).map(|len| len == 0).collect();
@@ -93,6 +160,25 @@ fn is_in(class: &[u8], byte: u8) -> bool {
 mod tests {
     use crate::cluster::Cluster;
     use crate::load::parse;
+
+    #[test]
+    fn many_groups_are_compared_completely_or_up_to_the_limit() {
+        let warnings = |count: usize, parent: &str| {
+            let group =
+                |name, n| format!("<group name='{name}'><include path='{parent}/{n}'/></group>");
+            let groups: String = (0..count).map(|n| group(n, n)).collect();
+            let text = format!(
+                "<cluster name='c' config_version='1'><clusternodes><clusternode name='n1' \
+                 nodeid='1'/></clusternodes><files>{groups}{}</files></cluster>",
+                group(count, count - 1)
+            );
+            let reading = Cluster::read(&parse("cluster.conf", text.as_bytes()).tree).unwrap();
+            reading.warnings.iter().map(ToString::to_string).collect::<String>()
+        };
+        let plain = warnings(10_000, "/srv");
+        assert!(plain.contains("/srv/9999 is also in") && !plain.contains("ended"), "{plain}");
+        assert!(warnings(1000, "/*").contains("has ended after 1000000 comparisons"));
+    }
 
     #[test]
     fn groups_with_common_files_get_a_warning() {
