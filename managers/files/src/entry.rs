@@ -139,7 +139,7 @@ pub fn display(path: &[u8]) -> String {
         for character in chunk.valid().chars() {
             match character {
                 '\\' => text.push_str("\\\\"),
-                control if control.is_control() => {
+                control if text::is_control(control) => {
                     let mut bytes = [0; 4];
                     control
                         .encode_utf8(&mut bytes)

@@ -14,6 +14,7 @@ pub mod descriptors;
 pub mod event_loop;
 pub mod faults;
 pub mod files;
+pub mod header_limit;
 pub mod host_paths;
 pub mod log;
 pub mod mounts;

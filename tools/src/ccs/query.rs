@@ -3,7 +3,7 @@
 
 use std::path::PathBuf;
 
-use confdb::xpath::Query;
+use confdb::xpath::{Query, QueryError};
 use serde_json::json;
 
 use super::options::Command;
@@ -17,8 +17,15 @@ pub(super) fn run(context: &mut Context<'_>) -> Result<(), Failure> {
     let no = |why: &str| Failure { text: format!("Query failed: {why}\n"), code: 255 };
     let given = context.options.value('c').map(PathBuf::from);
     let file = given.unwrap_or_else(|| context.environment.file_in_use().to_owned());
-    let source = LoadedConfig::read(&file).map_err(|_| no("Invalid argument"))?;
-    let query: Query = question.parse().map_err(|_| no("Invalid argument"))?;
+    // Scripts match the first line. Further ones name a limit, or what is wrong with the file.
+    let invalid = |why: Option<String>| {
+        no(&["Invalid argument".to_owned()].into_iter().chain(why).collect::<Vec<_>>().join("\n"))
+    };
+    let source = LoadedConfig::read(&file)
+        .map_err(|why| invalid(file.exists().then(|| why.lines().join("\n"))))?;
+    let query: Query = question.parse().map_err(|why: QueryError| {
+        invalid((why == QueryError::TooLong).then(|| why.to_string()))
+    })?;
     let answers = query.evaluate(&source.tree);
     let Some(first) = answers.first() else { return Err(no("No data available")) };
     if context.options.json {

@@ -12,6 +12,7 @@ use std::time::Duration;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
+use runtime::header_limit::HeaderLimit;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpListener;
 use tokio::sync::{Semaphore, watch};
@@ -106,7 +107,7 @@ async fn serve(
     let mut builder = http1::Builder::new();
     builder.header_read_timeout(None).max_buf_size(MAX_HEADERS);
     tokio::select! {
-        _ = builder.serve_connection(TokioIo::new(stream), service) => {}
+        _ = builder.serve_connection(TokioIo::new(HeaderLimit::new(stream, MAX_HEADERS)), service) => {}
         () = async { while timeout(MAX_IDLE, uses.changed()).await.is_ok() {} } => {}
     }
 }

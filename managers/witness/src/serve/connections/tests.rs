@@ -54,6 +54,13 @@ async fn headers_above_the_limit_are_refused() {
         let request = format!("{:a<1$}\r\n\r\n", "GET /web/test HTTP/1.1\r\nA: ", size - 4);
         assert_eq!(status(&mut connect(&directory).0, request.as_bytes()).await, expected);
     }
+    let (mut client, mut reply) = (connect(&directory).0, String::new());
+    client
+        .write_all(format!("GET / HTTP/1.1\r\nA: {:a<MAX_HEADERS$}", "").as_bytes())
+        .await
+        .unwrap();
+    client.read_to_string(&mut reply).await.unwrap();
+    assert!(reply.ends_with(&format!("with {MAX_HEADERS} bytes\n")), "{reply}");
 }
 
 #[tokio::test]
