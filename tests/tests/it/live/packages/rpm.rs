@@ -22,9 +22,10 @@ const SYSTEM: &str = "\
     rpmbuild --quiet -D '_topdir /root' -bb system.spec && rpm -i RPMS/*/system-*.rpm &&
     mkdir -p /etc/dnf/vars && echo 9 >/etc/dnf/vars/releasever";
 
-/// The declarations of the system's policy that our file contexts refer to.
+/// The declarations of the system's policy that our module refers to.
 const POLICY: &str = "\
-    (class file (read)) (classorder (file)) (sid kernel) (sidorder (kernel)) (user system_u)
+    (class process2 (nnp_transition)) (type init_t) (type initrc_t) (type cluster_t)
+    (class file (read)) (classorder (file process2)) (sid kernel) (sidorder (kernel)) (user system_u)
     (role object_r) (type cluster_exec_t) (type cluster_unit_file_t) (type cluster_var_run_t)
     (type cluster_var_log_t) (typeattribute any) (typeattributeset any (all))
     (roletype object_r any) (userrole system_u object_r) (sensitivity s0) (sensitivityorder (s0))
@@ -105,6 +106,7 @@ fn rpm_packages_are_installed_upgraded_and_removed() {
     run("systemctl is-enabled cman.target && ! systemctl is-enabled clusterd");
     run("! rpm -q --provides libcluster1 | grep libcpg");
     run("corosync-quorumtool -s && ! ldconfig -p | grep /clusterd/");
+    run("test $(stat -c %a /etc/sysconfig/cman) = 640");
     run("test -s /usr/lib/firewalld/services/clusterd.xml");
     assert_eq!(run(UNLABELLED), "");
     // The package of Corosync rotates this file.
