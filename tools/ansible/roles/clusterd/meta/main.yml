@@ -4,4 +4,7 @@ galaxy_info:
   description: Creates and changes a cluster of clusterd from a description
   license: MIT OR Apache-2.0
   min_ansible_version: "2.14"
+  platforms:
+    - {name: Debian, versions: [all]}
+    - {name: EL, versions: [all]}
 dependencies: []

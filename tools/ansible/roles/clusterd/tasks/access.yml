@@ -26,9 +26,12 @@
   loop_control:
     label: "{{ node }}"
 
+# FIPS mode refuses the first type.
 - name: Create a key for this run
   ansible.builtin.shell: >-
-    ssh-keygen -q -t ed25519 -N '' -C clusterd-ansible -f {{ clusterd_key | quote }} && cat {{ clusterd_key | quote }}.pub
+    for type in ed25519 ecdsa rsa; do
+    ssh-keygen -q -t $type -N '' -C clusterd-ansible -f {{ clusterd_key | quote }} && break; done;
+    cat {{ clusterd_key | quote }}.pub
   register: clusterd_public_key
   changed_when: true
 

@@ -1,14 +1,21 @@
 ---
+- name: Check that YAML has not read a password as a number or a list
+  ansible.builtin.assert:
+    that: clusterd_passwords.values() | reject('string') | list | length == 0
+    fail_msg: Put each value of clusterd_passwords in quotation marks, and end a template with the filter string.
+    quiet: true
+
 - name: Create the directory of the description
   ansible.builtin.file:
     path: "{{ clusterd_directory }}"
     state: directory
     mode: "0700"
 
+# Without the filter, Ansible converts a text that looks like a list.
 - name: Write the passwords
   ansible.builtin.copy:
     dest: "{{ clusterd_directory }}/{{ item.key }}"
-    content: "{{ item.value }}\n"
+    content: "{{ (item.value ~ '\n') | string }}"
     mode: "0600"
   loop: "{{ clusterd_passwords | dict2items }}"
   no_log: true
@@ -17,7 +24,7 @@
 - name: Write the first credentials of the witness
   ansible.builtin.copy:
     dest: /etc/cluster/witness.credentials
-    content: "{{ clusterd_witness_credentials }}\n"
+    content: "{{ (clusterd_witness_credentials ~ '\n') | string }}"
     mode: "0600"
     force: false
   when: clusterd_witness_credentials | length > 0

@@ -12,7 +12,7 @@
     - name: Copy the passwords
       ansible.builtin.copy:
         dest: "{{ clusterd_run.path }}/{{ item.key }}"
-        content: "{{ item.value }}\n"
+        content: "{{ (item.value ~ '\n') | string }}"
         mode: "0600"
       loop: "{{ clusterd_passwords | dict2items }}"
       no_log: true
