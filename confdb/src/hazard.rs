@@ -23,6 +23,8 @@ pub enum Hazard {
     PortStaysOn(String),
     /// The fence device with this name has `method="cycle"`.
     PowerCycle(String),
+    /// A fence method relies on the device with this name, whose agent is `fence_dummy`.
+    SimulatedDevice(String),
     /// A further service contains this address or disk.
     SharedResource(String),
     /// The clone with this name contains a resource that only one node may use.

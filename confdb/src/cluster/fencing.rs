@@ -6,12 +6,14 @@
 pub mod limits;
 pub mod off;
 pub mod power_off;
+pub mod proof;
 pub mod trust;
 pub(crate) mod typos;
 pub mod watchdog;
 
 use std::collections::BTreeMap;
 
+use self::proof::{Cause, Flaw, Switch};
 use super::reader::Reader;
 use crate::error::{Fault, quoted};
 use crate::hazard::Hazard;
@@ -45,25 +47,12 @@ const ON_NODE_POWER: [&str; 24] = [
     "fence_heuristics_ping",
 ];
 
-/// Attributes that do not select the port or node to switch off.
-const NOT_A_TARGET: [&str; 6] =
-    ["name", "action", "option", "delay", "nodename", trust::TRUST_STATUS];
-
 /// A fence device as referenced by one node.
 struct DeviceUse {
     node: Handle,
     method: Handle,
     device: Handle,
     agent: String,
-}
-
-/// A fence device with its configured action.
-struct MethodDevice {
-    device: Handle,
-    /// The switched port; `None` if the agent finds the node by its name.
-    port: Option<String>,
-    agent: String,
-    action: Option<String>,
 }
 
 /// The fence devices by name, and their uses by nodes.
@@ -102,8 +91,8 @@ pub fn port_conflicts(tree: &Tree) -> Vec<(Handle, Handle)> {
 
 pub(super) fn check(reader: &mut Reader<'_>, cluster: Handle) {
     let (devices, uses) = devices_and_uses(reader.tree(), cluster);
-    uses.iter().for_each(|it| misread_attributes(reader, it.device));
-    devices.values().for_each(|device| misread_attributes(reader, *device));
+    uses.iter().for_each(|it| misread_attributes(reader, it.device, &devices));
+    devices.values().for_each(|device| misread_attributes(reader, *device, &devices));
     let all = devices.values().copied().chain(uses.iter().map(|it| it.device));
     all.take(typos::MAX_DEVICES).for_each(|device| typos::device(reader, device));
     typos::nodes(reader, cluster);
@@ -122,49 +111,46 @@ fn methods_without_power_off(
 ) {
     let tree = reader.tree();
     for method in descendants(tree, cluster, &["clusternodes", "clusternode", "fence", "method"]) {
-        let mut used: Vec<MethodDevice> = Vec::new();
-        for device in tree.children_named(method, "device") {
-            let common = text(tree, device, "name").and_then(|name| devices.get(&name)).copied();
-            let find = |keys: &[&str]| {
-                let objects = [Some(device), common].into_iter().flatten();
-                let mut found =
-                    objects.flat_map(|it| keys.iter().filter_map(move |key| text(tree, it, key)));
-                found.find(|value| !value.is_empty())
-            };
-            let (agent, action) = (find(&["agent"]), find(&["action", "option"]));
-            let port = target(tree, device, devices);
-            used.push(MethodDevice { device, port, agent: agent.unwrap_or_default(), action });
-        }
-        let called = used.iter().map(|it| (it.agent.as_str(), it.action.as_deref()));
+        let elements: Vec<Handle> = tree.children_named(method, "device").collect();
+        let all: Vec<_> = elements.iter().map(|it| proof::arguments(tree, *it, devices)).collect();
+        let used: Vec<Switch<'_>> = all.iter().map(|it| proof::switch(it)).collect();
+        let called = used.iter().map(|it| (it.agent, it.action));
         if let Some(flaw) = power_off::method_flaw(called) {
             let fault = Fault::new(flaw).expected("a device that switches the node off");
             reader.warning(Some(method), None, fault);
         } else {
-            ports_that_stay_on(reader, &used);
+            ports_that_stay_on(reader, &elements, &used);
+            simulated_device(reader, method, &used);
         }
     }
 }
 
-/// Warns about ports that a method switches on, but never off.
-fn ports_that_stay_on(reader: &mut Reader<'_>, used: &[MethodDevice]) {
-    for it in used.iter().filter(|it| power_off::switches_on(it.action.as_deref())) {
-        let is_off = |other: &MethodDevice| {
-            other.port == it.port && power_off::can_power_off(&other.agent, other.action.as_deref())
-        };
-        if let Some(port) = it.port.clone().filter(|_| !used.iter().any(is_off)) {
-            let fault = Fault::new(power_off::NEVER_OFF).expected("a device that does so");
-            reader.hazard(Hazard::PortStaysOn(port), Some(it.device), None, fault);
-        }
+/// Warns about ports that a method switches on, but never off. `elements` are those of `used`.
+fn ports_that_stay_on(reader: &mut Reader<'_>, elements: &[Handle], used: &[Switch<'_>]) {
+    for (device, it) in elements.iter().zip(used).filter(|(_, it)| it.stays_on(used)) {
+        let fault = Fault::new(power_off::NEVER_OFF).expected("a device that does so");
+        let port = proof::target(it.arguments).unwrap_or_default();
+        reader.hazard(Hazard::PortStaysOn(port), Some(*device), None, fault);
+    }
+}
+
+/// Warns if a method relies on `fence_dummy`.
+fn simulated_device(reader: &mut Reader<'_>, method: Handle, used: &[Switch<'_>]) {
+    if let Some(Flaw { device, cause: Cause::Simulated }) = proof::flaw(used, false, |_| None) {
+        let what = format!("{} gives no proof: its agent only simulates a device", quoted(&device));
+        let fault = Fault::new(what).expected("a real device; only in a test, test_only=\"1\"");
+        reader.hazard(Hazard::SimulatedDevice(device), Some(method), None, fault);
     }
 }
 
 /// Warns about attributes that current fence agents interpret differently from the old ones.
-fn misread_attributes(reader: &mut Reader<'_>, device: Handle) {
+fn misread_attributes(reader: &mut Reader<'_>, device: Handle, devices: &BTreeMap<String, Handle>) {
     let tree = reader.tree();
-    let is = |key, word| text(tree, device, key).is_some_and(|it| it.eq_ignore_ascii_case(word));
-    if is("method", "cycle") {
-        let what = "with method=cycle, the agent reports success without checking that the node \
-                    is off";
+    let arguments = proof::arguments(tree, device, devices);
+    let method = text(tree, device, "method").unwrap_or_default();
+    if power_off::skips_check(proof::switch(&arguments).agent, "method", &method) {
+        let what = "method=cycle runs as onoff, because the agent would report success without \
+                    checking that the node is off";
         let fault = Fault::new(what)
             .expected("no method attribute, so that the agent checks the power state");
         let hazard = Hazard::PowerCycle(text(tree, device, "name").unwrap_or_default());
@@ -200,14 +186,7 @@ fn shared_ports(reader: &mut Reader<'_>, devices: &BTreeMap<String, Handle>) {
 /// Identifies the port, plug or address that a device switches. `None` if the agent finds the node
 /// by its name.
 fn target(tree: &Tree, device: Handle, devices: &BTreeMap<String, Handle>) -> Option<String> {
-    let name = text(tree, device, "name")?;
-    let common = *devices.get(&name)?;
-    let has =
-        |object| ["port", "plug", "ip", "ipaddr"].iter().any(|it| tree.key(object, it).is_some());
-    let keys = tree.keys(device).iter().filter(|key| !NOT_A_TARGET.contains(&key.name.as_str()));
-    let mut keys: Vec<String> = keys.map(|key| format!("{}={}", key.name, key.value)).collect();
-    keys.sort();
-    (has(device) || has(common)).then(|| format!("{name}\n{}", keys.join("\n")))
+    proof::target(&proof::arguments(tree, device, devices))
 }
 
 /// Warns about nodes with only a device inside the node: after a power loss, fencing cannot

@@ -38,11 +38,12 @@ fn services<'a>(all: impl IntoIterator<Item = (&'a str, String)>) -> Configurati
 fn settings_that_allow_two_owners_or_two_quorums_are_unsafe() {
     let safe = cluster(&[ONE, TWO], "");
     assert_eq!(safe.warnings, []);
-    let port = |number: u32| format!("s\nport={number}");
+    let port = |number: u32| format!("agent=fence_apc\nip=10.0.0.9\nport={number}\n");
     for (second, hazard) in [
         (ONE, Hazard::SharedPort(port(1))),
         ("<device name='s' port='2' method='cycle'/>", Hazard::PowerCycle("s".to_owned())),
         (&format!("{TWO}<device name='s' port='3' action='on'/>"), Hazard::PortStaysOn(port(3))),
+        ("<device name='s' agent='fence_dummy'/>", Hazard::SimulatedDevice("s".to_owned())),
     ] {
         assert_eq!(added(&safe, &cluster(&[ONE, second], "")), [hazard]);
     }

@@ -12,6 +12,7 @@
 mod command;
 mod evidence;
 mod guard;
+mod ports;
 mod table;
 mod tasks;
 
@@ -26,6 +27,7 @@ use runtime::planted;
 pub use self::command::{Call, Command, Host, Report, RoundResult, Seen};
 pub use self::evidence::{Ended, Evidence};
 pub use self::guard::STILL_MEMBER;
+pub use self::ports::Ports;
 pub use self::table::{
     FENCE_NODE, FenceAttempt, FenceReason, FenceRecord, How, Node, Proof, Safe, Victim, Work,
 };
@@ -68,7 +70,7 @@ pub struct Domain {
 }
 
 /// Newest version of the rules that this release supports.
-pub(crate) const RULES: u32 = 3;
+pub(crate) const RULES: u32 = 4;
 
 impl Domain {
     /// The ids of the nodes whose `fenced` hangs, as the local one sees it.
@@ -113,8 +115,9 @@ impl Domain {
     }
 
     /// Switches to the version of the rules that all daemons of the domain support.
-    pub const fn on_rules(&mut self, rules: u32) {
+    pub fn on_rules(&mut self, rules: u32) {
         self.rules = rules;
+        self.forget_unsupported();
     }
 
     /// The nodes as [`health`] judges them.
@@ -189,6 +192,9 @@ impl Domain {
                     node.trouble = shorten(trouble);
                 }
             }
+            Command::Ports { node, incarnation, ports } => self.set_ports(node, incarnation, ports),
+            Command::Runs { off } => self.runs(from, &off),
+            Command::Guest { is_guest } => self.set_guest(from, is_guest),
             Command::Recall(record) => self.recall(record),
             Command::Weigh { weight, known } => {
                 let node = self.nodes.entry(from).or_default();
@@ -234,6 +240,10 @@ impl Domain {
         let anew = !node.joined || node.victim.is_some() || node.is_safe();
         if anew {
             node.incarnation += 1;
+        }
+        if let Some(ports) = node.ports.as_mut().filter(|_| anew || another) {
+            // The node may have been off.
+            ports.off.clear();
         }
         (node.name, node.boot, node.joined, node.member) = (name, boot, true, true);
         (node.unproven, node.restart_grace) = (false, 0);

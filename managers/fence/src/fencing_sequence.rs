@@ -3,12 +3,71 @@
 //! A method succeeds only after all of its devices have succeeded, because a machine with two power
 //! supplies keeps running on one. For the same reason all devices are switched off before any is
 //! switched on again, also if the configured actions have another order.
+//!
+//! A method that gives no proof is skipped, because it may switch off another machine. A device that
+//! has reported the running node as off must report "on" before its method switches anything.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 
 use confdb::cluster::fencing::power_off;
+use runtime::planted;
 
-use crate::plan::Device;
+use crate::plan::{Agents, Device, Method, Plan};
+
+/// The methods of one node, and the order of their calls.
+#[derive(Debug)]
+pub(crate) struct Fencing {
+    name: String,
+    pub(crate) methods: Vec<Method>,
+    pub(crate) sequence: FencingSequence,
+    /// The reason and the remedy for each method that is skipped.
+    pub(crate) skipped: Vec<String>,
+}
+
+impl Fencing {
+    /// Plans the fencing of the node `id`. `is_guest` is whether it is a virtual machine, and
+    /// `wrong` are its [wrong ports](crate::wrong_ports).
+    pub(crate) fn new(
+        plan: &Plan,
+        id: u32,
+        agents: &Agents,
+        is_guest: bool,
+        wrong: &BTreeSet<String>,
+    ) -> Self {
+        let node = plan.by_id(id).map(|node| (node.name.clone(), node.methods.clone()));
+        let (name, methods) = node.unwrap_or_default();
+        let (mut flawed, mut skipped) = (Vec::new(), Vec::new());
+        for (number, method) in methods.iter().enumerate() {
+            if let Some(flaw) = plan.flaw(id, method, agents, is_guest) {
+                flawed.push(number);
+                skipped.push(explain(&flaw.device, &flaw.cause.to_string(), &flaw.remedy(&name)));
+            }
+        }
+        let devices = methods.iter().map(|method| method.devices.as_slice());
+        let mut sequence = FencingSequence::new(devices, &flawed, |it| agents.reboots(&it.agent));
+        let is_wrong = |it: &Device| wrong.contains(&it.port_name()) && !planted!(WrongOffIsProof);
+        sequence.verify(&methods, is_wrong);
+        Self { name, methods, sequence, skipped }
+    }
+
+    /// The device of a call.
+    pub(crate) fn device(&self, call: &DeviceCall) -> Option<&Device> {
+        self.methods.get(call.method)?.devices.get(call.device)
+    }
+
+    /// The reason and the remedy if a wrong port has not reported "on".
+    pub(crate) fn still_wrong(&self, device: &Device) -> String {
+        let why = "it has reported \"off\" while the node ran, and gives no proof until it reports \
+                   \"on\"";
+        explain(&device.name, why, &device.correction(&self.name))
+    }
+}
+
+/// One line about a device. Its name and the remedy may be empty.
+pub(crate) fn explain(device: &str, why: &str, remedy: &str) -> String {
+    let text = if device.is_empty() { why.to_owned() } else { format!("{device}: {why}") };
+    if remedy.is_empty() { text } else { format!("{text}; {remedy}") }
+}
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct DeviceCall {
@@ -20,6 +79,8 @@ pub(crate) struct DeviceCall {
     pub action: Option<String>,
     /// Whether the method fails if this call fails.
     pub decides: bool,
+    /// Whether the call only verifies that a wrong port is on again.
+    pub verifies: bool,
 }
 
 /// Next step of the fencing.
@@ -71,6 +132,20 @@ impl FencingSequence {
             steps.push(if skipped { Vec::new() } else { plan(method, devices, &reboots) });
         }
         Self { methods: steps, method: 0, step: 0, back: None }
+    }
+
+    /// Lets each method begin with a status request to its wrong ports.
+    fn verify(&mut self, methods: &[Method], is_wrong: impl Fn(&Device) -> bool) {
+        let planned = self.methods.iter_mut().zip(methods).enumerate();
+        for (method, (steps, Method { devices, .. })) in planned.filter(|(_, it)| !it.0.is_empty())
+        {
+            let wrong = devices.iter().enumerate().filter(|(_, it)| stops(it) && is_wrong(it));
+            let request = |(device, _): (usize, &Device)| {
+                let action = Some("status".to_owned());
+                DeviceCall { method, device, action, decides: true, verifies: true }
+            };
+            steps.splice(0..0, wrong.map(request));
+        }
     }
 
     /// Returns the current step.
@@ -158,6 +233,7 @@ fn plan(method: usize, devices: &[Device], reboots: &impl Fn(&Device) -> bool) -
         device,
         action: action.map(str::to_owned),
         decides,
+        verifies: false,
     };
     let free = |device: &Device| matches!(device.action.as_deref(), None | Some("reboot"));
     if let [device] = devices {

@@ -16,6 +16,7 @@
 //! | [`tools`] | `fence_tool`, `fence_node`, `dlm_fenced`, `cluster-lock` and `fenced_watchdog` |
 //! | `fencing_sequence` | selection of the next device while a node is being fenced |
 //! | [`watchdog`] | fencing by the watchdog of the lost node |
+//! | [`wrong_ports`] | devices that have reported a running node as off |
 
 pub mod dlm;
 pub mod domain;
@@ -23,6 +24,7 @@ mod event_log;
 mod fencing_sequence;
 #[doc(hidden)]
 pub mod fuzz;
+mod guest;
 pub mod locks;
 pub mod node_agent;
 pub mod plan;
@@ -30,8 +32,10 @@ pub mod power;
 pub mod shell;
 pub mod tools;
 pub mod watchdog;
+pub mod wrong_ports;
 
 pub use self::event_log::{EventLog, FENCING_LOG, LogEntry, SERVICE_LOG, added, read_events};
+pub use self::guest::is_guest;
 pub use self::power::trust::Trust;
 pub use self::tools::lock::program::cluster_lock;
 pub use self::tools::node::verdict::FenceOutcome;

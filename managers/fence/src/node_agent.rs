@@ -8,6 +8,8 @@
 
 mod claims;
 mod manual;
+mod ports;
+pub(crate) mod race;
 mod round;
 
 use std::collections::BTreeMap;
@@ -20,18 +22,30 @@ use runtime::planted;
 use self::claims::Claims;
 pub use self::claims::{Claim, Claimed};
 pub use self::manual::{ManualRuns, Outcome};
+pub use self::ports::PortAnswers;
+use self::ports::PortReports;
+pub use self::race::HEAD_START;
+use self::race::Race;
 use self::round::{AgentCall, Round};
 use crate::domain::{
-    Call, Command, Domain, Duty, FenceAttempt, FenceRecord, Host, Node, Order, Report, RoundResult,
-    Wait, shorten,
+    CRASH_GRACE, Call, Command, Domain, Duty, FenceAttempt, FenceRecord, Host, Node, Order, Report,
+    RoundResult, Wait, shorten,
 };
+use crate::fencing_sequence::Fencing;
 use crate::plan::{Agents, Device, Plan};
+use crate::wrong_ports::WrongPorts;
 
 /// Time that the node responsible for membership reports may be silent before other nodes report.
 const REPORT_AFTER: Duration = Duration::from_secs(3);
 
 /// Maximum backoff between two rounds through the fence methods of a node.
 const MAX_BACKOFF: Duration = Duration::from_secs(60);
+
+/// Head start in a fence race of a node that its device has reported as off.
+const SHORT_HEAD_START: Duration = Duration::from_secs(1);
+
+/// Time within which the domain must lose a node for such a report to count.
+const OFF_VALIDITY: Duration = Duration::from_secs(3);
 
 /// Time that a node has to restart its cluster daemon before the others fence it.
 pub const RESTART_GRACE: Duration = Duration::from_secs(60);
@@ -45,8 +59,10 @@ pub struct Delays {
     pub post_join: Duration,
     /// Initial backoff between two rounds; doubled with each round.
     pub retry: Duration,
-    /// Delay after `post_fail` in a fence race that the other node wins if it is alive.
+    /// Head start of the other node in a fence race that it should win: see [`HEAD_START`].
     pub contest: Duration,
+    /// Time until the ring gives up a silent node: the token timeout, or a longer `pause_grace`.
+    pub silence: Duration,
     /// Minimum time after which the agents of a lost node have ended; longer if the agents declare
     /// it.
     pub agents: Duration,
@@ -125,6 +141,9 @@ pub struct NodeAgent {
     troubles: BTreeMap<u32, String>,
     /// Nodes that their fence devices have reported as off, and until when that counts.
     off: BTreeMap<u32, Duration>,
+    ports: PortReports,
+    /// Whether this host is a virtual machine; `None` until the shell has set it.
+    is_guest: Option<bool>,
     /// Fencing records that the other nodes do not have.
     recalled: Vec<FenceRecord>,
     seen: Option<Report>,
@@ -162,6 +181,8 @@ impl NodeAgent {
             next: None,
             troubles: BTreeMap::new(),
             off: BTreeMap::new(),
+            ports: PortReports::default(),
+            is_guest: None,
             recalled: Vec::new(),
             seen: None,
             tasks: BTreeMap::new(),
@@ -214,14 +235,35 @@ impl NodeAgent {
         self.troubles.insert(node, shorten(trouble));
     }
 
+    /// Stores the power states from a check that began in this incarnation of the node.
+    pub fn ports_checked(&mut self, node: u32, incarnation: u64, answers: PortAnswers) {
+        self.ports.add(node, incarnation, answers);
+    }
+
+    /// Sets the wrong ports that this host has stored before.
+    pub fn set_wrong_ports(&mut self, wrong: WrongPorts) {
+        self.ports.wrong = wrong;
+    }
+
+    /// The wrong ports, for the shell to store.
+    #[must_use]
+    pub const fn wrong_ports(&self) -> &WrongPorts {
+        &self.ports.wrong
+    }
+
+    /// Sets whether this host is a virtual machine.
+    pub const fn set_guest(&mut self, is_guest: bool) {
+        self.is_guest = Some(is_guest);
+    }
+
     /// Records that a silent node was removed because its fence device reported it as off. It is
     /// still fenced, but gets a shorter head start in a fence race. It needs one, because a device
     /// that is shared may report both nodes as off.
     pub fn reported_off(&mut self, node: u32, now: Duration) {
-        self.off.insert(node, now + self.delays.contest);
+        self.off.insert(node, now + OFF_VALIDITY);
         let begins = now + self.short_contest();
         for (_, task) in self.tasks.iter_mut().filter(|(attempt, _)| attempt.victim == node) {
-            if let Task::Waiting { why: Wait::Contest, until } = task {
+            if let Task::Waiting { why: Wait::Failure | Wait::Contest, until } = task {
                 *until = begins.min(*until);
             }
         }
@@ -259,12 +301,15 @@ impl NodeAgent {
         match input {
             Input::Seen(report) => (self.seen, self.looked) = (Some(report), true),
             Input::Answered { shooting, worked, words } => {
-                if let Some(Task::Calling(round)) = self.tasks.get_mut(&shooting) {
-                    round.answered(worked, &words);
+                if let Some(Task::Calling(round)) = self.tasks.get_mut(&shooting)
+                    && let Some(port) = round.answered(worked, &words)
+                {
+                    self.ports.is_on(shooting.victim, &port, domain);
                 }
             }
             Input::Nothing => {}
         }
+        self.ports.update(domain);
         if acting {
             let successes = self.manual.settle(now, self.me, domain);
             successes.into_iter().for_each(|claim| self.claims.add(claim, time));
@@ -374,6 +419,7 @@ impl NodeAgent {
                 continue;
             }
             let begun = domain.work(self.me, shooting);
+            let wait = self.race(domain, wait, shooting).map_or(wait, |race| race.wait(wait));
             let task = match (begun, self.tasks.get(&shooting)) {
                 (_, Some(Task::Waiting { why: Wait::Startup, until }))
                     if wait == Wait::Startup && *until > now =>
@@ -386,11 +432,11 @@ impl NodeAgent {
                     Task::Waiting { why: wait, until }
                 }
                 (Some(call), Some(Task::Waiting { why: Wait::Startup, .. })) => {
-                    self.round(now, shooting, call + 1)
+                    self.round(now, domain, shooting, call + 1)
                 }
-                (Some(call), Some(_)) => self.round(now, shooting, call),
+                (Some(call), Some(_)) => self.round(now, domain, shooting, call),
                 // The attempt was begun by the previous daemon on this node.
-                (Some(call), None) => self.round(now, shooting, call + 1),
+                (Some(call), None) => self.round(now, domain, shooting, call + 1),
                 (None, Some(Task::Waiting { why, .. })) if *why == wait => continue,
                 // The other node does not learn of services that start or stop during a fence race.
                 (None, Some(Task::Waiting { why: Wait::Failure | Wait::Contest, .. }))
@@ -398,12 +444,12 @@ impl NodeAgent {
                 {
                     continue;
                 }
-                (None, _) if wait == Wait::Contest && self.is_off(shooting.victim, now) => {
-                    Task::Waiting { why: wait, until: now + self.short_contest() }
-                }
                 (None, _) => {
-                    let until = now + self.pause(domain, wait, shooting);
-                    Task::Waiting { why: wait, until }
+                    let pause = self.pause(domain, wait, shooting);
+                    let is_off = matches!(wait, Wait::Failure | Wait::Contest)
+                        && self.is_off(shooting.victim, now);
+                    let pause = if is_off { pause.min(self.short_contest()) } else { pause };
+                    Task::Waiting { why: wait, until: now + pause }
                 }
             };
             self.tasks.insert(shooting, task);
@@ -415,14 +461,15 @@ impl NodeAgent {
     }
 
     fn short_contest(&self) -> Duration {
-        self.delays.post_fail.saturating_add(self.delays.contest / 3)
+        self.delays.post_fail.saturating_add(SHORT_HEAD_START)
     }
 
-    fn round(&self, now: Duration, shooting: FenceAttempt, call: u32) -> Task {
-        let node = self.plan.by_id(shooting.victim);
-        let methods = node.map_or(&[][..], |node| &node.methods);
-        let reboots = |device: &Device| self.agents.reboots(&device.agent);
-        Task::Calling(Round::new(methods, reboots, now).starting_at(call))
+    fn round(&self, now: Duration, domain: &Domain, shooting: FenceAttempt, call: u32) -> Task {
+        let victim = shooting.victim;
+        let is_guest = domain.is_guest(victim, self.is_guest.unwrap_or_default());
+        let wrong = self.ports.wrong.of(victim);
+        let fencing = Fencing::new(&self.plan, victim, &self.agents, is_guest, &wrong);
+        Task::Calling(Round::new(fencing, now).starting_at(call))
     }
 
     /// Calls the agents that the domain allows, and closes finished rounds.
@@ -438,19 +485,33 @@ impl NodeAgent {
         }
     }
 
+    /// The race with the victim, if that may be fencing this node. A daemon that seems dead may do
+    /// so too, because a firewall can refuse packets for it. One that has left does not.
+    fn race<'a>(
+        &'a self,
+        domain: &'a Domain,
+        wait: Wait,
+        shooting: FenceAttempt,
+    ) -> Option<Race<'a>> {
+        let rival = shooting.victim;
+        let has_left = |seen: &Report| seen.nodes.iter().any(|it| it.id == rival && it.left);
+        let may_race = self.seen.as_ref().is_some_and(|seen| seen.contest && !has_left(seen));
+        let race = Race { plan: &self.plan, domain, me: self.me, rival };
+        (may_race || wait == Wait::Contest).then_some(race)
+    }
+
     fn pause(&self, domain: &Domain, wait: Wait, shooting: FenceAttempt) -> Duration {
         let FenceAttempt { victim, attempt, .. } = shooting;
-        let Delays { post_fail, post_join, retry, contest, agents } = self.delays;
-        // A daemon that seems dead may be fencing as well: a firewall can refuse its packets.
-        let may_race = self.seen.as_ref().is_some_and(|seen| seen.contest);
-        let yields = wait == Wait::Contest || may_race && domain.wins(victim, self.me);
-        let head_start = if yields { contest } else { Duration::ZERO };
+        let Delays { post_fail, post_join, retry, agents, .. } = self.delays;
+        let after = |grace: Duration| {
+            let (alone, race) = (post_fail.max(grace), self.race(domain, wait, shooting));
+            race.map_or(alone, |race| race.pause(wait, alone, self.delays))
+        };
         match wait {
-            Wait::Failure | Wait::Contest => post_fail.saturating_add(head_start),
+            Wait::Failure | Wait::Contest => after(Duration::ZERO),
             Wait::Startup => post_join,
-            Wait::Restart(grace) => {
-                post_fail.max(Duration::from_secs(grace.into())).saturating_add(head_start)
-            }
+            Wait::Restart(grace) => after(Duration::from_secs(grace.into())),
+            Wait::Refusal => after(CRASH_GRACE),
             Wait::Predecessor => {
                 let node = self.plan.by_id(victim);
                 node.map_or(agents, |node| agents.max(self.agents.longest(node)))
@@ -493,6 +554,12 @@ impl NodeAgent {
         }
     }
 
+    /// Returns the command that reports whether this host is a virtual machine, if needed.
+    fn guest(&self, node: &Node) -> Option<Command> {
+        let is_guest = self.is_guest.filter(|_| node.guest != self.is_guest)?;
+        Some(Command::Guest { is_guest })
+    }
+
     /// Attempts that this node has begun and will not continue, because the victim has come back in
     /// the meantime. The domain counts them as in progress until their end is reported.
     fn interrupted(&self, domain: &Domain) -> impl Iterator<Item = FenceAttempt> {
@@ -525,6 +592,9 @@ impl NodeAgent {
             wanted.push(Command::Join(self.host.clone()));
         }
         wanted.extend(node.filter(|_| is_in).and_then(|node| self.weigh(node)));
+        wanted.extend(self.ports.wanted(is_in.then_some(self.me), domain));
+        wanted
+            .extend(node.filter(|_| is_in && domain.records_ports()).and_then(|it| self.guest(it)));
         let grace = self.restart_until.map_or(0, |_| RESTART_GRACE.as_secs());
         let grace = u32::try_from(grace).unwrap_or(u32::MAX);
         let announced = |node: &&Node| is_in && node.restart_grace != grace;
@@ -548,6 +618,13 @@ impl NodeAgent {
             let verdict = RoundResult { stopped: false, method: String::new(), words };
             Command::End { shooting, verdict, at: now.unix, millis: 0 }
         }));
+        wanted.extend(self.progress(now));
+        wanted
+    }
+
+    /// Commands that announce the next agent calls, and the results of finished rounds.
+    fn progress(&self, now: Now) -> Vec<Command> {
+        let mut wanted = Vec::new();
         for (&shooting, task) in &self.tasks {
             match task {
                 Task::Waiting { until, .. } if *until <= now.elapsed => {

@@ -1,15 +1,16 @@
 //! Fence configuration: reads `<fence>`, `<unfence>` and `<fencedevices>` of `cluster.conf`.
 //!
-//! Agents receive the same input as from the `fenced` of CMAN, with one exception. Today's agents
+//! Agents receive the same input as from the `fenced` of CMAN, with two exceptions. Today's agents
 //! ignore `option`, the old name of `action`, and would use their default action instead: they
-//! would reboot a node whose status was requested. `option` is therefore converted to `action`.
+//! would reboot a node whose status was requested. `option` is therefore converted to `action`. And
+//! `method=cycle` becomes `onoff`, so that the agent verifies that the node is off.
 
 mod agents;
 
 use std::collections::BTreeMap;
 
-use confdb::boolean::parse_bool;
-use confdb::cluster::fencing::power_off::method_flaw;
+use confdb::cluster::fencing::power_off::{method_flaw, skips_check};
+use confdb::cluster::fencing::proof::{self, Flaw, OWN_ATTRIBUTES, Switch};
 use confdb::cluster::fencing::trust::TRUST_STATUS;
 use confdb::cluster::fencing::watchdog;
 use confdb::tree::{Handle, Tree};
@@ -112,6 +113,26 @@ impl Plan {
     pub fn by_id(&self, id: u32) -> Option<&NodePlan> {
         self.nodes.iter().find(|node| node.id == id)
     }
+
+    /// The reason why a method of the node `id` gives no proof. `is_guest` is whether the node is a
+    /// virtual machine.
+    #[must_use]
+    pub fn flaw(&self, id: u32, method: &Method, agents: &Agents, is_guest: bool) -> Option<Flaw> {
+        let other_user = |target: &str| {
+            let is_same = |it: &Device| proof::target(&it.arguments).as_deref() == Some(target);
+            let mut others = self.nodes.iter().filter(|node| node.id != id);
+            others.find(|node| node.devices().any(is_same)).map(|node| node.name.clone())
+        };
+        let switches: Vec<_> = method.devices.iter().map(|it| it.switch(agents)).collect();
+        proof::flaw(&switches, is_guest, other_user)
+    }
+}
+
+impl NodePlan {
+    /// The devices of all fence methods.
+    pub fn devices(&self) -> impl Iterator<Item = &Device> {
+        self.methods.iter().flat_map(|method| &method.devices)
+    }
 }
 
 impl Device {
@@ -138,14 +159,42 @@ impl Device {
         });
         let agent = arguments.iter().find(|(key, _)| key == "agent");
         let agent = agent.map(|(_, agent)| agent.clone()).unwrap_or_default();
+        for (key, value) in &mut arguments {
+            if skips_check(&agent, key, value) {
+                "onoff".clone_into(value);
+            }
+        }
         Self { name, agent, arguments, action }
+    }
+
+    fn switch(&self, agents: &Agents) -> Switch<'_> {
+        let Self { name, agent, arguments, action } = self;
+        Switch {
+            name,
+            agent,
+            action: action.as_deref(),
+            arguments,
+            off: agents.doubtful_off(agent),
+        }
+    }
+
+    /// Identifies this device among those of its node. It contains no secret.
+    #[must_use]
+    pub fn port_name(&self) -> String {
+        let name = &self.name;
+        proof::port(&self.arguments).map_or_else(|| name.clone(), |port| format!("{name}:{port}"))
+    }
+
+    /// The remedy if this device does not control `node`.
+    pub(crate) fn correction(&self, node: &str) -> String {
+        let has_port = proof::port(&self.arguments).is_some();
+        format!("point it to the node: {}", proof::change_of_target(&self.name, node, has_port))
     }
 
     /// Whether a silent node is removed as soon as this device reports that it is off.
     #[must_use]
     pub fn trusts_status(&self) -> bool {
-        let value = self.arguments.iter().find(|(key, _)| key == TRUST_STATUS);
-        value.is_some_and(|(_, it)| parse_bool(it) == Some(true) || it.trim().parse() == Ok(1_u8))
+        proof::is_set(&self.arguments, TRUST_STATUS)
     }
 
     /// Standard input for the agent: one `key=value` per line, with `action` if it is set. A line
@@ -157,7 +206,7 @@ impl Device {
             format!("{key}={value}\n")
         };
         let arguments = self.arguments.iter().map(|(key, value)| (key.as_str(), value.as_str()));
-        let arguments = arguments.filter(|(key, _)| *key != TRUST_STATUS);
+        let arguments = arguments.filter(|(key, _)| !OWN_ATTRIBUTES.contains(key));
         arguments.chain(action.map(|action| ("action", action))).map(line).collect()
     }
 }

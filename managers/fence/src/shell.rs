@@ -14,6 +14,7 @@ mod journal;
 mod manual;
 mod outage;
 mod overrides;
+mod port_store;
 mod power;
 mod requests;
 mod serve;
@@ -37,6 +38,7 @@ use self::checks::Checks;
 use self::control::{Answer, View};
 use self::journal::{Journal, Target};
 use self::overrides::Overrides;
+use self::port_store::PortStore;
 use self::power::PowerWatch;
 pub(crate) use self::serve::RESERVE;
 pub use self::serve::serve;
@@ -78,6 +80,7 @@ pub struct Fenced {
     agents: BTreeMap<FenceAttempt, AbortHandle>,
     finished: (mpsc::UnboundedSender<Finished>, mpsc::UnboundedReceiver<Finished>),
     checks: Checks,
+    wrong_ports: PortStore,
     power: PowerWatch,
     /// Time of the next check of fence devices.
     check_at: Duration,
@@ -203,6 +206,7 @@ impl Fenced {
         Ok(Self {
             daemon,
             events: EventLog::open(paths.lib_dir.join(FENCING_LOG)),
+            wrong_ports: PortStore::open(paths.lib_dir.clone())?,
             paths,
             options,
             settings,
@@ -390,7 +394,7 @@ impl Fenced {
         let is_refusing = matches!(part.state.standing, Standing::Refusing(_));
         self.has_refused |= is_refusing;
         let view = !before.shared.present().eq(part.state.shared.present());
-        self.journal.compare(&before.shared, &part.state.shared, self.me);
+        self.journal.compare(&before.shared, &part.state.shared, self.me, &self.settings.plan);
         let (domain, old) = (&part.state.shared, before.shared.history());
         self.events.append(added(old, domain.history()).map(|it| LogEntry::of_fencing(domain, it)));
         part.node_agent.replaced(&before.shared, &part.state.shared);
@@ -424,6 +428,7 @@ impl Fenced {
         let is_between_views = matches!(standing, Standing::Outside | Standing::Refusing(_));
         part.node_agent.set_between_views(is_between_views);
         let actions = part.node_agent.step(now, &domain, standing == Standing::Acting, input);
+        self.wrong_ports.set(part.node_agent.wrong_ports());
         for action in actions {
             match action {
                 Action::Send(command) => {

@@ -14,7 +14,9 @@ pub mod watchdog;
 use client::{Connection, Error};
 pub use runtime::host_paths::HostPaths;
 
+use crate::domain::Domain;
 use crate::plan::Plan;
+use crate::shell::control::{Answer, Asker, ControlRequest};
 
 /// Connects to the cluster daemon of this node as client `name`.
 fn connect(paths: &HostPaths, name: &str) -> Result<Connection, Error> {
@@ -27,4 +29,10 @@ fn plan(paths: &HostPaths, name: &str) -> Result<(Plan, client::Status), Error> 
     let running = daemon.running()?;
     let tree = confdb::load::xml::load("cluster.conf", &running.text).tree;
     Ok((Plan::read(&tree), daemon.status()?))
+}
+
+/// The fence domain as the local `fenced` has it; empty if that does not reply.
+fn domain_state(paths: &HostPaths) -> Domain {
+    let answer = Asker::open(&paths.run_dir).and_then(|mut it| it.look(&ControlRequest::Domain));
+    if let Ok(Answer::Domain(view)) = answer { view.domain } else { Domain::default() }
 }

@@ -21,14 +21,12 @@
 //! | `limit` | how long that takes, also between different releases |
 //! | [`device`] | the device of the kernel |
 //! | `local` | when the device is opened and stopped |
-//! | `guest` | the warning in virtual machines |
 //! | `service` | the part of `fenced` with the socket and timers |
 //! | [`control`] | protocol between `fenced` and its fence agent `fenced_watchdog` |
 
 pub mod control;
 pub mod device;
 pub mod feeder;
-pub(crate) mod guest;
 pub mod judge;
 mod limit;
 mod local;
@@ -43,16 +41,13 @@ use std::time::Duration;
 
 use confdb::cluster::fencing::watchdog::{AGENT, default_timeout_with_grace};
 
-use self::limit::Timers;
+pub(crate) use self::limit::Timers;
 pub use self::limit::reset_limit;
 pub(crate) use self::service::Watchdog;
 use crate::plan::{Device, NodePlan, Plan};
 
 /// Device of the kernel, if the configuration names no other.
 const DEVICE_PATH: &str = "/dev/watchdog0";
-
-/// Timers of a configuration that cannot be read.
-const DEFAULT_TIMERS: Timers = Timers { token: Duration::from_secs(10), grace: Duration::ZERO };
 
 /// Settings of a node in a cluster that uses watchdogs.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -76,10 +71,7 @@ impl Settings {
         if !plan.nodes.iter().any(|node| device(node).is_some()) {
             return None;
         }
-        let read = confdb::load::configuration("cluster.conf", text);
-        let timers = read.map(|read| read.cluster.ring.timers);
-        let timers =
-            timers.map_or(DEFAULT_TIMERS, |it| Timers { token: it.token, grace: it.grace });
+        let timers = Timers::read(text);
         let node = plan.by_id(me);
         let device = node.and_then(device).map(|device| DeviceSettings::read(device, timers));
         let name = node.map(|node| node.name.clone()).unwrap_or_default();

@@ -17,9 +17,19 @@ pub const NO_METHOD: &str = "no fence method: when it is lost, its services stay
 
 /// Command that adds a device for a node. The operator replaces the words in capital letters.
 #[must_use]
-pub fn command_to_add_device(node: &str) -> String {
+pub fn command_to_add_device(node: &str, is_guest: bool) -> String {
+    let (agent, port) =
+        if is_guest { ("HYPERVISOR_AGENT", ":GUEST") } else { ("fence_ipmilan", "") };
     let node = quote(node);
-    format!("cluster fence add NAME --agent fence_ipmilan --node {node} ip=ADDRESS username=USER")
+    format!("cluster fence add NAME --agent {agent} --node {node}{port} ip=ADDRESS username=USER")
+}
+
+/// The result of a check of fence devices, without the command of CMAN's tools in [`NO_METHOD`].
+#[must_use]
+pub fn trouble_text(trouble: &str) -> &str {
+    let no_method = "no fence method: when it is lost, its services stay where they are until an \
+                     operator confirms that it is off";
+    if trouble == NO_METHOD { no_method } else { trouble }
 }
 
 /// A node of the fence domain, as `fence_tool ls --json` lists it.
@@ -43,6 +53,10 @@ pub struct FencedNode {
     pub outside: bool,
     /// Why the fence devices of the node would fail; empty if they work.
     pub trouble: String,
+    /// The node is a virtual machine.
+    pub guest: bool,
+    /// The cluster has seen the node after its fencing, and it has not joined the domain since.
+    pub heard_after_fencing: bool,
 }
 
 impl FencedNode {
@@ -124,10 +138,8 @@ pub(crate) fn problem(node: &FencedNode, since: Option<i64>) -> List {
     if node.joined && !trouble.is_empty() {
         let predicate = "could not be fenced if it were lost";
         if node.has_no_method() {
-            let why = "no fence method: when it is lost, its services stay where they are until an \
-                       operator confirms that it is off";
-            let remedy = command_to_add_device(name);
-            return found(Code::NoFenceMethod, predicate, why.to_owned(), remedy);
+            let remedy = command_to_add_device(name, node.guest);
+            return found(Code::NoFenceMethod, predicate, trouble_text(trouble).to_owned(), remedy);
         }
         let remedy = "repair the device, then test it with: cluster fence check".to_owned();
         return found(Code::FenceDeviceFails, predicate, trouble.clone(), remedy);

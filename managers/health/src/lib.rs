@@ -155,6 +155,8 @@ pub fn node_state(node: &client::Node, problems: &[Problem]) -> (Severity, &'sta
     let has = |code| problems.iter().any(|it| it.code == code && it.names.contains(&node.name));
     if node.incarnation == 0 && has(Code::NodeFenced) {
         (Severity::Warning, "missing: it is off")
+    } else if node.departure == Some(client::proto::Departure::Left) && has(Code::NodeFenced) {
+        (Severity::Warning, "left after its fencing")
     } else if has(Code::OldRelease) {
         (Severity::Warning, "ignored: it is too old")
     } else if has(Code::NodeSilent) || has(Code::QuorumUnconfirmed) {

@@ -77,7 +77,9 @@ pub(crate) fn problems(picture: &Picture, times: &Times, facts: &Facts<'_>) -> L
     list.extend(waits(picture, &others, facts));
     list.extend(missing_votes(picture).map(|found| (Code::VotesMissing, found)));
     let gone = nodes().filter(|node| node.state == NodeState::Dead);
-    list.extend(gone.map(|node| missing(node, times, is_off(node))));
+    list.extend(gone.map(|node| {
+        left_after_fencing(node, times, facts).unwrap_or_else(|| missing(node, times, is_off(node)))
+    }));
     let joining = nodes().filter(|node| node.state == NodeState::Joining && picture.is_settled());
     list.extend(joining.map(refused));
     list.extend(nodes().filter(|it| is_there(it)).flat_map(|it| paths(it, picture)));
@@ -189,6 +191,16 @@ fn missing_votes(picture: &Picture) -> Option<Found> {
             .to_owned(),
         remedy: CHECK.to_owned(),
         ..Found::default()
+    })
+}
+
+/// A node that learns of its fencing says goodbye, but that is no clean stop.
+fn left_after_fencing(node: &Node, times: &Times, facts: &Facts<'_>) -> Option<(Code, Found)> {
+    let known = facts.fencing?.iter().find(|it| it.name == node.name)?;
+    (known.heard_after_fencing && node.departure == Some(Departure::Left)).then(|| {
+        let (code, found) = missing(node, times, true);
+        let why = "it left after it was fenced: if it has not rebooted, its device did not stop it";
+        (code, Found { why: why.to_owned(), ..found })
     })
 }
 

@@ -372,6 +372,33 @@ fn a_node_that_was_fenced_before_it_joined_needs_no_diagnosis() {
     assert_eq!(node_state(&picture.nodes[1], &problems).1, "missing: it is off");
 }
 
+#[test]
+fn a_node_that_has_survived_its_fencing_has_not_left_cleanly() {
+    let picture = picture(|_, nodes| {
+        nodes[1].state = NodeState::Dead.into();
+        nodes[1].departure = Some(proto::Departure::Left.into());
+    });
+    for (heard_after_fencing, state) in [(false, "left cleanly"), (true, "left after its fencing")]
+    {
+        let name = "iscsi2".to_owned();
+        let fencing = [FencedNode { name, heard_after_fencing, ..FencedNode::default() }];
+        let facts = Facts { picture: Some(&picture), fencing: Some(&fencing), ..Facts::default() };
+        let problems = problems(&facts);
+        assert_eq!(node_state(&picture.nodes[1], &problems).1, state);
+        assert_eq!(problems.iter().any(|it| it.code == Code::NodeLeft), !heard_after_fencing);
+    }
+}
+
+#[test]
+fn a_guest_without_a_method_is_not_advised_to_use_a_bmc() {
+    for guest in [false, true] {
+        let trouble = fencing::NO_METHOD.to_owned();
+        let node = FencedNode { joined: true, trouble, guest, ..FencedNode::default() };
+        let (_, found) = fencing::problem(&node, None).remove(0);
+        assert_eq!(found.remedy.contains("fence_ipmilan"), !guest, "{}", found.remedy);
+    }
+}
+
 /// The others run with a new key.
 #[test]
 fn a_node_that_gets_foreign_packets_is_not_advised_to_continue_alone() {

@@ -41,6 +41,8 @@ impl World {
             post_join: Duration::from_secs(6),
             retry: Duration::from_secs(3),
             contest: Duration::from_secs(3),
+            // The properties expect that a crashed daemon always gets its grace: see `pairs.rs`.
+            silence: domain::CRASH_GRACE,
             agents: Duration::from_millis(VALIDATION_TIMEOUT),
         };
         let nodes = u32::try_from(self.hosts.len()).expect("they are few");

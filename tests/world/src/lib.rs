@@ -17,7 +17,8 @@
 //! Worlds of their own rename services and move resources (`resources.rs`), or have a promotable clone, and hosts that return with old data
 //! (`databases.rs`), some with a witness (`witness.rs`). Others leave a manager out whose state
 //! must not continue (`left_out.rs`), or follow a script that exposes a rare planted bug
-//! (`scripts.rs`). `locks.rs` simulates `cluster-lock` on the same group.
+//! (`scripts.rs`). `locks.rs` simulates `cluster-lock` on the same group, and `pairs.rs` the fence
+//! race of two nodes, with slow and lying devices.
 //!
 //! `SEEDS=0..20000 cargo test -p world worlds` simulates more clusters, and
 //! `SEEDS=7` a single one.
@@ -56,6 +57,8 @@ mod operators;
 mod oracle;
 #[cfg(test)]
 mod outages;
+#[cfg(test)]
+mod pairs;
 #[cfg(test)]
 mod power;
 #[cfg(test)]

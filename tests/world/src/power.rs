@@ -48,7 +48,7 @@ impl PowerStates {
         let device = Device { name: String::new(), agent: agent.into(), arguments, action: None };
         let methods = vec![Method { name: String::new(), devices: vec![device] }];
         let node = NodePlan { id: 1, name: String::new(), methods, unfence: Vec::new() };
-        let is_asked = !Trust::of(&node, &Agents::default()).methods.is_empty();
+        let is_asked = !Trust::of(&node, &Agents::default(), false).methods.is_empty();
         Some(Self { lies, is_asked, reports: Vec::new(), migrations: BTreeMap::new() })
     }
 }

@@ -16,7 +16,7 @@ pub fn ignored_trust(tree: &Tree) -> io::Result<BTreeMap<(String, String), Vec<S
     crate::questions::block_on(async {
         let mut found: BTreeMap<_, Vec<String>> = BTreeMap::new();
         for node in Plan::read(tree).nodes {
-            for cause in Trust::ask(&node).await.ignored {
+            for cause in Trust::ask(&node, fence::is_guest()).await.ignored {
                 found.entry(cause).or_default().push(node.name.clone());
             }
         }

@@ -3,6 +3,8 @@
 
 use fence::domain::{FenceRecord, Node, Proof};
 use fence::shell::control::View;
+use health::Remedy;
+use health::fencing::trouble_text;
 
 use crate::event::Event;
 
@@ -31,13 +33,13 @@ pub(crate) fn news(at: i64, before: &View, now: &View) -> Vec<Event> {
                 node.victim.as_ref().map_or_else(String::new, |victim| in_line(&victim.words));
             let text = format!(
                 "fencing {name} failed, and it may still be running ({words}); retrying. If it is \
-                 certainly off: fence_tool confirm {}",
-                text::quote(name)
+                 certainly off: {}",
+                Remedy::Confirm(name.clone())
             );
             news.push(event("fence_failed", true, name, text));
         }
         if old.trouble.is_empty() && !node.trouble.is_empty() {
-            let text = format!("fencing of {name} would fail: {}", node.trouble);
+            let text = format!("fencing of {name} would fail: {}", trouble_text(&node.trouble));
             news.push(event("fence_trouble", true, name, text));
         }
     }

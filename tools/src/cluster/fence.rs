@@ -17,6 +17,7 @@ use std::sync::OnceLock;
 use agents::metadata::Parameter;
 use confdb::Tree;
 use confdb::cluster::fencing::off::{self, Off};
+use confdb::cluster::fencing::proof::Cause;
 use confdb::cluster::fencing::trust::TRUST_STATUS;
 use serde_json::json;
 use text::{password, quote};
@@ -106,6 +107,13 @@ fn used_ports(tree: &Tree, device: &str) -> Vec<Target> {
 
 /// Activates the change. Without one, the device is still tested.
 fn activate(draft: &Draft, request: &Request<'_>) -> Checked<Plan> {
+    let flaws = probe::flaws(draft.editor.tree(), |flaw| {
+        // The ports of several nodes may have to be corrected one by one.
+        flaw.device == request.name && matches!(flaw.cause, Cause::NeverOff(_) | Cause::Simulated)
+    });
+    if !flaws.is_empty() {
+        return Err(flaws);
+    }
     let mut plan = check(draft, Words::New)?;
     if !draft.editor.is_changed() {
         let (remote, members) = (&draft.cluster.remote, draft.here.members());

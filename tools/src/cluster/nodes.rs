@@ -14,6 +14,7 @@ use super::command::{Checked, Plan, Status, Step};
 use super::draft::Draft;
 use super::edit::NODES;
 use super::elements::names;
+use super::fence::probe;
 use super::finding::{Finding, any_problem, list};
 use super::flags::StepOptions;
 use super::host_report::{Host, QdeviceState, ReportRequest};
@@ -109,6 +110,7 @@ impl Session<'_, '_, '_> {
             |node: &String| lock_out::has_predecessor(conf, node, self.guest.is_none());
         let replaced: Vec<String> = others.map(|it| it.name.clone()).filter(is_replaced).collect();
         for node in &replaced {
+            plan.findings.extend(probe::inherited(remote, &here, node, node));
             lock_out::record(&mut plan.steps, &here, node, BTreeSet::new())?;
             plan.steps.insert(0, lock_out::evict(remote, &here, node));
         }

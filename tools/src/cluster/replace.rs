@@ -14,6 +14,7 @@ use confdb::Configuration;
 
 use super::access::lock_out;
 use super::command::{Checked, Status, Step};
+use super::fence::probe;
 use super::finding::Finding;
 use super::flags::ChangeOptions;
 use super::host_report::Host;
@@ -55,6 +56,10 @@ impl ReplaceOptions {
         let Some(new) = hosts.first() else { return Ok(Vec::new()) };
         let mut steps =
             plan::change::replace(here, &self.node, new, self.change_options.overwrite)?;
+        let foreign = probe::inherited(remote, here, &self.node, &new.name);
+        if !foreign.is_empty() {
+            return Err(foreign);
+        }
         // A lost witness can be changed only when all nodes are members, so its failure must not
         // prevent the join. The lock-out then fails when it waits for the record.
         let failure = store::prove_join(remote, here, hosts)?;

@@ -8,7 +8,7 @@
 //! `fence` compares it with the installed agents, and generates the table in `docs/fencing.md`.
 
 use self::Off::{
-    Migrated, Misread, NoAccess, NoPower, NoStatus, NotOn, NotSeen, Suspended, Watchdog,
+    Migrated, Misread, NoAccess, NoPower, NoStatus, NotOn, NotSeen, Simulated, Suspended, Watchdog,
 };
 
 /// Meaning of the power state "off".
@@ -32,13 +32,21 @@ pub enum Off {
     Watchdog,
     /// The agent reports no power state.
     NoStatus,
+    /// The agent has no device.
+    Simulated,
 }
 
 impl Off {
     /// Whether such a report proves that nothing runs on the machine.
     #[must_use]
     pub const fn is_proof(self) -> bool {
-        matches!(self, NoPower | NotOn)
+        matches!(self, NoPower)
+    }
+
+    /// Whether the report can become wrong without a change of the cables or the configuration.
+    #[must_use]
+    pub const fn is_ambiguous(self) -> bool {
+        matches!(self, NotOn | Misread | Migrated | Suspended | NotSeen)
     }
 
     /// Continues the sentence: "off" ...
@@ -46,7 +54,7 @@ impl Off {
     pub const fn meaning(self) -> &'static str {
         match self {
             NoPower => "means that the machine has no power",
-            NotOn => "means that the outlet has any state except \"on\"",
+            NotOn => "can mean that the state of the outlet is unknown",
             Misread => "can mean that the agent has misread the reply of the device",
             Migrated => "can mean that the guest has migrated or is suspended",
             Suspended => "can mean that the machine is suspended or hibernates",
@@ -54,6 +62,7 @@ impl Off {
             NotSeen => "can mean that the machine was not found or not reached",
             Watchdog => "depends on a watchdog, which does not reset a paused host",
             NoStatus => "is never reported",
+            Simulated => "is only simulated",
         }
     }
 }
@@ -67,7 +76,7 @@ pub const AGENTS: &[(&str, Off, &str)] = &[
     ("fence_amt", Suspended, "for AMT"),
     ("fence_amt_ws", Suspended, "for AMT"),
     ("fence_apc", NoPower, ""),
-    ("fence_apc_snmp", NotOn, ""),
+    ("fence_apc_snmp", NotOn, "APC, Tripplite PDU over SNMP"),
     ("fence_aws", Suspended, "for AWS"),
     ("fence_azure_arm", Suspended, "Azure"),
     ("fence_bladecenter", NoPower, ""),
@@ -81,11 +90,11 @@ pub const AGENTS: &[(&str, Off, &str)] = &[
     ("fence_docker", Suspended, "Docker"),
     ("fence_drac", NoPower, ""),
     ("fence_drac5", NoPower, ""),
-    ("fence_dummy", NotSeen, "Dummy fence agent"),
+    ("fence_dummy", Simulated, "Dummy fence agent"),
     ("fence_eaton_snmp", NoPower, ""),
     ("fence_eaton_ssh", Misread, "Eaton ePDU G3 over SSH"),
     ("fence_ecloud", NotSeen, "eCloud"),
-    ("fence_emerson", NotOn, ""),
+    ("fence_emerson", NotOn, "Emerson over SNMP"),
     ("fence_eps", NoPower, ""),
     ("fence_epsr2", NoPower, ""),
     ("fence_evacuate", NotSeen, "resurrection of OpenStack"),
@@ -112,7 +121,7 @@ pub const AGENTS: &[(&str, Off, &str)] = &[
     ("fence_ilo_ssh", Misread, "iLO over SSH"),
     ("fence_imm", NoPower, ""),
     ("fence_intelmodular", Suspended, "Intel Modular"),
-    ("fence_ipdu", NotOn, ""),
+    ("fence_ipdu", NotOn, "iPDU over SNMP"),
     ("fence_ipmilan", NoPower, ""),
     ("fence_ipmilanplus", NoPower, ""),
     ("fence_ironic", NoPower, ""),
@@ -141,7 +150,7 @@ pub const AGENTS: &[(&str, Off, &str)] = &[
     ("fence_sbd", Watchdog, "for sbd"),
     ("fence_scsi", NoAccess, "SCSI persistent reservation"),
     ("fence_skalar", Suspended, "Skala-R"),
-    ("fence_tripplite_snmp", NotOn, ""),
+    ("fence_tripplite_snmp", NotOn, "APC, Tripplite PDU over SNMP"),
     ("fence_vbox", Migrated, "VirtualBox"),
     ("fence_virsh", Migrated, "for virsh"),
     ("fence_virt", Migrated, ""),
@@ -167,11 +176,25 @@ pub fn of_agent(agent: &str) -> Option<Off> {
     AGENTS.iter().find(|(known, ..)| *known == name).map(|(_, off, _)| *off)
 }
 
+/// Whether the agent talks to a BMC. That of a virtual machine is emulated by one hypervisor, so
+/// its "off" means [`Off::Migrated`].
+#[must_use]
+pub fn is_bmc(agent: &str) -> bool {
+    let name = agent.rsplit('/').next().unwrap_or(agent).trim();
+    super::ON_NODE_POWER.contains(&name) && of_agent(name) == Some(NoPower)
+}
+
 /// The meaning for an agent with this short description, if it is known to be no proof.
 #[must_use]
 pub fn of_description(description: &str) -> Option<Off> {
     let rows = AGENTS.iter().filter(|(.., words)| !words.is_empty() && description.contains(words));
     rows.max_by_key(|(.., words)| words.len()).map(|(_, off, _)| *off)
+}
+
+/// The row of [`OPTIONS`] for the name of an argument.
+#[must_use]
+pub fn option(name: &str) -> Option<&'static (&'static str, Off)> {
+    OPTIONS.iter().find(|(known, _)| *known == name.replace('-', "_"))
 }
 
 /// Explains why "off" is no proof for an agent with this meaning and these names of arguments.
@@ -184,7 +207,6 @@ pub fn doubt<'a>(
     if let Some(off) = off.filter(|it| !it.is_proof()) {
         return Some(format!("\"off\" of {agent} {}", off.meaning()));
     }
-    let option = |name: &str| OPTIONS.iter().find(|(known, _)| *known == name.replace('-', "_"));
     let (name, off) = arguments.into_iter().find_map(option)?;
     Some(format!("with {name}, \"off\" of {agent} {}", off.meaning()))
 }

@@ -1,7 +1,6 @@
 //! Fence methods that can never prove that a node is off, even if the agent reports success.
-//!
-//! This is the only definition: validation warns about such methods, `fence_tool check` reports
-//! them, and `fenced` never uses them.
+
+use super::off::{Off, of_agent};
 
 /// Actions that succeed without switching the node off.
 const NOT_OFF: [&str; 10] = [
@@ -43,6 +42,14 @@ pub fn can_power_off(agent: &str, action: Option<&str>) -> bool {
 pub fn switches_on(action: Option<&str>) -> bool {
     let action = action.map(|action| action.trim().to_ascii_lowercase());
     matches!(action.as_deref(), Some("on" | "enable"))
+}
+
+/// Whether this argument makes the agent succeed without checking that the node is off. Agents
+/// without a power state have no other way to reboot.
+#[must_use]
+pub fn skips_check(agent: &str, name: &str, value: &str) -> bool {
+    let has_state = !matches!(of_agent(agent), Some(Off::Watchdog | Off::NoStatus));
+    name == "method" && value.trim().eq_ignore_ascii_case("cycle") && has_state
 }
 
 /// Explains why a method with these devices (agent and configured action) can never prove that a

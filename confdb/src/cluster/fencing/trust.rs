@@ -65,7 +65,7 @@ pub(super) fn check(
             reader.warning(Some(it.device), None, fault);
         } else if let Some(why) = off::doubt(&name, off::of_agent(&name), arguments) {
             let fault = Fault::new(format!("trust_status is ignored, because {why}"))
-                .expected("trust_status=\"0\": with release 0.4, a service could run twice");
+                .expected("no trust_status");
             reader.warning(Some(it.device), None, fault);
         }
     }

@@ -34,7 +34,7 @@ pub(crate) const ATTRIBUTES: &str = "\
     ipmitool_timeout ipport key key_file key_value kubeconfig lanplus limit load_on_activate \
     logfile login login_timeout managed method missing_as_off module_name modulename \
     mpathpersist_path msi multicast_address multicast_interface name namespace network_fencing \
-    network_mask no_login no_off no_on no_password no_port no_shared_storage no_status node \
+    network_mask never_paused no_login no_off no_on no_password no_port no_shared_storage no_status node \
     node_name nodename notls on_target openrc openstack_path operation_timeout option page \
     partition passwd passwd_script password password_script path ping_count ping_good_count \
     ping_interval ping_maxfail ping_targets ping_timeout plug plug_separator plugzonemap port \
@@ -48,7 +48,7 @@ pub(crate) const ATTRIBUTES: &str = "\
     snmp_version snmpget_path snmpset_path snmpwalk_path ssh ssh_options ssh_path ssl \
     ssl_insecure ssl_secure stackdriver_logging status_file stonith_status_sleep store_path \
     suborg subscriptionId subsystem sudo sudo_path suppress_errors switch systems_uri target \
-    telnet telnet_path tenantId tenant_name timeout tls1.0 tlscacert tlscert tlskey token \
+    telnet telnet_path tenantId tenant_name test_only timeout tls1.0 tlscacert tlscert tlskey token \
     token_file trust_status type uri use_cookies use_sudo use_uuid user_domain user_domain_name \
     userid username uuid vboxmanage_path verbose verbose_level version vgs_path vmid vmmonitor \
     vmtype vmware_datacenter vmware_type warntimeout web zone";

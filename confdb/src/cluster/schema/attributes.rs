@@ -208,9 +208,20 @@ pub(super) const ALTNAME: &[Attribute] = &[
 
 pub(super) const METHOD: &[Attribute] = &[key("name", "text", "name of the method; required")];
 
+const TEST_ONLY: Attribute =
+    key("test_only", "0 or 1 (0)", "count fence_dummy as a proof; only for tests");
+
+const NEVER_PAUSED: Attribute = key(
+    "never_paused",
+    "0 or 1 (0)",
+    "trust the watchdog or BMC of a virtual machine that is never paused, suspended or migrated",
+);
+
 pub(super) const DEVICE: &[Attribute] = &[
     key("name", "name of a fencedevice", "name of the fencedevice; required"),
     key("action", "off, reboot, … (default of the agent)", "action of the fence agent"),
+    TEST_ONLY,
+    NEVER_PAUSED,
 ];
 
 pub(super) const FENCEDEVICE: &[Attribute] = &[
@@ -221,6 +232,8 @@ pub(super) const FENCEDEVICE: &[Attribute] = &[
         "0 or 1 (0)",
         "remove a silent node as soon as the device reports it as off",
     ),
+    TEST_ONLY,
+    NEVER_PAUSED,
 ];
 
 pub(super) const FENCE_DAEMON: &[Attribute] = &[

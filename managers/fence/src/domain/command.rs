@@ -1,8 +1,11 @@
 //! Commands that nodes send to the fence domain. The encoding is JSON, and a receiver ignores
 //! unknown fields.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 
+use super::ports::Ports;
 use super::table::{FenceAttempt, FenceRecord, Proof};
 
 /// A command that all replicas apply at the same position of the total order.
@@ -57,6 +60,17 @@ pub enum Command {
         /// Problem that would keep the devices from stopping the node; empty if they work.
         trouble: String,
     },
+    /// Power states that the devices of a node have reported.
+    Ports {
+        node: u32,
+        /// Incarnation of the node at the start of the check.
+        incarnation: u64,
+        ports: Ports,
+    },
+    /// The sender runs, although these of its ports were reported as off.
+    Runs { off: BTreeSet<String> },
+    /// Whether the sender is a virtual machine.
+    Guest { is_guest: bool },
     /// A fencing record that only the sender has, because both sides of a partition fenced nodes.
     Recall(FenceRecord),
     /// Cost of losing the sender.
@@ -91,6 +105,9 @@ impl Command {
             Self::Report(_)
             | Self::Begin(_)
             | Self::Checked { .. }
+            | Self::Ports { .. }
+            | Self::Runs { .. }
+            | Self::Guest { .. }
             | Self::Recall(_)
             | Self::Alive { .. }
             | Self::Guard { .. }

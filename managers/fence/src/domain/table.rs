@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::CRASH_GRACE;
 use super::evidence::Ended;
+use super::ports::Ports;
 
 /// A fencing attempt: one round through the fence methods of a node.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
@@ -61,6 +62,12 @@ pub struct Node {
     pub safe: Option<Safe>,
     /// Problem found by the last check of the node's fence devices; empty if they work.
     pub trouble: String,
+    /// Answers of the devices; `None` before the first check since the domain has started.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ports: Option<Ports>,
+    /// Whether the node is a virtual machine; `None` until it has reported that.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub guest: Option<bool>,
 }
 
 /// Fencing in progress on a node.
@@ -213,6 +220,8 @@ impl Node {
             restart_grace: self.restart_grace,
             outside: self.outside,
             trouble: self.trouble.clone(),
+            guest: self.guest == Some(true),
+            heard_after_fencing: self.confirmed_stop().is_some(),
         }
     }
 

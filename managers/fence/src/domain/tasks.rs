@@ -35,6 +35,10 @@ pub enum Wait {
     /// The node restarts its cluster daemon while its services keep running, and has requested this
     /// many seconds.
     Restart(u32),
+    /// Fence race: the node refuses packets. Its daemon may have crashed, but a firewall does the
+    /// same while the node fences this one. The node agent uses this in place of a `Restart` that
+    /// was not announced.
+    Refusal,
     /// Backoff after a failed round.
     Retry,
     /// The node that was fencing the victim is lost itself, and its agents may still be running.
@@ -97,7 +101,7 @@ impl Domain {
         Some(Order { shooting, wait })
     }
 
-    /// Whether `one` wins a fence race against `other`. The node with more to lose wins; with equal
+    /// Whether `one` wins a fence race against `other`, unless a `delay` decides. The node with more to lose wins; with equal
     /// weights, the node with the lower id.
     #[must_use]
     pub fn wins(&self, one: u32, other: u32) -> bool {

@@ -333,3 +333,31 @@ fn a_daemon_still_participates_after_its_node_has_left_the_domain() {
     assert_eq!(domain.present().collect::<Vec<_>>(), [1, 2, 3]);
     assert_eq!(domain.members().collect::<Vec<_>>(), [1, 2]);
 }
+
+#[test]
+fn an_off_counts_as_wrong_only_if_the_same_boot_is_heard_afterwards() {
+    use super::{Ports, RULES};
+    let off = || ["strip:2".to_owned()].into();
+    let host = |boot: &str| Host { name: "two".to_owned(), boot: boot.to_owned(), at: 0 };
+    let report =
+        Command::Ports { node: 2, incarnation: 1, ports: Ports { off: off(), ..Ports::default() } };
+    let (runs, reboot) = (Command::Runs { off: off() }, Command::Join(host("second")));
+    for (rules, commands, is_wrong) in [
+        (RULES, vec![&report], false),
+        (RULES, vec![&report, &runs], true),
+        (RULES, vec![&report, &runs, &report], true),
+        (RULES, vec![&report, &runs, &reboot], true),
+        (RULES, vec![&report, &reboot, &runs], false),
+        (RULES, vec![&reboot, &report, &runs], false),
+        (3, vec![&report, &runs], false),
+    ] {
+        let mut domain = Domain::default();
+        domain.on_rules(rules);
+        domain.on_command(2, Command::Join(host("first")));
+        commands.iter().for_each(|it| domain.on_command(2, (*it).clone()));
+        let found = domain.nodes()[&2].ports.as_ref().is_some_and(|it| it.wrong == off());
+        assert_eq!(found, is_wrong, "{rules}: {commands:?}");
+        domain.on_rules(3);
+        assert_eq!(domain.nodes()[&2].ports, None, "an older replica drops the field");
+    }
+}

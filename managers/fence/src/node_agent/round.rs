@@ -9,14 +9,13 @@ use std::time::Duration;
 use runtime::planted;
 
 use crate::domain::{Call, Domain, FenceAttempt, RoundResult};
-use crate::fencing_sequence::{FencingSequence, Next};
-use crate::plan::{Device, Method};
+use crate::fencing_sequence::{Fencing, Next};
+use crate::plan::Device;
 
 #[derive(Debug)]
 pub(super) struct Round {
-    /// Configuration at the start of the round.
-    methods: Vec<Method>,
-    sequence: FencingSequence,
+    /// Follows the configuration at the start of the round.
+    fencing: Fencing,
     words: Vec<String>,
     since: Duration,
     /// Number of the current call in this round.
@@ -34,18 +33,8 @@ pub(super) struct AgentCall {
 }
 
 impl Round {
-    pub(super) fn new(
-        methods: &[Method],
-        reboots: impl Fn(&Device) -> bool,
-        since: Duration,
-    ) -> Self {
-        let sequence = FencingSequence::new(
-            methods.iter().map(|method| method.devices.as_slice()),
-            &[],
-            reboots,
-        );
-        let methods = methods.to_vec();
-        Self { methods, sequence, words: Vec::new(), since, call: 0, busy: false }
+    pub(super) fn new(fencing: Fencing, since: Duration) -> Self {
+        Self { words: fencing.skipped.clone(), fencing, since, call: 0, busy: false }
     }
 
     /// Sets the number of the first call.
@@ -56,8 +45,12 @@ impl Round {
 
     /// Call that needs the permission of the domain next.
     pub(super) fn wants(&self, shooting: FenceAttempt) -> Option<Call> {
-        let calls = !self.busy && matches!(self.sequence.next(), Next::Ask(_));
-        calls.then(|| Call { shooting, number: self.call, gives: self.sequence.is_spared() })
+        let calls = !self.busy && matches!(self.fencing.sequence.next(), Next::Ask(_));
+        calls.then(|| Call {
+            shooting,
+            number: self.call,
+            gives: self.fencing.sequence.is_spared(),
+        })
     }
 
     /// Returns the next agent to call if the domain permits it.
@@ -71,27 +64,34 @@ impl Round {
         if !domain.allows(me, &call) && !planted!(CallBeforeBegun) {
             return None;
         }
-        let Next::Ask(step) = self.sequence.next() else { return None };
+        let Next::Ask(step) = self.fencing.sequence.next() else { return None };
         self.busy = true;
-        let device = self.methods.get(step.method)?.devices.get(step.device)?.clone();
+        let device = self.fencing.device(&step)?.clone();
         Some(AgentCall { at: (step.method, step.device), device, action: step.action })
     }
 
-    pub(super) fn answered(&mut self, worked: bool, words: &str) {
-        if let Next::Ask(step) = self.sequence.next()
-            && let Some(method) = self.methods.get(step.method)
-            && let Some(device) = method.devices.get(step.device)
-            && !words.is_empty()
+    /// Handles the result of an agent. Returns the name of a wrong port that has reported "on".
+    pub(super) fn answered(&mut self, worked: bool, words: &str) -> Option<String> {
+        let mut is_on = None;
+        if let Next::Ask(step) = self.fencing.sequence.next()
+            && let Some(device) = self.fencing.device(&step)
         {
-            self.words.push(format!("{}: {words}", device.name));
+            if !words.is_empty() {
+                self.words.push(format!("{}: {words}", device.name));
+            }
+            if step.verifies && !worked {
+                self.words.push(self.fencing.still_wrong(device));
+            }
+            is_on = (step.verifies && worked).then(|| device.port_name());
         }
-        self.sequence.answered(worked);
+        self.fencing.sequence.answered(worked);
         (self.busy, self.call) = (false, self.call + 1);
+        is_on
     }
 
     /// The victim has rejoined the cluster: stop fencing it, and only restore its power.
     pub(super) fn spare(&mut self) {
-        self.sequence.spare(self.busy);
+        self.fencing.sequence.spare(self.busy);
     }
 
     pub(super) const fn is_busy(&self) -> bool {
@@ -100,20 +100,19 @@ impl Round {
 
     /// Result and duration of the round, once it is over.
     pub(super) fn end(&self, now: Duration) -> Option<(RoundResult, Duration)> {
-        let method = match self.sequence.next() {
+        let method = match self.fencing.sequence.next() {
             _ if self.busy => return None,
             Next::Ask(_) => return None,
-            Next::Done(number) => self.methods.get(number).map(|method| method.name.clone()),
+            Next::Done(number) => {
+                self.fencing.methods.get(number).map(|method| method.name.clone())
+            }
             Next::Failed => None,
         };
         let mut words = self.words.join("\n");
-        if self.sequence.is_spared() && method.is_none() {
+        if self.fencing.sequence.is_spared() && method.is_none() {
             words.push_str("\nit has come back by itself");
-        } else if self.methods.is_empty() {
+        } else if self.fencing.methods.is_empty() {
             "no fence method is configured".clone_into(&mut words);
-        } else if words.is_empty() && method.is_none() {
-            let flaws = self.methods.iter().filter_map(Method::flaw);
-            words = flaws.collect::<Vec<_>>().join("\n");
         }
         let words = words.trim_start().to_owned();
         let verdict =

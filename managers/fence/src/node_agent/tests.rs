@@ -11,6 +11,7 @@ pub(super) const DELAYS: Delays = Delays {
     post_join: Duration::from_secs(6),
     retry: Duration::from_secs(3),
     contest: Duration::from_secs(3),
+    silence: Duration::from_secs(10),
     agents: Duration::from_secs(60),
 };
 
@@ -329,5 +330,47 @@ fn services_that_start_or_stop_during_a_fence_race_do_not_change_the_winner() {
             at(second, &mut node_agent, &mut domain, Input::Nothing);
             assert_eq!(node_agent.deadline(), Some(Duration::from_secs(begins)), "at {second} s");
         }
+    }
+}
+
+#[test]
+fn a_crashed_daemon_of_a_pair_must_be_back_on_the_ring_within_the_token_timeout() {
+    for (services, returns, begins) in [(0, false, 20), (1, false, 23), (0, true, 30)] {
+        let (mut node_agent, mut domain) = two();
+        domain.on_command(2, Command::Weigh { weight: services, known: true });
+        domain.on_view([(1, 1)]);
+        let seen = |members: &[u32]| Input::Seen(Report { contest: true, ..report(members) });
+        at(10, &mut node_agent, &mut domain, seen(&[1]));
+        at(10, &mut node_agent, &mut domain, Input::Nothing);
+        if returns {
+            at(15, &mut node_agent, &mut domain, seen(&[1, 2]));
+            at(15, &mut node_agent, &mut domain, Input::Nothing);
+        }
+        assert_eq!(
+            node_agent.deadline(),
+            Some(Duration::from_secs(begins)),
+            "{services} {returns}"
+        );
+    }
+}
+
+#[test]
+fn the_watchdog_of_a_guest_is_skipped_whatever_this_host_is() {
+    let text = "<cluster><clusternodes><clusternode name='node2' nodeid='2'><fence>\
+                <method><device name='watchdog'/></method><method><device name='d'/></method>\
+                </fence></clusternode></clusternodes></cluster>";
+    let plan = Plan::read(&confdb::load::xml::load("cluster.conf", text.as_bytes()).tree);
+    for (is_guest, expected) in [(false, "watchdog"), (true, "d")] {
+        let (mut node_agent, mut domain) = two();
+        node_agent.set_plan(DELAYS, plan.clone());
+        node_agent.set_guest(!is_guest);
+        domain.on_rules(crate::domain::RULES);
+        domain.on_command(2, Command::Guest { is_guest });
+        domain.on_view([(1, 1)]);
+        let mut done = at(1, &mut node_agent, &mut domain, Input::Seen(silent_loss()));
+        (0..3).for_each(|_| done.extend(at(1, &mut node_agent, &mut domain, Input::Nothing)));
+        let is_called =
+            |it: &Action| matches!(it, Action::Call { device, .. } if device.name == expected);
+        assert!(done.iter().any(is_called), "{done:?}");
     }
 }

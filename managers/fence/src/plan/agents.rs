@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use agents::Metadata;
 use agents::metadata::span;
+use confdb::cluster::fencing::off::{self, Off};
 
 use super::{Device, NodePlan};
 
@@ -45,6 +46,20 @@ impl Agents {
     #[must_use]
     pub fn get(&self, agent: &str) -> Option<&Metadata> {
         self.0.get(agent)
+    }
+
+    /// The meaning of an agent's "off", if its name or its metadata show that it is no proof. A
+    /// wrapper or a renamed copy has the metadata of the original.
+    #[must_use]
+    pub fn doubtful_off(&self, agent: &str) -> Option<Off> {
+        let mut signs = vec![off::of_agent(agent)];
+        if let Some(metadata) = self.0.get(agent) {
+            // Only agents that revoke access restore it on the node itself, or at each start.
+            let on = metadata.action("on").filter(|on| on.is_automatic() || on.is_on_target());
+            signs.extend([off::of_agent(&metadata.name), off::of_description(metadata.purpose())]);
+            signs.push(on.map(|_| Off::NoAccess));
+        }
+        signs.into_iter().flatten().find(|off| !off.is_proof())
     }
 
     /// Whether the agent has this action. `None` if its metadata list no actions.
@@ -90,8 +105,7 @@ impl Agents {
     /// Longest timeout of a single agent call for this node.
     #[must_use]
     pub fn longest(&self, node: &NodePlan) -> Duration {
-        let devices = node.methods.iter().flat_map(|method| &method.devices);
-        devices.map(|device| self.timeout(device)).max().unwrap_or_default()
+        node.devices().map(|device| self.timeout(device)).max().unwrap_or_default()
     }
 }
 

@@ -61,3 +61,13 @@ fn a_ninth_device_or_method_is_not_dropped() {
     let node = plan(&TWO.replace("nodeid=\"2\"/>", &node)).nodes.remove(1);
     assert_eq!([node.methods.len(), node.methods[0].devices.len(), node.unfence.len()], [9; 3]);
 }
+
+#[test]
+fn a_power_cycle_runs_as_onoff_and_own_attributes_are_not_passed() {
+    for (agent, method) in [("fence_ipmilan", "onoff"), ("fence_sbd", "Cycle")] {
+        let device = format!("{agent}\" method=\"Cycle\" test_only=\"1\" never_paused=\"1");
+        let input =
+            plan(&TWO.replace("fence_nps", &device)).nodes[0].methods[0].devices[0].input(None);
+        assert!(input.contains(&format!("agent={agent}\nmethod={method}\nipaddr=")), "{input}");
+    }
+}

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use confdb::boolean::parse_bool;
+use confdb::cluster::fencing::proof::NEVER_PAUSED;
 use confdb::cluster::fencing::trust::TRUST_STATUS;
 use confdb::tree::{Handle, Tree};
 
@@ -156,7 +157,8 @@ impl Cib<'_> {
         arguments.push(("nodename".to_owned(), node.to_owned()));
         let is_stopped = find(&meta, "target-role").eq_ignore_ascii_case("stopped");
         if is_named && !is_stopped && self.obstacle(resource).is_none() {
-            arguments.push((TRUST_STATUS.to_owned(), find(&meta, TRUST_STATUS).to_owned()));
+            let own = [TRUST_STATUS, NEVER_PAUSED];
+            arguments.extend(own.map(|name| (name.to_owned(), find(&meta, name).to_owned())));
         }
         let (name, agent) = (self.value(resource, "id"), self.value(resource, "type"));
         Some(Device { name, agent, arguments, action: None })

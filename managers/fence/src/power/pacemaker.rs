@@ -15,6 +15,7 @@ use tracing::{info, warn};
 use super::cib::{self, Devices, Unusable};
 use super::trust::Trust;
 use super::{Trusted, passed};
+use crate::is_guest;
 use crate::plan::{NodePlan, Plan};
 use crate::shell::checks::Failures;
 use crate::tools::HostPaths;
@@ -112,8 +113,8 @@ fn duty(daemon: &mut Connection) -> Result<Vec<(u32, u64)>, Error> {
 }
 
 async fn check_node(plan: &Plan, subject: Subject, failures: Failures) -> LastCheck {
-    let NodePlan { id, name, .. } = &subject.node;
-    let trust = Trust::ask(&subject.node).await;
+    let name = &subject.node.name;
+    let trust = Trust::ask(&subject.node, is_guest()).await;
     trust.warnings(name).for_each(|warning| warn!("{warning}"));
     if trust.methods.is_empty() {
         return LastCheck {
@@ -124,11 +125,8 @@ async fn check_node(plan: &Plan, subject: Subject, failures: Failures) -> LastCh
         };
     }
     // Other devices get no request, because their arguments may be incomplete.
-    let mut plan = plan.clone();
-    for node in plan.nodes.iter_mut().filter(|node| node.id == *id) {
-        node.methods.clone_from(&trust.methods);
-    }
-    let found = check(&plan, &[*id], Some(*id)).await;
+    let node = NodePlan { methods: trust.methods.clone(), ..subject.node.clone() };
+    let found = check(plan, &node, true, is_guest()).await.found;
     let (passed, trouble) = (passed(&subject.node, trust, &found), trouble(&found));
     if !trouble.is_empty() {
         info!("the power state of {name} is not trusted: {trouble}");

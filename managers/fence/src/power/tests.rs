@@ -3,7 +3,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, timeout};
 
-use super::trust::Trust;
+use super::trust::{Trust, is_ambiguous};
 use super::{QUERY_INTERVAL, are_off, wait_until_off};
 use crate::plan::{Agents, Device, Method, NodePlan, Plan};
 use crate::tools::check::Checked;
@@ -21,11 +21,11 @@ fn node(methods: &str) -> NodePlan {
 }
 
 fn configured(node: &NodePlan) -> Vec<Method> {
-    Trust::of(node, &Agents::default()).methods
+    Trust::of(node, &Agents::default(), false).methods
 }
 
 fn passed(node: &NodePlan, found: &[Checked]) -> Option<NodePlan> {
-    super::passed(node, Trust::of(node, &Agents::default()), found)
+    super::passed(node, Trust::of(node, &Agents::default(), false), found)
 }
 
 fn method(devices: &[&str]) -> String {
@@ -52,6 +52,25 @@ fn one_device_whose_off_is_no_proof_spoils_its_method_only() {
     assert_eq!(count(method(&["'left'", "'host'"])), 0);
     assert_eq!(count(method(&["'left' missing_as_off='0'"])), 0);
     assert_eq!(count(method(&["'host'"]) + &method(&["'left'"])), 1);
+}
+
+#[test]
+fn the_bmc_of_a_guest_and_snmp_strips_are_not_trusted_and_are_checked_often() {
+    for (attributes, is_guest, is_trusted) in [
+        ("agent='fence_ipmilan'", false, true),
+        ("agent='fence_ipmilan'", true, false),
+        ("agent='fence_redfish'", true, false),
+        ("agent='fence_redfish' never_paused='1'", true, true),
+        ("agent='fence_gce'", true, true),
+        ("agent='fence_apc_snmp'", false, false),
+        ("missing_as_off='1'", false, false),
+    ] {
+        let (node, agents) = (node(&method(&[&format!("'left' {attributes}")])), Agents::default());
+        let trusted = Trust::of(&node, &agents, is_guest).methods;
+        assert_eq!(!trusted.is_empty(), is_trusted, "{attributes}");
+        let is_ambiguous = is_ambiguous(&node.methods[0].devices[0], &agents, is_guest);
+        assert_eq!(is_ambiguous, !is_trusted, "{attributes}");
+    }
 }
 
 #[test]

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::{env, fs, iter};
 
 use confdb::cluster::fencing::off::{self, Off};
+use confdb::cluster::fencing::proof::{NEVER_PAUSED, is_set};
 use runtime::planted;
 
 use crate::plan::{Agents, Device, Method, NodePlan};
@@ -26,12 +27,13 @@ pub struct Trust {
 }
 
 impl Trust {
-    /// Judges the methods of a node, given the metadata of its agents.
+    /// Judges the methods of a node, given the metadata of its agents. `is_guest` is whether the
+    /// node is a virtual machine.
     #[must_use]
-    pub fn of(node: &NodePlan, agents: &Agents) -> Self {
+    pub fn of(node: &NodePlan, agents: &Agents, is_guest: bool) -> Self {
         let mut trust = Self::default();
         for method in node.methods.iter().filter(|it| is_requested(it)) {
-            let Some(why) = obstacle(node, method, agents) else {
+            let Some(why) = obstacle(node, method, agents, is_guest) else {
                 trust.methods.push(method.clone());
                 continue;
             };
@@ -43,11 +45,11 @@ impl Trust {
     }
 
     /// Like [`Trust::of`], but requests the metadata if the node has `trust_status`.
-    pub async fn ask(node: &NodePlan) -> Self {
+    pub async fn ask(node: &NodePlan, is_guest: bool) -> Self {
         if !node.methods.iter().any(is_requested) {
             return Self::default();
         }
-        Self::of(node, &agent_metadata::ask(agent_metadata::used([node])).await)
+        Self::of(node, &agent_metadata::ask(agent_metadata::used([node])).await, is_guest)
     }
 
     /// One sentence for each device of the node `name` whose attribute is ignored.
@@ -65,16 +67,20 @@ fn is_requested(method: &Method) -> bool {
 }
 
 /// The reason why the power state of a method does not count.
-pub(crate) fn obstacle(node: &NodePlan, method: &Method, agents: &Agents) -> Option<String> {
-    let mut all = node.methods.iter().flat_map(|method| &method.devices);
-    if all.any(|device| meaning(&device.agent, agents) == Some(Off::Watchdog)) {
+pub(crate) fn obstacle(
+    node: &NodePlan,
+    method: &Method,
+    agents: &Agents,
+    is_guest: bool,
+) -> Option<String> {
+    if node.devices().any(|device| meaning(device, agents, is_guest) == Some(Off::Watchdog)) {
         return Some(
             "a watchdog also fences the node, and does not reset a paused host".to_owned(),
         );
     }
     let doubt = |device: &Device| {
         let arguments = device.arguments.iter().map(|(name, _)| name.as_str());
-        off::doubt(&device.agent, meaning(&device.agent, agents), arguments)
+        off::doubt(&device.agent, meaning(device, agents, is_guest), arguments)
     };
     let doubt = method.devices.iter().find_map(doubt).filter(|_| !planted!(EveryOffIsTrusted));
     doubt.or_else(|| method.flaw()).or_else(|| {
@@ -83,20 +89,24 @@ pub(crate) fn obstacle(node: &NodePlan, method: &Method, agents: &Agents) -> Opt
     })
 }
 
-/// The meaning of an agent's "off", if any sign shows that it is no proof.
-fn meaning(agent: &str, agents: &Agents) -> Option<Off> {
+/// The meaning of a device's "off", if any sign shows that it is no proof.
+fn meaning(device: &Device, agents: &Agents, is_guest: bool) -> Option<Off> {
+    let agent = &device.agent;
     let target = |link: &PathBuf| Some(link.parent()?.join(fs::read_link(link).ok()?));
     let links = iter::successors(locate(agent), target).take(MAX_LINKS);
-    let mut signs = vec![off::of_agent(agent)];
-    signs.extend(links.map(|path| off::of_agent(&path.to_string_lossy())));
-    if let Some(metadata) = agents.get(agent) {
-        // Only agents that revoke access restore it on the node itself, or at each start.
-        let on = metadata.action("on").filter(|on| on.is_automatic() || on.is_on_target());
-        let [name, description] = [metadata.name.as_str(), metadata.purpose()];
-        signs.extend([off::of_agent(name), off::of_description(description)]);
-        signs.push(on.map(|_| Off::NoAccess));
-    }
-    signs.into_iter().flatten().find(|off| !off.is_proof())
+    let mut names = vec![agent.clone()];
+    names.extend(links.map(|path| path.to_string_lossy().into_owned()));
+    names.extend(agents.get(agent).map(|metadata| metadata.name.clone()));
+    let can_move = is_guest && !is_set(&device.arguments, NEVER_PAUSED);
+    let is_emulated = can_move && names.iter().any(|name| off::is_bmc(name));
+    let named = names.iter().filter_map(|name| off::of_agent(name)).find(|off| !off.is_proof());
+    named.or_else(|| agents.doubtful_off(agent)).or(is_emulated.then_some(Off::Migrated))
+}
+
+/// Whether the "off" of a device can become wrong at any time, for example by a migration.
+pub(crate) fn is_ambiguous(device: &Device, agents: &Agents, is_guest: bool) -> bool {
+    let options = device.arguments.iter().filter_map(|(name, _)| off::option(name));
+    options.map(|(_, off)| *off).chain(meaning(device, agents, is_guest)).any(Off::is_ambiguous)
 }
 
 /// The file that a call of the agent executes.

@@ -10,10 +10,11 @@ use super::agent_metadata;
 use super::journal::Target;
 use super::{Fenced, call};
 use crate::domain::{Domain, FenceAttempt};
+use crate::is_guest;
 use crate::node_agent::Input;
 use crate::plan::{Agents, Device, Plan};
 use crate::power::trust::Trust;
-use crate::tools::check::{self, Checked};
+use crate::tools::check::{self, NodeCheck};
 
 /// Key under which the cluster's tools find warnings for the operator.
 const KEY: &str = "fenced.warning";
@@ -25,6 +26,16 @@ pub(super) struct UnfenceError {
     node: String,
     /// Each failed device with its reason.
     failed: Vec<String>,
+}
+
+/// Result of a check of a node's fence devices.
+pub(super) struct FinishedCheck {
+    node: u32,
+    /// The incarnation of the node, and the configuration, at the start of the check.
+    incarnation: u64,
+    plan: Plan,
+    result: NodeCheck,
+    trust: Trust,
 }
 
 /// Result of a background task.
@@ -49,8 +60,7 @@ pub(super) enum Finished {
     Noted(u32, u64, bool),
     /// This node may join the domain again after a crash of the cluster daemon.
     MembersReturned,
-    /// Result of a check of a node's fence devices, and the configuration that it was made with.
-    Checked(u32, Plan, Vec<Checked>, Trust),
+    Checked(Box<FinishedCheck>),
     /// The node with this id was removed, because its fence devices reported it as off.
     Off(u32),
 }
@@ -75,7 +85,7 @@ impl Fenced {
             Finished::MembersReturned if self.rejoins => drop(self.join().await),
             // A tool has joined or left the domain in the meantime.
             Finished::MembersReturned => {}
-            Finished::Checked(node, plan, found, trust) => self.checked(node, &plan, &found, trust),
+            Finished::Checked(check) => self.checked(*check),
             Finished::Off(node) => self.reported_off(node),
         }
     }
@@ -154,31 +164,40 @@ impl Fenced {
         match self.checks.next(domain, self.me, self.began.elapsed()) {
             Err(at) => self.check_at = at,
             Ok(node) => {
-                let (plan, alive) =
-                    (self.settings.plan.clone(), domain.members().collect::<Vec<_>>());
+                let (plan, is_guest) =
+                    (self.settings.plan.clone(), domain.is_guest(node, is_guest()));
+                let incarnation = domain.nodes().get(&node).map_or(0, |it| it.incarnation);
                 let task = self.spawn(async move {
-                    let found = check::check(&plan, &alive, Some(node)).await;
-                    let trust = match plan.by_id(node) {
-                        Some(node) => Trust::ask(node).await,
-                        None => Trust::default(),
+                    let (result, trust) = match plan.by_id(node) {
+                        Some(its) => (
+                            check::check(&plan, its, true, is_guest).await,
+                            Trust::ask(its, is_guest).await,
+                        ),
+                        None => (NodeCheck::default(), Trust::default()),
                     };
-                    Finished::Checked(node, plan, found, trust)
+                    let check = FinishedCheck { node, incarnation, plan, result, trust };
+                    Finished::Checked(Box::new(check))
                 });
                 self.checks.begin(node, task);
             }
         }
     }
 
-    fn checked(&mut self, node: u32, plan: &Plan, found: &[Checked], trust: Trust) {
+    fn checked(&mut self, check: FinishedCheck) {
+        let FinishedCheck { node, incarnation, plan, result, trust } = check;
         let Some(part) = &mut self.part else { return };
-        if *plan != self.settings.plan {
+        if plan != self.settings.plan {
             // The configuration has changed since, and another check has begun.
             return;
         }
-        let trouble = check::trouble(found);
-        self.checks.end(&part.state.shared, node, &trouble, self.began.elapsed());
+        let (trouble, now) = (check::trouble(&result.found), self.began.elapsed());
+        self.checks.end(&part.state.shared, node, &trouble, now);
+        if result.is_ambiguous {
+            self.checks.repeat_soon(node, now);
+        }
         part.node_agent.checked(node, trouble);
-        self.note_trust(node, trust, found);
+        part.node_agent.ports_checked(node, incarnation, result.ports);
+        self.note_trust(node, trust, &result.found);
         self.step(Input::Nothing);
     }
 
@@ -186,7 +205,9 @@ impl Fenced {
     pub(super) fn replace_checks(&mut self, before: &Plan) {
         let Some(part) = &mut self.part else { return };
         for node in part.state.shared.duty(self.me).checks {
-            let changed = check::changed_trouble(before, &self.settings.plan, node, &self.known);
+            let (plan, is_guest) =
+                (&self.settings.plan, part.state.shared.is_guest(node, is_guest()));
+            let changed = check::changed_trouble(before, plan, node, &self.known, is_guest);
             if let Some(trouble) = changed {
                 self.checks.replace(node, &trouble);
                 part.node_agent.checked(node, trouble);

@@ -17,6 +17,9 @@ use crate::domain::{Domain, shorten};
 /// Interval between checks of working devices.
 const CHECK_INTERVAL: Duration = Duration::from_secs(3600);
 
+/// Interval between checks of devices whose "off" can become wrong at any time.
+const AMBIGUOUS_INTERVAL: Duration = Duration::from_secs(60);
+
 /// Interval between checks of devices that keep failing.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(300);
 
@@ -73,7 +76,12 @@ impl Checks {
         }
         let mut next = NEVER;
         for node in domain.duty(me).checks {
-            let incarnation = domain.nodes().get(&node).map(|node| node.incarnation);
+            let known = domain.nodes().get(&node);
+            if domain.records_ports() && known.is_some_and(|it| it.guest.is_none()) {
+                // The result depends on this report, which follows the join.
+                continue;
+            }
+            let incarnation = known.map(|node| node.incarnation);
             match self.done.get(&node) {
                 Some(done) if Some(done.incarnation) == incarnation && done.again > now => {
                     next = next.min(done.again);
@@ -98,6 +106,13 @@ impl Checks {
         let failures = last.map(|it| it.failures).unwrap_or_default().after(trouble);
         self.done.insert(node, Done { incarnation, failures, again: now + failures.interval() });
         self.found.insert(node, shorten(trouble.to_owned()));
+    }
+
+    /// Schedules the next check of a node whose devices have an ambiguous "off".
+    pub(super) fn repeat_soon(&mut self, node: u32, now: Duration) {
+        if let Some(done) = self.done.get_mut(&node) {
+            done.again = done.again.min(now + AMBIGUOUS_INTERVAL);
+        }
     }
 
     /// Compares the results after a change of the domain. Returns the nodes whose result differs

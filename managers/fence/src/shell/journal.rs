@@ -10,7 +10,8 @@ use tracing::info;
 
 use super::call::Called;
 use crate::domain::Domain;
-use crate::plan::Device;
+use crate::node_agent::race::Race;
+use crate::plan::{Device, Plan};
 
 /// Size of the debug buffer for `fence_tool dump`, in bytes, as in CMAN.
 const DEBUG_BUFFER: usize = 1 << 20;
@@ -88,7 +89,7 @@ impl Journal {
     }
 
     /// Logs the changes between two states of the domain.
-    pub(super) fn compare(&self, before: &Domain, after: &Domain, me: u32) {
+    pub(super) fn compare(&self, before: &Domain, after: &Domain, me: u32, plan: &Plan) {
         for (id, node) in after.nodes() {
             let old = before.nodes().get(id);
             let name = &node.name;
@@ -109,7 +110,8 @@ impl Journal {
                 |node: &crate::domain::Node| node.victim.as_ref().is_some_and(|it| it.contest);
             if *id != me && contest(node) && !old.is_some_and(contest) {
                 let this = after.nodes().get(&me).map_or("", |node| node.name.as_str());
-                let winner = if after.wins(*id, me) { name } else { this };
+                let race = Race { plan, domain: after, me, rival: *id };
+                let winner = if race.is_won() { this } else { name };
                 let text =
                     format!("{this} and {name} may both act: {winner} wins if both are alive");
                 self.log_node(*id, &text);

@@ -176,6 +176,8 @@ impl Fenced {
         let Settings { delays, plan, .. } = &self.settings;
         let mut node_agent = NodeAgent::new(self.me, host, *delays, plan.clone());
         node_agent.set_agents(self.known.clone());
+        node_agent.set_wrong_ports(self.wrong_ports.get().clone());
+        node_agent.set_guest(crate::is_guest());
         if !service_marker::may_have_left_services(&self.paths.run_dir, &boot) {
             node_agent.set_weight(0);
         }

@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use confdb::tree::{Handle, Tree};
 
-use crate::node_agent::Delays;
+use crate::node_agent::{Delays, HEAD_START};
 use crate::plan::{MIN_TIMEOUT, Plan};
 use crate::tools::HostPaths;
+use crate::watchdog::Timers;
 
 /// Command-line options.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -81,7 +82,8 @@ impl Settings {
                 post_fail: Duration::from_secs(post_fail).min(INFINITE),
                 post_join: post_join.min(INFINITE),
                 retry: Duration::from_secs(retry.max(1)).min(INFINITE),
-                contest: Duration::from_secs(3),
+                contest: HEAD_START,
+                silence: Timers::read(text).silence(),
                 agents: MIN_TIMEOUT,
             },
             clean_start: options.clean_start || clean,

@@ -6,30 +6,25 @@
 
 use std::collections::BTreeSet;
 use std::fmt;
+use std::time::Duration;
 
 use agents::Ended;
-use confdb::cluster::fencing::power_off::{NEVER_OFF, can_power_off, switches_on};
-use confdb::cluster::fencing::trust::TRUST_STATUS;
+use confdb::cluster::fencing::proof::OWN_ATTRIBUTES;
 use health::fencing::NO_METHOD;
 use serde::{Deserialize, Serialize};
 
 use crate::domain::shorten;
+use crate::fencing_sequence::explain;
+use crate::node_agent::PortAnswers;
 use crate::plan::{Agents, Device, Method, NodePlan, Plan};
-use crate::power::trust::obstacle;
+use crate::power::trust::{is_ambiguous, obstacle};
 use crate::shell::agent_metadata;
 use crate::shell::call::status;
 use crate::shell::control::{Answer, Asker, ControlRequest};
 use crate::tools::HostPaths;
-use crate::watchdog::guest;
 
-/// Arguments that `fenced` adds or reads itself.
-const INTERNAL_ARGUMENTS: [&str; 5] = ["agent", "nodename", "name", "id", TRUST_STATUS];
-
-/// Arguments that do not identify the port.
-const NON_PORT_ARGUMENTS: [&str; 3] = ["nodename", "delay", TRUST_STATUS];
-
-/// Arguments that select a port or a device.
-const PORTS: [&str; 4] = ["port", "plug", "ip", "ipaddr"];
+/// Arguments that `fenced` adds.
+const ADDED_ARGUMENTS: [&str; 4] = ["agent", "nodename", "name", "id"];
 
 /// Result for one device of one node.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
@@ -42,19 +37,21 @@ pub struct Checked {
     pub works: bool,
     /// Whether the device was tested. Some devices cannot be tested in advance.
     pub checked: bool,
-    /// Result, with the remedy for a problem.
     pub finding: String,
+    /// Change of the configuration that ends the problem; empty if none is known.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub remedy: String,
 }
 
 impl fmt::Display for Checked {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { node, method, device, works, checked, finding } = self;
+        let Self { node, method, device, works, checked, finding, remedy } = self;
         let mark = match (works, checked) {
             (false, _) => "PROBLEM",
             (true, false) => "unknown",
             (true, true) => "ok     ",
         };
-        write!(f, "{mark} {node} {method} {device}: {finding}")
+        write!(f, "{mark} {node} {method} {device}: {}", explain("", finding, remedy))
     }
 }
 
@@ -62,20 +59,46 @@ impl fmt::Display for Checked {
 enum Finding {
     Works(String),
     Unknown(String),
-    Fails(String),
+    /// The reason, and the remedy if there is a specific one.
+    Fails(String, String),
 }
 
-/// Tests all devices, or only those of the node `only`. `alive` contains the running nodes, whose
-/// ports must be on.
-pub async fn check(plan: &Plan, alive: &[u32], only: Option<u32>) -> Vec<Checked> {
-    let mut nodes: Vec<&NodePlan> = plan.nodes.iter().collect();
-    nodes.retain(|node| only.is_none_or(|only| node.id == only));
-    let agents = agent_metadata::ask(agent_metadata::used(nodes.iter().copied())).await;
-    let mut found = Vec::new();
-    for node in nodes {
-        found.extend(check_node(plan, node, alive.contains(&node.id), &agents).await);
-    }
-    found
+/// Result for all devices of one node.
+#[derive(Debug, Default)]
+pub(crate) struct NodeCheck {
+    pub(crate) found: Vec<Checked>,
+    pub(crate) ports: PortAnswers,
+    /// All devices have answered, and the "off" of one of them can become wrong at any time.
+    pub(crate) is_ambiguous: bool,
+}
+
+/// A node with all that is needed to judge its methods.
+#[derive(Clone, Copy)]
+struct Subject<'a> {
+    plan: &'a Plan,
+    node: &'a NodePlan,
+    agents: &'a Agents,
+    is_guest: bool,
+}
+
+/// The status requests of one check.
+#[derive(Default)]
+struct Requests {
+    on: BTreeSet<String>,
+    off: BTreeSet<String>,
+    has_failed: bool,
+    took: Duration,
+}
+
+/// Tests the devices of a node. Their ports must be on if it `is_alive`.
+pub(crate) async fn check(
+    plan: &Plan,
+    node: &NodePlan,
+    is_alive: bool,
+    is_guest: bool,
+) -> NodeCheck {
+    let agents = agent_metadata::ask(agent_metadata::used([node])).await;
+    Subject { plan, node, agents: &agents, is_guest }.check(is_alive).await
 }
 
 /// Tests all devices of the running configuration, and reports the results to `fenced`. `client` is
@@ -86,8 +109,16 @@ pub async fn check(plan: &Plan, alive: &[u32], only: Option<u32>) -> Vec<Checked
 pub async fn check_all(paths: &HostPaths, client: &str) -> Result<Vec<Checked>, client::Error> {
     let (plan, _) = super::plan(paths, client)?;
     let nodes = super::connect(paths, client)?.nodes()?;
-    let alive = nodes.iter().filter(|node| node.state == client::NodeState::Member);
-    let found = check(&plan, &alive.map(|node| node.id).collect::<Vec<_>>(), None).await;
+    let domain = super::domain_state(paths);
+    let agents = agent_metadata::ask(agent_metadata::used(&plan.nodes)).await;
+    let mut found = Vec::new();
+    for node in &plan.nodes {
+        let is_alive =
+            nodes.iter().any(|it| it.id == node.id && it.state == client::NodeState::Member);
+        let is_guest = domain.is_guest(node.id, crate::is_guest());
+        let subject = Subject { plan: &plan, node, agents: &agents, is_guest };
+        found.extend(subject.check(is_alive).await.found);
+    }
     report(&plan, &found, paths);
     Ok(found)
 }
@@ -95,12 +126,8 @@ pub async fn check_all(paths: &HostPaths, client: &str) -> Result<Vec<Checked>, 
 /// Joins all findings that need an operator into one line. Empty if there are none.
 #[must_use]
 pub fn trouble(found: &[Checked]) -> String {
-    let text = |it: &Checked| with_device(&it.device, &it.finding);
+    let text = |it: &Checked| explain(&it.device, &it.finding, &it.remedy);
     found.iter().filter(|it| !it.works).map(text).collect::<Vec<_>>().join("; ")
-}
-
-fn with_device(device: &str, finding: &str) -> String {
-    if device.is_empty() { finding.to_owned() } else { format!("{device}: {finding}") }
 }
 
 /// Reports the findings to `fenced` if they differ from its own, so that an alarm ends with its
@@ -121,132 +148,152 @@ pub fn report(plan: &Plan, found: &[Checked], paths: &HostPaths) {
 
 /// Reports to `fenced` that a device of this node works.
 pub fn answered(plan: &Plan, node: &NodePlan, paths: &HostPaths) {
-    let node = node.name.clone();
-    let [method, device, finding] = [const { String::new() }; 3];
-    report(plan, &[Checked { node, method, device, works: true, checked: true, finding }], paths);
+    let found =
+        Checked { node: node.name.clone(), works: true, checked: true, ..Checked::default() };
+    report(plan, &[found], paths);
 }
 
-/// Problems of a node that follow from its configuration alone, as [`trouble`] words them. Devices
-/// are not called.
-fn configured_trouble(plan: &Plan, node: u32, agents: &Agents) -> String {
-    let Some(node) = plan.by_id(node) else { return String::new() };
-    if node.methods.is_empty() {
-        return NO_METHOD.to_owned();
-    }
-    let devices = node.methods.iter().flat_map(|method| devices(plan, node, method, agents));
-    let problems = devices.filter_map(|(name, device)| Some(with_device(name, &device.err()?)));
-    problems.collect::<Vec<_>>().join("; ")
-}
-
-/// Result for a node after a configuration change, until its devices are tested again. `None` if
-/// the last result is still valid.
+/// Result for the node `id` after a configuration change, until its devices are tested again.
+/// `None` if the last result is still valid.
 #[must_use]
-pub fn changed_trouble(before: &Plan, after: &Plan, node: u32, agents: &Agents) -> Option<String> {
-    let methods = |plan: &Plan| plan.by_id(node).map(|node| node.methods.clone());
-    let [old, new] = [before, after].map(|plan| configured_trouble(plan, node, agents));
+pub fn changed_trouble(
+    before: &Plan,
+    after: &Plan,
+    id: u32,
+    agents: &Agents,
+    is_guest: bool,
+) -> Option<String> {
+    let methods = |plan: &Plan| plan.by_id(id).map(|node| node.methods.clone());
+    let [old, new] = [before, after].map(|plan| {
+        let subject = plan.by_id(id).map(|node| Subject { plan, node, agents, is_guest });
+        subject.map(Subject::configured_trouble).unwrap_or_default()
+    });
     (old != new || methods(before) != methods(after)).then_some(new)
 }
 
-/// The devices of a method by name, each with the reason why it cannot be used, if there is one.
-fn devices<'p>(
-    plan: &Plan,
-    node: &NodePlan,
-    method: &'p Method,
-    agents: &Agents,
-) -> Vec<(&'p str, Result<&'p Device, String>)> {
-    if let Some(flaw) = method.flaw() {
-        let device = method.devices.first().map_or("", |device| device.name.as_str());
-        return vec![(device, Err(flaw))];
-    }
-    let device = |device: &'p Device| {
-        let fault = shared(plan, node, device).or_else(|| unable(method, device, agents));
-        let fault = fault.or_else(|| stays_on(method, device));
-        (device.name.as_str(), fault.map_or(Ok(device), Err))
-    };
-    method.devices.iter().map(device).collect()
-}
-
-async fn check_node(plan: &Plan, node: &NodePlan, alive: bool, agents: &Agents) -> Vec<Checked> {
-    let mut found: Vec<(&Method, &str, Finding)> = Vec::new();
-    let mut proven = false;
-    for method in &node.methods {
-        let first = found.len();
-        for (name, device) in devices(plan, node, method, agents) {
-            let finding = match device {
-                Ok(device) => match judge(device, alive, agents).await {
-                    Finding::Works(text) => {
-                        Finding::Works(text + &trust(node, method, device, agents))
-                    }
-                    other @ (Finding::Unknown(_) | Finding::Fails(_)) => other,
-                },
-                Err(fault) => Finding::Fails(fault),
-            };
-            found.push((method, name, finding));
+impl Subject<'_> {
+    /// Problems that follow from the configuration alone, as [`trouble`] words them. Devices are
+    /// not called.
+    fn configured_trouble(self) -> String {
+        if self.node.methods.is_empty() {
+            return NO_METHOD.to_owned();
         }
-        let fails = |it: &(_, _, Finding)| matches!(it.2, Finding::Fails(_));
-        let works = |it: &(_, _, Finding)| matches!(it.2, Finding::Works(_));
-        proven |= !found[first..].iter().any(fails) && found[first..].iter().any(works);
+        let problems = self.node.methods.iter().filter_map(|method| self.defect(method));
+        let problems = problems.map(|(device, why, remedy)| explain(&device, &why, &remedy));
+        problems.collect::<Vec<_>>().join("; ")
     }
-    let checked = |(method, device, finding): (&Method, &str, Finding)| {
-        let (works, checked, finding) = match finding {
-            Finding::Works(text) => (true, true, text),
-            Finding::Fails(text) => (false, true, text),
-            Finding::Unknown(text) if proven => (true, false, text),
+
+    /// The device that makes a method useless, with the reason and the remedy.
+    fn defect(self, method: &Method) -> Option<(String, String, String)> {
+        let Self { plan, node, agents, is_guest } = self;
+        if let Some(flaw) = plan.flaw(node.id, method, agents, is_guest) {
+            return Some((flaw.device.clone(), flaw.cause.to_string(), flaw.remedy(&node.name)));
+        }
+        let defect =
+            |it: &Device| Some((it.name.clone(), unable(method, it, agents)?, String::new()));
+        method.devices.iter().find_map(defect)
+    }
+
+    async fn check(self, is_alive: bool) -> NodeCheck {
+        let Self { node, agents, is_guest, .. } = self;
+        let (mut findings, mut requests) = (Vec::new(), Requests::default());
+        // The time until the first working method has answered.
+        let mut proven = None;
+        for method in &node.methods {
+            let first = findings.len();
+            if let Some((device, why, remedy)) = self.defect(method) {
+                findings.push((method.name.as_str(), device, Finding::Fails(why, remedy)));
+                continue;
+            }
+            for device in &method.devices {
+                let finding = self.judge(method, device, is_alive, &mut requests).await;
+                findings.push((method.name.as_str(), device.name.clone(), finding));
+            }
+            let fails = findings[first..].iter().any(|it| matches!(it.2, Finding::Fails(..)));
+            let works = findings[first..].iter().any(|it| matches!(it.2, Finding::Works(_)));
+            proven = proven.or((works && !fails).then_some(requests.took));
+        }
+        if node.methods.is_empty() {
+            findings.push(("", String::new(), Finding::Fails(NO_METHOD.to_owned(), String::new())));
+        }
+        let Requests { on, off, has_failed, .. } = requests;
+        let unknown = node.devices().map(Device::port_name).filter(|it| !on.contains(it));
+        let unknown = unknown.filter(|it| !off.contains(it)).collect();
+        let seconds = proven.map_or(0, |took| took.as_secs().try_into().unwrap_or(u32::MAX));
+        let conclude = |(method, device, it): (&str, String, Finding)| Checked {
+            method: method.to_owned(),
+            device,
+            ..self.conclude(it, proven.is_some())
+        };
+        NodeCheck {
+            found: findings.into_iter().map(conclude).collect(),
+            ports: PortAnswers { off, unknown, seconds },
+            is_ambiguous: !has_failed
+                && node.devices().any(|it| is_ambiguous(it, agents, is_guest)),
+        }
+    }
+
+    /// Completes a finding. `is_proven` is whether any method of the node works.
+    fn conclude(self, finding: Finding, is_proven: bool) -> Checked {
+        let node = self.node.name.clone();
+        let (works, checked, finding, remedy) = match finding {
+            Finding::Works(text) => (true, true, text, String::new()),
+            Finding::Fails(text, remedy) => (false, true, text, remedy),
+            Finding::Unknown(text) if is_proven => (true, false, text, String::new()),
             Finding::Unknown(text) => {
-                let hint = format!(
-                    "no other method works; to try it: fence_node {}",
-                    text::quote(&node.name)
-                );
-                (false, false, format!("{text}, and {hint}"))
+                let hint = format!("to try it: fence_node {}", text::quote(&node));
+                (false, false, format!("{text}, and no other method works; {hint}"), String::new())
             }
         };
-        let [node, method, device] = [&node.name, &method.name, device].map(str::to_owned);
-        Checked { node, method, device, works, checked, finding }
-    };
-    if node.methods.is_empty() {
-        let none = Method { name: String::new(), devices: Vec::new() };
-        return vec![checked((&none, "", Finding::Fails(NO_METHOD.to_owned())))];
+        Checked { node, works, checked, finding, remedy, ..Checked::default() }
     }
-    found.into_iter().map(checked).collect()
-}
 
-/// Whether the `trust_status` of a device has an effect, as the end of a finding.
-fn trust(node: &NodePlan, method: &Method, device: &Device, agents: &Agents) -> String {
-    if !device.trusts_status() {
-        return String::new();
+    async fn judge(
+        self,
+        method: &Method,
+        device: &Device,
+        is_alive: bool,
+        requests: &mut Requests,
+    ) -> Finding {
+        if self.agents.offers(&device.agent, "status") == Some(false) {
+            let agent = &device.agent;
+            return Finding::Unknown(format!(
+                "cannot be checked: {agent} has no action \"status\""
+            ));
+        }
+        let called = status(device, self.agents).await;
+        requests.took += called.0.took;
+        let (ignored, trust) = (ignored(device, self.agents), self.trust(method, device));
+        match called.0.ended {
+            Ended::Exited(0) => {
+                requests.on.insert(device.port_name());
+                Finding::Works(format!("on{ignored}{trust}"))
+            }
+            Ended::Exited(2) if is_alive => {
+                requests.off.insert(device.port_name());
+                let why = "it says \"off\", and the node runs: this port does not belong to the \
+                           node, and gives no proof until it says \"on\"";
+                Finding::Fails(why.to_owned(), device.correction(&self.node.name))
+            }
+            Ended::Exited(2) => Finding::Works(format!("off{ignored}{trust}")),
+            Ended::Exited(_) | Ended::Killed(_) | Ended::Overdue | Ended::Impossible(_) => {
+                requests.has_failed = true;
+                let why = format!("it does not answer: {}{ignored}", called.reason());
+                Finding::Fails(why, String::new())
+            }
+        }
     }
-    match obstacle(node, method, agents) {
-        None => " (trust_status is active)".to_owned(),
-        Some(why) => format!(" (trust_status has no effect: {why})"),
-    }
-}
 
-/// Finds another node that uses the same port, and would be stopped too.
-fn shared(plan: &Plan, node: &NodePlan, device: &Device) -> Option<String> {
-    let port = port(device);
-    let has = |other: &&NodePlan| {
-        let devices = other.methods.iter().flat_map(|method| &method.devices);
-        other.id != node.id && devices.into_iter().any(|it| self::port(it) == port)
-    };
-    let other = plan.nodes.iter().find(has)?;
-    Some(format!(
-        "{} has the same port of the same device: one of them would be stopped for the other",
-        other.name
-    ))
-}
-
-/// Identifies a port: all arguments except those that do not select it.
-fn port(device: &Device) -> String {
-    let is_port = |(name, _): &&(String, String)| !NON_PORT_ARGUMENTS.contains(&name.as_str());
-    let arguments = device.arguments.iter().filter(is_port);
-    let mut named = arguments.map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>();
-    named.sort();
-    // An agent without a port argument finds its node by the name.
-    let has = |(name, _): &(String, String)| PORTS.contains(&name.as_str());
-    if !device.arguments.iter().any(has) {
-        named.push(device.input(None));
+    /// Whether the `trust_status` of a device has an effect, as the end of a finding.
+    fn trust(self, method: &Method, device: &Device) -> String {
+        if !device.trusts_status() {
+            return String::new();
+        }
+        match obstacle(self.node, method, self.agents, self.is_guest) {
+            None => " (trust_status is active)".to_owned(),
+            Some(why) => format!(" (trust_status has no effect: {why})"),
+        }
     }
-    named.join("\n")
 }
 
 /// Returns an error if the agent lacks the action that fencing would use.
@@ -260,38 +307,6 @@ fn unable(method: &Method, device: &Device, agents: &Agents) -> Option<String> {
     missing.then(|| format!("{} has no action \"{action}\"", device.agent))
 }
 
-/// Returns an error if the method switches other ports off, but not that of this device.
-fn stays_on(method: &Method, device: &Device) -> Option<String> {
-    let is_off = |it: &Device| can_power_off(&it.agent, it.action.as_deref());
-    let port = port(device);
-    let same = |it: &&Device| is_off(it) && self::port(it) == port;
-    let has_port = device.arguments.iter().any(|(name, _)| PORTS.contains(&name.as_str()));
-    let is_on = has_port && switches_on(device.action.as_deref());
-    let stays = is_on && !method.devices.iter().any(|it| same(&it));
-    stays.then(|| NEVER_OFF.to_owned())
-}
-
-async fn judge(device: &Device, alive: bool, agents: &Agents) -> Finding {
-    if agents.offers(&device.agent, "status") == Some(false) {
-        let agent = &device.agent;
-        return Finding::Unknown(format!("cannot be checked: {agent} has no action \"status\""));
-    }
-    let called = status(device, agents).await;
-    let ignored = ignored(device, agents);
-    match called.0.ended {
-        Ended::Exited(0) => Finding::Works(format!("on{ignored}{}", guest::note(&device.agent))),
-        Ended::Exited(2) if alive => Finding::Fails(
-            "it says \"off\", and the node runs: this port does not belong to the node, which \
-             would not be stopped"
-                .to_owned(),
-        ),
-        Ended::Exited(2) => Finding::Works(format!("off{ignored}")),
-        Ended::Exited(_) | Ended::Killed(_) | Ended::Overdue | Ended::Impossible(_) => {
-            Finding::Fails(format!("it does not answer: {}{ignored}", called.reason()))
-        }
-    }
-}
-
 /// Warning about attributes that the agent ignores. Their values are omitted, since they may be
 /// secret.
 fn ignored(device: &Device, agents: &Agents) -> String {
@@ -299,7 +314,8 @@ fn ignored(device: &Device, agents: &Agents) -> String {
         return String::new();
     };
     let names = device.arguments.iter().map(|(name, _)| name.as_str());
-    let unknown = names.filter(|name| !INTERNAL_ARGUMENTS.contains(name) && !agent.takes(name));
+    let is_own = |name: &str| ADDED_ARGUMENTS.contains(&name) || OWN_ATTRIBUTES.contains(&name);
+    let unknown = names.filter(|name| !is_own(name) && !agent.takes(name));
     let unknown: BTreeSet<&str> = unknown.collect();
     let unknown: Vec<&str> = unknown.into_iter().collect();
     if unknown.is_empty() {

@@ -18,11 +18,12 @@ use self::member::Member;
 use self::verdict::FenceOutcome;
 use super::{HostPaths, check};
 use crate::domain::{Proof, STILL_MEMBER};
-use crate::fencing_sequence::{FencingSequence, Next};
+use crate::fencing_sequence::{Fencing, Next};
 use crate::plan::{Agents, Device, NodePlan};
 use crate::shell::agent_metadata;
 use crate::shell::call::call;
 use crate::shell::control::{Answer, Asker, ControlRequest};
+use crate::wrong_ports::WrongPorts;
 
 const NAME: &str = "fence_node";
 
@@ -155,7 +156,12 @@ async fn execute(
             let turn =
                 if stops { Exclusion::ask(paths, node.id) } else { Exclusion::Own(None, None) };
             let member = Member::find(paths, node.id).filter(|_| stops);
-            stop(paths, node, turn, member, &mut reporter).await?
+            let (domain, mut wrong) =
+                (super::domain_state(paths), WrongPorts::load(&paths.lib_dir));
+            wrong.learn(&domain);
+            let (id, is_guest) = (node.id, domain.is_guest(node.id, crate::is_guest()));
+            let fencing = Fencing::new(&plan, id, &reporter.agents, is_guest, &wrong.of(id));
+            stop(paths, (node, fencing), turn, member, &mut reporter).await?
         }
         (Some(node), Task::Unfence) => unfence(node, &mut reporter).await?,
         (Some(node), Task::Status) => status_of(node, &mut reporter).await?,
@@ -185,7 +191,7 @@ async fn execute(
 /// Fences a node, unless fencing is already in progress.
 async fn stop(
     paths: &HostPaths,
-    node: &NodePlan,
+    (node, fencing): (&NodePlan, Fencing),
     turn: Exclusion,
     member: Option<Member>,
     reporter: &mut Reporter<'_, impl Write>,
@@ -207,7 +213,7 @@ async fn stop(
             (None, None)
         }
     };
-    let result = fence(node, reporter).await?;
+    let result = fence(fencing, reporter).await?;
     if let Some(note) = note.as_mut().filter(|_| result == Outcome::Success) {
         note.stopped();
     }
@@ -253,6 +259,11 @@ struct Reporter<'a, W> {
 }
 
 impl<W: Write> Reporter<'_, W> {
+    /// Prints why a method is not used, like the reason of a failed agent.
+    fn skipped(&mut self, why: &str) -> io::Result<()> {
+        if self.verbose > 0 { writeln!(self.err, "{AGENT_OUTPUT}{why}") } else { Ok(()) }
+    }
+
     /// Calls the agent, and prints the result as verbosely as requested.
     async fn ask(
         &mut self,
@@ -286,20 +297,24 @@ impl<W: Write> Reporter<'_, W> {
     }
 }
 
-async fn fence(node: &NodePlan, reporter: &mut Reporter<'_, impl Write>) -> io::Result<Outcome> {
-    if node.methods.is_empty() {
+async fn fence(
+    mut fencing: Fencing,
+    reporter: &mut Reporter<'_, impl Write>,
+) -> io::Result<Outcome> {
+    if fencing.methods.is_empty() {
         return Ok(Outcome::Undefined);
     }
-    let methods = node.methods.iter().map(|method| method.devices.as_slice());
-    let agents = reporter.agents.clone();
-    let mut sequence = FencingSequence::new(methods, &[], |device| agents.reboots(&device.agent));
+    fencing.skipped.iter().try_for_each(|why| reporter.skipped(why))?;
     loop {
-        match sequence.next() {
+        match fencing.sequence.next() {
             Next::Ask(step) => {
-                let device = &node.methods[step.method].devices[step.device];
+                let device = &fencing.methods[step.method].devices[step.device];
                 let action = step.action.as_deref();
                 let called = reporter.ask(step.method, step.device, device, action).await?;
-                sequence.answered(called.worked());
+                if step.verifies && !called.worked() {
+                    reporter.skipped(&fencing.still_wrong(device))?;
+                }
+                fencing.sequence.answered(called.worked());
             }
             Next::Done(_) => return Ok(Outcome::Success),
             Next::Failed => return Ok(Outcome::Failed),

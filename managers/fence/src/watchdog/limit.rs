@@ -13,7 +13,7 @@ use super::{millis, validity};
 
 /// Timers of the ring that delay the detection of a loss.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub(super) struct Timers {
+pub(crate) struct Timers {
     pub(super) token: Duration,
     /// `pause_grace`; zero without one.
     pub(super) grace: Duration,
@@ -40,8 +40,18 @@ fn with_margin(time: Duration) -> Duration {
 }
 
 impl Timers {
+    /// Timers of a configuration that cannot be read.
+    const DEFAULT: Self = Self { token: Duration::from_secs(10), grace: Duration::ZERO };
+
+    /// Reads the text of a configuration.
+    pub(crate) fn read(text: &[u8]) -> Self {
+        let read = confdb::load::configuration("cluster.conf", text);
+        let timers = read.map(|read| read.cluster.ring.timers);
+        timers.map_or(Self::DEFAULT, |it| Self { token: it.token, grace: it.grace })
+    }
+
     /// Longest time that a node continues in a ring that has lost it.
-    fn silence(self) -> Duration {
+    pub(crate) fn silence(self) -> Duration {
         if planted!(GraceIgnored) { self.token } else { self.token.max(self.grace) }
     }
 

@@ -8,7 +8,7 @@ use tracing::{info, warn};
 use super::device::{Device, DeviceError};
 use super::feeder::Feeder;
 use super::table::{Command, Table};
-use super::{DeviceSettings, Settings, guest, unannounced};
+use super::{DeviceSettings, Settings, unannounced};
 
 /// Interval between attempts to use the device.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
@@ -144,9 +144,6 @@ impl Local {
         }
         if device.is_nowayout() {
             warn!("{path} has the option nowayout: this host also restarts when fenced is stopped");
-        }
-        if guest::is_guest() {
-            warn!("{}", guest::WARNING);
         }
         self.feeder.set_watchdog(Some(timeout), String::new());
         self.running = Some((device, wanted));

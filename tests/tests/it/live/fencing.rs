@@ -12,6 +12,7 @@ mod proofs;
 mod race;
 mod units;
 mod watchdog;
+mod wrong_off;
 
 use std::time::Instant;
 

@@ -8,6 +8,7 @@ mod description;
 mod invitations;
 mod long;
 mod remedies;
+mod replaced_port;
 mod witness;
 
 use std::path::Path;

@@ -105,7 +105,9 @@ fn fencing(tree: &Tree) -> Vec<Finding> {
                     let [device, node] = [&device, first].map(|it| text::quote(it));
                     format!("for each node: cluster fence change {device} --node {node}:PORT")
                 }
-                None => format!("for each node: {}", command_to_add_device(first)),
+                None => {
+                    format!("for each node: {}", command_to_add_device(first, control::is_guest()))
+                }
             },
         ));
     }
@@ -198,17 +200,19 @@ pub(in crate::cluster) type KnownFailures = BTreeSet<(String, String)>;
 /// Fence devices that would fail, from the view of one host. Failures in `known` were reported
 /// before.
 pub(in crate::cluster) fn devices(host: &Host, known: &mut KnownFailures) -> Vec<Finding> {
-    let mut broken: BTreeMap<(String, String), Vec<String>> = BTreeMap::new();
+    let mut broken: BTreeMap<(String, String), (Vec<String>, String)> = BTreeMap::new();
     for it in host.report.fencing.iter().filter(|it| !it.works && !it.device.is_empty()) {
         let cause = (it.device.clone(), without_traceback(&it.finding));
-        broken.entry(cause).or_default().push(it.node.clone());
+        let (nodes, _) = broken.entry(cause).or_insert_with(|| (Vec::new(), it.remedy.clone()));
+        nodes.push(it.node.clone());
     }
     broken.retain(|cause, _| known.insert(cause.clone()));
-    let finding = |((device, why), nodes): ((String, String), Vec<String>)| {
+    let finding = |((device, why), (nodes, remedy)): ((String, String), (Vec<String>, String))| {
+        let repeat = format!("repeat cluster fence check on it until it succeeds; {FENCING_PAGE}");
         Finding::problem(
             [&host.name],
             format!("it cannot fence {} with {device}: {why}", short_list(&nodes)),
-            format!("repeat cluster fence check on it until it succeeds; {FENCING_PAGE}"),
+            if remedy.is_empty() { repeat } else { remedy },
         )
     };
     broken.into_iter().map(finding).collect()

@@ -1,15 +1,17 @@
 //! Tests new and changed fence devices for the gate: the agent requests the power state of each
 //! node. A device that does not respond causes a warning. A port that is off while its node runs is
-//! refused, because it belongs to another machine.
+//! refused, because it belongs to another machine. So is a method that gives no proof.
 
 use agents::metadata::Parameter;
 use confdb::Tree;
-use confdb::cluster::fencing::watchdog;
+use confdb::cluster::fencing::proof::{self, Cause, Flaw};
+use confdb::cluster::fencing::{off, watchdog};
 
 use super::agent::{Agent, Status};
 use super::plan::{DEVICE, arguments, uses};
 use crate::cluster::elements::{find, value};
 use crate::cluster::finding::Finding;
+use crate::cluster::host_report::Host;
 use crate::cluster::plan::shell_quote;
 use crate::cluster::remote::{RemoteError, Testers, in_parallel};
 
@@ -65,6 +67,10 @@ pub(in crate::cluster) fn changed(
     new: &Tree,
     checks_arguments: bool,
 ) -> Vec<Finding> {
+    // A text may keep a method that only helps, such as `fence_manual`.
+    let known = flaws(old, |_| true);
+    let mut added = flaws(new, |flaw| !matches!(flaw.cause, Cause::NeverOff(_)));
+    added.retain(|it| !known.contains(it));
     let nodes = find(old, "cluster.clusternodes.clusternode");
     let nodes: Vec<String> = nodes.into_iter().map(|it| value(old, it, "name")).collect();
     let (old, mut new) = (devices(old), devices(new));
@@ -74,7 +80,55 @@ pub(in crate::cluster) fn changed(
             port.is_joining = !nodes.contains(&port.node);
         }
     }
-    test_all(testers, new, checks_arguments)
+    added.extend(test_all(testers, new, checks_arguments));
+    added
+}
+
+/// The methods that give no proof for one of the `selected` reasons. The nodes count as virtual
+/// machines if this host is one.
+pub(super) fn flaws(tree: &Tree, selected: impl Fn(&Flaw) -> bool) -> Vec<Finding> {
+    let finding = |(node, flaw): (String, Option<Flaw>)| {
+        let flaw = flaw.filter(&selected)?;
+        let what = format!("{}: {}", flaw.device, flaw.cause);
+        Some(Finding::problem([&node], what, flaw.remedy(&node)))
+    };
+    proof::of_methods(tree, control::is_guest()).into_iter().filter_map(finding).collect()
+}
+
+/// Tests the ports that the running host `new` takes over from the node `old`. A device that fails
+/// does not prevent the replacement: the check at its end reports it.
+pub(in crate::cluster) fn inherited(
+    remote: &Remote,
+    here: &Host,
+    old: &str,
+    new: &str,
+) -> Vec<Finding> {
+    // The remedy needs quorum.
+    let Some(conf) = here.conf().filter(|_| here.is_quorate()) else { return Vec::new() };
+    let is_foreign = |device: &Device, port: &Port| {
+        // The port of `fence_sbd` is the name of the host, and a slot on the disk is never off.
+        if off::of_agent(&device.agent) == Some(off::Off::Watchdog) {
+            return old != new && proof::port(&port.arguments) == Some(old);
+        }
+        let Ok(agent) = Agent::read(remote, &here.name, &device.agent) else { return false };
+        let mut arguments = port.arguments.clone();
+        let names = arguments.iter_mut().filter(|(key, name)| key == "nodename" && name == old);
+        names.for_each(|(_, name)| new.clone_into(name));
+        !agent.may_be_off(false, port.is_unfenced)
+            && agent.test(remote, &here.name, &arguments) == Status::Off
+    };
+    let mut findings = Vec::new();
+    for device in devices(&conf.tree) {
+        for port in device.ports.iter().filter(|it| it.node == old && is_foreign(&device, it)) {
+            let (name, has_port) = (&device.name, proof::port(&port.arguments).is_some());
+            let what =
+                format!("it would get the port of the old host at {name}, which is not its own");
+            let command = proof::change_of_target(name, old, has_port);
+            let remedy = format!("first point the device to the new machine: {command}");
+            findings.push(Finding::problem([new], what, remedy));
+        }
+    }
+    findings
 }
 
 /// Tests all ports of one device.

@@ -22,7 +22,7 @@ fn trusted(properties: &str, resources: &str, levels: &str) -> Result<Vec<String
         pairs("cluster_property_set", properties)
     );
     let nodes = read(text.as_bytes())?.plan.nodes;
-    let methods = nodes.iter().flat_map(|node| Trust::of(node, &Agents::default()).methods);
+    let methods = nodes.iter().flat_map(|node| Trust::of(node, &Agents::default(), false).methods);
     let methods = methods.collect::<Vec<_>>();
     let devices = methods.iter().flat_map(|method| &method.devices);
     Ok(devices.map(|device| device.input(None).replace('\n', " ")).collect())

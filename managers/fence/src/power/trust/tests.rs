@@ -24,7 +24,7 @@ async fn refusal(agents: &[&Path]) -> Option<String> {
     };
     let methods = agents.iter().map(method).collect();
     let node = NodePlan { id: 1, name: "a".to_owned(), methods, unfence: Vec::new() };
-    let Trust { methods, ignored } = Trust::ask(&node).await;
+    let Trust { methods, ignored } = Trust::ask(&node, false).await;
     assert_ne!(methods.is_empty(), ignored.is_empty());
     ignored.into_iter().next().map(|(_, why)| why)
 }

@@ -84,3 +84,20 @@ fn a_different_result_triggers_a_new_check() {
     assert_eq!(checks.compare(&domain, &domain, 1), [0; 0]);
     assert_eq!(checks.next(&domain, 1, now), Err(now + CHECK_INTERVAL));
 }
+
+#[test]
+fn an_ambiguous_device_is_checked_every_minute() {
+    let (domain, mut checks) = (three(), Checks::default());
+    checks.end(&domain, 1, "", Duration::ZERO);
+    checks.repeat_soon(1, Duration::ZERO);
+    assert_eq!(checks.next(&domain, 2, Duration::ZERO), Err(Duration::from_secs(60)));
+}
+
+#[test]
+fn a_check_waits_until_the_node_has_reported_whether_it_is_a_guest() {
+    let mut domain = three();
+    domain.on_rules(crate::domain::RULES);
+    assert_eq!(Checks::default().next(&domain, 2, Duration::ZERO), NEVER);
+    domain.on_command(1, Command::Guest { is_guest: true });
+    assert_eq!(Checks::default().next(&domain, 2, Duration::ZERO), Ok(1));
+}

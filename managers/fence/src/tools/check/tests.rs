@@ -17,6 +17,7 @@ impl Shelf {
         let shelf = Self(dir);
         shelf.agent("power", "off reboot status", "cat >/dev/null; exit 0");
         shelf.agent("broken", "off on reboot status", "echo 'ERROR: no route' >&2; exit 1");
+        shelf.agent("moved", "off reboot status", "cat >/dev/null; exit 2");
         // A real agent like this could do harm if it were called.
         shelf.agent("kdump", "off monitor", "touch \"$0.called\"; exit 1");
         shelf
@@ -36,7 +37,7 @@ impl Shelf {
     }
 
     /// Checks a node with these methods. Each device is a name, optionally followed by its action.
-    async fn found(&self, methods: &[&[&str]]) -> Vec<super::Checked> {
+    async fn found(&self, methods: &[&[&str]]) -> super::NodeCheck {
         let device = |device: &&str| {
             let (name, action) = device.split_once(' ').unwrap_or((device, ""));
             format!("<device name=\"{name}\" port=\"1\" action=\"{action}\"/>")
@@ -50,13 +51,14 @@ impl Shelf {
             let agent = self.0.join(name);
             format!("<fencedevice name=\"{name}\" agent=\"{}\" prot=\"5\"/>", agent.display())
         };
-        let devices = ["power", "broken", "kdump"].map(agent).concat();
+        let devices = ["power", "broken", "kdump", "moved"].map(agent).concat();
         let text = format!(
             "<cluster><clusternodes><clusternode name=\"a\" nodeid=\"1\"><fence>{methods}</fence>\
              </clusternode></clusternodes><fencedevices>{devices}</fencedevices></cluster>"
         );
         let tree = confdb::load::xml::load("cluster.conf", text.as_bytes()).tree;
-        check(&Plan::read(&tree), &[1], None).await
+        let plan = Plan::read(&tree);
+        check(&plan, &plan.nodes[0], true, false).await
     }
 }
 
@@ -81,7 +83,7 @@ async fn broken_devices_are_found_in_advance() {
         &[&[]],
     ];
     for methods in cases {
-        let found = shelf.found(methods).await;
+        let found = shelf.found(methods).await.found;
         let path = format!("{}/", shelf.0.display());
         troubles.push(trouble(&found).replace(&path, ""));
     }
@@ -93,18 +95,25 @@ async fn broken_devices_are_found_in_advance() {
             "kdump: cannot be checked: kdump has no action \"status\", and no other method works; \
              to try it: fence_node a",
             "power: this method can never stop the node: the action \"on\" does not switch the \
-             node off",
+             node off; use a device that switches the node off",
             "broken: no device of this method switches this port off: if it is the second power \
-             supply of the node, the node keeps running",
+             supply of the node, the node keeps running; add a device to the method that switches \
+             this port off",
             "power: power has no action \"cycle\"",
             "broken: it does not answer: no route (broken does not know prot: without effect)",
-            "this method can never stop the node: it has no device",
+            "this method can never stop the node: it has no device; use a device that switches the \
+             node off",
         ]
     );
-    let found = shelf.found(&[&["kdump"], &["power"]]).await;
+    let found = shelf.found(&[&["kdump"], &["power"]]).await.found;
     assert_eq!((found[0].works, found[0].checked, found[1].checked), (true, false, true));
     assert!(found[1].finding.starts_with("on (") && found[1].finding.contains("know prot"));
     assert!(!shelf.0.join("kdump.called").exists(), "only its metadata were requested");
+
+    let checked = shelf.found(&[&["moved"], &["broken"], &["power"]]).await;
+    assert_eq!(Vec::from_iter(checked.ports.off), ["moved:1"]);
+    assert_eq!(Vec::from_iter(checked.ports.unknown), ["broken:1"]);
+    assert!(checked.found[0].remedy.ends_with("cluster fence change moved --node a:PORT"));
 }
 
 #[test]
@@ -129,7 +138,7 @@ fn changes_of_the_configuration_replace_old_results() {
     let [one, two] = [Some("port=\"1\""), Some("port=\"2\"")];
     let good = plan([one, two], "a");
     let changed =
-        |before: &Plan, after: &Plan| changed_trouble(before, after, 1, &Agents::default());
+        |before: &Plan, after: &Plan| changed_trouble(before, after, 1, &Agents::default(), false);
     let unfenced = plan([None, two], "a");
     assert_eq!(changed(&unfenced, &good).as_deref(), Some(""), "not tested yet");
     assert_eq!(changed(&good, &unfenced).as_deref(), Some(NO_METHOD));

@@ -15,7 +15,8 @@ const VOTES: &str = "cman_tool status | grep '^Quorum device votes: 1'";
 pub(super) fn start_pair(machines: &Machines) -> io::Result<()> {
     configure(
         machines,
-        "<fence><method name=\"1\"><device name=\"watchdog\" timeout=\"60\"/></method></fence>",
+        "<fence><method name=\"1\"><device name=\"watchdog\" timeout=\"60\" never_paused=\"1\"/>\
+         </method></fence>",
         "<cman expected_votes=\"3\" realtime=\"no\"/><totem token=\"20000\" hold=\"1000\"/>\
          <quorumd label=\"pair\" votes=\"1\" tko=\"12\" tko_up=\"1\" upgrade_wait=\"1\" \
          master_wait=\"2\" io_timeout=\"1\"/><fence_daemon post_join_delay=\"300\"/>",

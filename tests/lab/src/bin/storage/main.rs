@@ -144,7 +144,7 @@ fn use_sbd(machines: &Machines) -> io::Result<()> {
         ready(machines, node)?;
     }
     let add = "cluster fence add sbd --agent fence_sbd --node node1:node1 --node node2:node2";
-    machines.run("node1", &format!("{add} devices={REQUESTS}")).map(drop)
+    machines.run("node1", &format!("{add} devices={REQUESTS} never_paused=1")).map(drop)
 }
 
 /// Waits until a machine has booted, and has joined the cluster and mounted the file system.

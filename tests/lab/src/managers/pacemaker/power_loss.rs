@@ -15,6 +15,7 @@ const VICTIM: usize = 2;
 /// A resource on the third host. The BMC is used from the first one.
 const CONFIGURE: &str = "set -e
     crm_resource --resource bmc --meta --set-parameter trust_status --parameter-value 1
+    crm_resource --resource bmc --meta --set-parameter never_paused --parameter-value 1
     cibadmin --create -o constraints -X \
         '<rsc_location id=\"bmc-at\" rsc=\"bmc\" node=\"node1\" score=\"INFINITY\"/>'
     cibadmin --create -o resources -X \

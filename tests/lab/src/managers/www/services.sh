@@ -6,7 +6,7 @@ sed -i -e "s|\(name=\"node3\" nodeid=\"3\"\)/>|\1>$fence</clusternode>|" -e '/<\
 cat >>$conf <<END
   <fencedevices>
     <fencedevice name="bmc3" agent="fence_ipmilan" ipaddr="192.168.10.11" ipport="9001"
-                 login="fence" passwd="secret" power_wait="0" trust_status="1"/>
+                 login="fence" passwd="secret" power_wait="0" trust_status="1" never_paused="1"/>
   </fencedevices>
   <rm>
     <failoverdomains>

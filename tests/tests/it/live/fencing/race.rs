@@ -2,6 +2,7 @@
 //! survive, and always the same one.
 
 use fence::domain::FenceReason;
+use fence::shell::control::{Asker, ControlRequest};
 use lab::Lab;
 use lab::power::Rack;
 
@@ -37,6 +38,36 @@ fn firewalls_that_reject_packets_do_not_change_the_winner() {
     assert!(domain.victims().all(|(_, it)| it.why == FenceReason::Died), "{domain:?}");
     let _ = until(&lab, 0, "iscsi2 is fenced", |domain| domain.history().len() == 1);
     assert_eq!([0, 1].map(|host| rack.stopped_by(host).len()), [0, 1]);
+}
+
+/// The second node has the service, and its device is slow. The first one rejects its packets,
+/// drops them, or is unplugged.
+#[test]
+#[ignore = "root"]
+fn the_node_with_the_service_wins_with_a_device_that_needs_ten_seconds() {
+    let firewall = "nft 'add table inet t; add chain inet t c { type filter hook input priority \
+                    0; }; add rule inet t c iif != lo udp dport { 5404, 5405 } VERDICT'";
+    for verdict in [Some("reject"), Some("drop"), None] {
+        let lab = two_nodes("");
+        let rack = Rack::new(&lab);
+        rack.on(&[0, 1]);
+        all_in(&lab, 2);
+        let mut fenced = Asker::open(lab.home(1).dir()).expect("it runs");
+        fenced.ask(&ControlRequest::Weigh { weight: 1 }).expect("root may");
+        let _ = until(&lab, 0, "the service and the checks are known", |domain| {
+            domain.nodes()[&2].weight == 1 && domain.nodes().values().all(|it| it.ports.is_some())
+        });
+        rack.set_device(Some("waits=10"));
+        match verdict {
+            Some(it) => assert_eq!(lab.run(0, &firewall.replace("VERDICT", it)).code, Some(0)),
+            None => drop(lab.cut(0)),
+        }
+        let _ = until(&lab, 1, "iscsi1 is proven to have stopped", |it| it.history().len() == 1);
+        assert_eq!([0, 1].map(|host| rack.stopped_by(host).len()), [1, 0], "{verdict:?}");
+        let log = std::fs::read_to_string(lab.home(0).dir().join("log/fenced.log"));
+        let log = log.expect("it has a log");
+        assert!(!log.contains("fencing node iscsi2"), "{verdict:?}: {log}");
+    }
 }
 
 fn two_nodes(settings: &str) -> Lab {

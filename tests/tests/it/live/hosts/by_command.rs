@@ -113,10 +113,12 @@ fn fence_devices(hosts: &Hosts, output: &str) {
     let hint = output.lines().find_map(|line| line.trim().strip_prefix("for each node: "));
     let hint = hint.expect("cluster setup says how to go on");
     let device = |node: &str| {
-        let device = format!("status_file=/run/{node}");
+        let device = format!("status_file=/run/{node} test_only=1");
         hint.replace("node1", node)
             .replace("NAME", &format!("power-{node}"))
             .replace("fence_ipmilan", "fence_dummy")
+            .replace("HYPERVISOR_AGENT", "fence_dummy")
+            .replace(":GUEST", "")
             .replace("ip=ADDRESS username=USER", &device)
     };
     let _ = hosts.fine(0, "printf on >/run/node1; printf off >/run/node2");

@@ -1,27 +1,18 @@
-//! Detects virtual machines. Their watchdogs stand still while the hypervisor pauses them.
+//! Detects virtual machines. Their watchdogs stand still while the hypervisor pauses them, and
+//! their BMCs stay behind when they migrate.
 
 use std::fs;
 use std::path::Path;
-
-use confdb::cluster::fencing::watchdog::AGENT;
-
-/// Warning for a guest that relies on its watchdog.
-pub(super) const WARNING: &str = "this host is a virtual machine: a paused machine is not reset, \
-                                  and may write again when it resumes; prefer a fence agent for \
-                                  the hypervisor";
+use std::sync::OnceLock;
 
 /// Beginnings of the manufacturers that hypervisors report. Only x86 has a processor flag.
 const VENDORS: [&str; 5] = ["QEMU", "VMware", "Xen", "Parallels", "OpenStack"];
 
 /// Whether this host is a virtual machine.
-pub(super) fn is_guest() -> bool {
-    is_guest_below(Path::new("/"))
-}
-
-/// Text to append to the result of a check, if this fence agent relies on the watchdog of a guest.
-pub(crate) fn note(agent: &str) -> String {
-    let uses_watchdog = matches!(agent.rsplit('/').next(), Some(AGENT | "fence_sbd"));
-    if uses_watchdog && is_guest() { format!(" (warning: {WARNING})") } else { String::new() }
+#[must_use]
+pub fn is_guest() -> bool {
+    static IS_GUEST: OnceLock<bool> = OnceLock::new();
+    *IS_GUEST.get_or_init(|| is_guest_below(Path::new("/")))
 }
 
 fn is_guest_below(root: &Path) -> bool {

@@ -1,0 +1,72 @@
+//! The fence race of two-node mode: after a loss of contact, each node may be fencing the other.
+//!
+//! Both nodes count from their last contact. The winner begins when the ring would give up a silent
+//! node, at the latest. The loser adds a head start to that time, within which the winner's device
+//! has cut its power.
+
+use std::time::Duration;
+
+use agents::metadata::span;
+use runtime::planted;
+
+use super::Delays;
+use crate::domain::{CRASH_GRACE, Domain, FenceReason, Wait};
+use crate::plan::{NodePlan, Plan};
+
+/// Head start without the measured time of the device: 10 s to cut the power, and 3 s by which the
+/// winner can notice the loss later, if packets are lost in one direction only.
+pub const HEAD_START: Duration = Duration::from_secs(13);
+
+/// A race as one of its nodes sees it.
+#[derive(Clone, Copy)]
+pub(crate) struct Race<'a> {
+    pub(crate) plan: &'a Plan,
+    pub(crate) domain: &'a Domain,
+    pub(crate) me: u32,
+    pub(crate) rival: u32,
+}
+
+impl Race<'_> {
+    /// Whether this node should survive. The agents wait for the `delay` of a device before they
+    /// switch, so a longer one decides.
+    pub(crate) fn is_won(self) -> bool {
+        let order = self.delay(self.me).cmp(&self.delay(self.rival));
+        if order.is_eq() { self.domain.wins(self.me, self.rival) } else { order.is_gt() }
+    }
+
+    /// The longest `delay` of the devices that fence a node.
+    fn delay(self, node: u32) -> Duration {
+        let devices = self.plan.by_id(node).into_iter().flat_map(NodePlan::devices);
+        let delays = devices.flat_map(|it| &it.arguments).filter(|(name, _)| name == "delay");
+        delays.filter_map(|(_, value)| span(value)).max().unwrap_or_default()
+    }
+
+    /// Replaces the grace after a crash, while the rival may be alive behind a firewall.
+    pub(super) fn wait(self, wait: Wait) -> Wait {
+        let is_crash = matches!(wait, Wait::Restart(it) if u64::from(it) <= CRASH_GRACE.as_secs());
+        let is_back = self.domain.nodes().get(&self.rival).is_some_and(|node| node.member);
+        if is_crash && !is_back { Wait::Refusal } else { wait }
+    }
+
+    /// Time from the loss of the rival until this node fences it. `alone` is that time without a
+    /// race.
+    pub(super) fn pause(self, wait: Wait, alone: Duration, delays: Delays) -> Duration {
+        let Delays { post_fail, contest, silence, .. } = delays;
+        let nodes = self.domain.nodes();
+        // A refusal is noticed at once, and silence only after its timeout.
+        let victim = nodes.get(&self.rival).and_then(|node| node.victim.as_ref());
+        let is_early = victim.is_some_and(|it| it.why == FenceReason::Died);
+        let is_early = is_early && !planted!(RaceFromRefusal);
+        let winner_begins =
+            post_fail.saturating_add(if is_early { silence } else { Duration::ZERO });
+        if self.is_won() {
+            let is_cut = wait == Wait::Refusal && !planted!(WinnerGivesGrace);
+            return if is_cut { alone.min(winner_begins) } else { alone };
+        }
+        let ports = nodes.get(&self.me).and_then(|node| node.ports.as_ref());
+        let login = ports.filter(|_| !planted!(LoginIgnored)).map_or(0, |ports| ports.seconds);
+        let by_agent = self.delay(self.rival).saturating_sub(self.delay(self.me));
+        let head_start = (contest + Duration::from_secs(login.into())).saturating_sub(by_agent);
+        alone.max(winner_begins.saturating_add(head_start))
+    }
+}
