@@ -2,7 +2,7 @@
 # Shared by tests/run, tests/release and tests/seeds.
 
 # The live tests of CI. They need no host with systemd, no server and no earlier release.
-ci_live='test(/^live::(access|admission|callbacks|cman|conflicts|demo|device|errors|faults|groups|identity|logs|modes)::/)
+ci_live='test(/^live::(access|admission|agreed_key|callbacks|cman|conflicts|demo|device|errors|faults|groups|identity|logs|modes)::/)
     | test(/^live::(last_quorum|objects|quorum_loss|replicas|stored|transcripts|versions)::/)
     | test(/^live::(fencing|files|locks|services)::[^:]+$/)'
 # Simulations and searches that take minutes.

@@ -67,6 +67,8 @@ pub struct Status {
     pub meanings: BTreeMap<String, String>,
     /// Daemon release of each member that has announced it, by node id.
     pub releases: BTreeMap<u32, String>,
+    /// State of the key of the cluster.
+    pub key: proto::KeyStatus,
 }
 
 impl Status {
@@ -265,6 +267,15 @@ impl Connection {
         self.request_done("kill", request::What::Kill(proto::Kill { node }))
     }
 
+    /// Lets the host at the address of an absent node get the key that the nodes have agreed on.
+    ///
+    /// # Errors
+    /// As [`Connection::request`]; refused without permission, when the node is unknown
+    /// (`Reason::UnknownNode`), or when this node has no such key (`Reason::Invalid`).
+    pub fn admit_host(&mut self, node: u32) -> Result<(), Error> {
+        self.request_done("admit host", request::What::AdmitHost(proto::AdmitHost { node }))
+    }
+
     /// Marks this node as having state that must survive a partition, until its daemon ends. If
     /// `disallowed` is configured, the node cannot merge with other nodes that have state.
     ///
@@ -324,6 +335,7 @@ impl TryFrom<proto::Status> for Status {
         Ok(Self {
             meanings: meanings.collect(),
             releases: status.releases.into_iter().map(|it| (it.node, it.release)).collect(),
+            key: status.key.unwrap_or_default(),
             cluster: status.cluster,
             cluster_id: cluster_id(status.cluster_id)?,
             config_version: status.config_version,

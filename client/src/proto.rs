@@ -14,7 +14,7 @@ pub struct Request {
     /// The request.
     #[prost(
         oneof = "request::What",
-        tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 30, 40, 41, 42, 43, 20, 21, 22, 23, 24, 25, 26, 27, 50, 100, 101, 102, 103, 104, 105, 160, 161, 170, 171, 150, 80, 81, 82, 83, 84, 85, 70, 77, 120, 121, 122, 123, 124"
+        tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 30, 40, 41, 42, 44, 43, 20, 21, 22, 23, 24, 25, 26, 27, 50, 100, 101, 102, 103, 104, 105, 160, 161, 170, 171, 150, 80, 81, 82, 83, 84, 85, 70, 77, 120, 121, 122, 123, 124"
     )]
     pub what: ::core::option::Option<request::What>,
 }
@@ -62,6 +62,9 @@ pub mod request {
         /// Mark this node as having state that must survive a partition. Needs permission.
         #[prost(message, tag = "42")]
         SetDirty(super::SetDirty),
+        /// Let the host at the address of an absent node get the agreed key. Needs permission.
+        #[prost(message, tag = "44")]
+        AdmitHost(super::AdmitHost),
         /// Turn debug logging on or off. Needs permission.
         #[prost(message, tag = "43")]
         SetDebug(super::SetDebug),
@@ -651,6 +654,13 @@ pub struct Kill {
     #[prost(uint32, tag = "1")]
     pub node: u32,
 }
+/// Lets the host at the address of an absent node get the agreed key, until that node has joined.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct AdmitHost {
+    /// Id of the node.
+    #[prost(uint32, tag = "1")]
+    pub node: u32,
+}
 /// Answers `TryShutdown`.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ShutdownReply {
@@ -1070,6 +1080,34 @@ pub struct Status {
     /// Daemon releases of the members that have announced them, by ascending id.
     #[prost(message, repeated, tag = "90")]
     pub releases: ::prost::alloc::vec::Vec<Release>,
+    /// State of the key of the cluster.
+    #[prost(message, optional, tag = "110")]
+    pub key: ::core::option::Option<KeyStatus>,
+}
+/// State of the key of the cluster.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct KeyStatus {
+    /// The node uses a key that the nodes have agreed on.
+    #[prost(bool, tag = "1")]
+    pub agreed: bool,
+    /// A former host may have that key. It changes when all nodes are members.
+    #[prost(bool, tag = "2")]
+    pub changing: bool,
+    /// Former nodes that have a key which only an operator can change.
+    #[prost(string, repeated, tag = "3")]
+    pub former_nodes: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Ids of the nodes that would lose an agreed key at a reboot.
+    #[prost(uint32, repeated, tag = "4")]
+    pub in_memory: ::prost::alloc::vec::Vec<u32>,
+    /// Ids of running nodes that lack the agreed key, and may not get it.
+    #[prost(uint32, repeated, tag = "5")]
+    pub refused: ::prost::alloc::vec::Vec<u32>,
+    /// Id of the node that refuses the key of this one, or 0.
+    #[prost(uint32, tag = "6")]
+    pub refused_by: u32,
+    /// The configuration is a `corosync.conf`.
+    #[prost(bool, tag = "7")]
+    pub corosync_conf: bool,
 }
 /// Daemon release of a node.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -27,6 +27,7 @@
 //!      \"two\" is not a number from 1 to 4294967295"
 //! );
 //! ```
+pub mod agreed_key;
 pub mod boolean;
 pub mod cluster;
 pub mod diff;

@@ -30,6 +30,7 @@ mod keys;
 mod link;
 mod multicast;
 mod netlink;
+mod outsiders;
 mod path_discovery;
 mod receive;
 mod receive_statistics;
@@ -67,6 +68,8 @@ use self::identity::Identity;
 pub use self::link::LinkConfig;
 use self::link::{Link, RegisteredSocket, readable};
 use self::netlink::Netlink;
+pub(crate) use self::outsiders::OutsiderEvent;
+use self::outsiders::Outsiders;
 pub use self::path_discovery::{PathEvent, Row};
 use self::receive::{BATCH, Batch, Receiver, Sealed};
 pub(crate) use self::receive_statistics::Limiter;
@@ -137,6 +140,7 @@ pub struct Net {
     emptied: Option<(usize, Which)>,
     identity: Identity,
     admission: Admission,
+    outsiders: Outsiders,
     netlink: Option<AsyncFd<Netlink>>,
     interfaces_changed: bool,
     binding: Binding,
@@ -190,6 +194,7 @@ impl Net {
             emptied: None,
             identity: Identity::default(),
             admission: Admission::default(),
+            outsiders: Outsiders::default(),
             netlink: path_discovery::netlink(),
             interfaces_changed: false,
             binding: Binding::default(),

@@ -293,7 +293,7 @@ pub(crate) fn settings_with(
         further,
         unresolved: links::unresolved(cluster, me, resolved),
         assigned: BTreeSet::new(),
-        notes: notes(cluster, &key).into_iter().chain(outdated).collect(),
+        notes: outdated.into_iter().collect(),
         nodes,
         hosts,
         key,
@@ -524,21 +524,6 @@ fn subsystems(cluster: &Cluster) -> Vec<(String, LogSettings)> {
         .into_iter()
         .map(|name| (name.clone(), cluster.logging.for_daemon(DAEMON, Some(name))))
         .collect()
-}
-
-fn notes(cluster: &Cluster, key: &KeySource) -> Vec<String> {
-    let mut notes = Vec::new();
-    // The warnings about a corosync.conf include this one.
-    let is_corosync = cluster.nodes.iter().any(|node| node.address.is_some());
-    if matches!(key, KeySource::Name(_)) && !is_corosync {
-        notes.push(
-            "the key is derived from the cluster's name: it keeps clusters apart but is no \
-             secret, so any host on the network can become root on all nodes. Create a key: \
-             cluster key rotate"
-                .to_owned(),
-        );
-    }
-    notes
 }
 
 #[cfg(test)]

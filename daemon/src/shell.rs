@@ -18,6 +18,7 @@ mod disk;
 mod event;
 mod faults;
 mod heap;
+mod keys;
 mod last_quorum;
 mod logging;
 mod lookup;
@@ -43,6 +44,7 @@ use self::corosync::Corosync;
 use self::directory::follower::Follower;
 use self::event::LoopEvent;
 use self::faults::Faults;
+use self::keys::KeyOwner;
 use self::last_quorum::Recorder;
 use self::logging::Logging;
 use self::ready::Readiness;
@@ -109,6 +111,7 @@ pub struct Shell {
     errors: Limiter,
     corosync: Corosync,
     faults: Faults,
+    key_owner: Option<KeyOwner>,
     wall: Duration,
     end: Option<End>,
     stopping: Option<Instant>,
@@ -159,9 +162,10 @@ impl Shell {
             self.stack.restore_last_quorum(recorder.stored().clone());
         }
         self.start_corosync();
+        let now = self.clock.now();
+        self.start_keys(now);
         self.readiness.ready();
         self.sources.directory.set_pace(self.follower.pace());
-        let now = self.clock.now();
         self.drain(now);
         while self.end.is_none() {
             let wake = self.sources.next().await;
@@ -226,6 +230,7 @@ impl Shell {
                 self.input(now, Input::Stored(seq));
             }
             LoopEvent::Reload(done) => self.reloaded(done),
+            LoopEvent::KeyFiles(done) => self.on_key_files(done),
             LoopEvent::Names(found) => self.named(found),
             LoopEvent::Directory(looked) => self.on_directory_event(looked),
             LoopEvent::Signal(Request::Stop) => self.stop(),
@@ -252,6 +257,7 @@ impl Shell {
                 };
                 self.handle(now, input);
             }
+            self.follow_outsiders(now);
             self.drain(now);
         }
     }
@@ -421,6 +427,7 @@ impl Shell {
                     self.faults.due = now;
                 }
                 Effect::File(job) => self.file(job),
+                Effect::Key(job) => self.key_job(job),
                 Effect::Debug(on) => self.logging.iter().for_each(|log| log.set_debug(on)),
                 Effect::Admit(admitted) => self.sources.ipc.admit(&admitted),
                 Effect::Exit(exit) => self.end = Some(End::of(exit)),
@@ -460,7 +467,9 @@ impl Shell {
     fn status(&mut self, reply: &Reply) -> ShellStatus {
         self.follow_wall_clock();
         let (now, net) = (self.clock.now(), &self.sources.net);
-        self.sources.ipc.set_flags(net.key_flags());
+        let key = self.key_state(now);
+        let is_unsaved = key.agreement.as_ref().is_some_and(|it| !it.is_agreed);
+        self.sources.ipc.set_flags(net.key_flags(is_unsaved));
         let network = if matches!(reply, Reply::Status(_) | Reply::Links { .. }) {
             NetworkStatus {
                 paths: net.path_states().collect(),
@@ -478,6 +487,7 @@ impl Shell {
             waits: self.upgrades().chain(self.waits(now)).collect(),
             offline: net.is_offline(),
             network,
+            key,
         }
     }
 
@@ -494,6 +504,7 @@ impl Shell {
         let outside = disk.trouble().map(str::to_owned).into_iter().chain(names.trouble());
         let lost = net.lost().map(|(link, address)| names.lost(link, address));
         outside
+            .chain(self.key_owner.as_ref().and_then(KeyOwner::trouble))
             .chain(lost)
             .chain(names.outdated())
             .chain(self.reporter.waits())

@@ -114,6 +114,8 @@ pub struct Quorum {
     deferred: Option<Deferred>,
     /// Running nodes that the ring refuses.
     refused: NodeSet,
+    /// Whether the cluster refuses the key of this node.
+    is_excluded: bool,
     votequorum: Votequorum,
     handover: Handover,
     memory: Memory,
@@ -148,6 +150,7 @@ impl Quorum {
             lags_behind: false,
             deferred: None,
             refused: NodeSet::new(),
+            is_excluded: false,
             votequorum: Votequorum::default(),
             handover: Handover::default(),
             memory: Memory::default(),

@@ -44,6 +44,8 @@ impl Features {
     /// Reports the digest of its own `corosync.conf` at a reload, and remembers a postponed one.
     /// Accepts a message that leaves a node without a vote.
     pub const FILE_DIGESTS: Self = Self(256);
+    /// Agreement on a secret key, for a cluster whose configuration names none.
+    pub const AGREED_KEY: Self = Self(2048);
     /// Reports of all nodes about their local faults.
     pub const FAULTS: Self = Self(4096);
     /// All features of this release.
@@ -57,6 +59,7 @@ impl Features {
             | Self::RELAY.0
             | Self::PAIR_RELAY.0
             | Self::REPORTED_OFF.0
+            | Self::AGREED_KEY.0
             | Self::FILE_DIGESTS.0,
     );
 

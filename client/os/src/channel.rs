@@ -18,6 +18,8 @@
 //! A frame is its length (32 bits, big endian) and the ciphertext. The nonce counts the frames of a
 //! direction, so a repeated, missing or reordered frame cannot be decrypted.
 
+pub mod envelope;
+
 use std::fmt;
 use std::io::{self, ErrorKind, Read, Write};
 use std::str::FromStr;
@@ -144,7 +146,7 @@ pub fn connect(mut stream: impl Read + Write, token: &Token) -> io::Result<Keys>
     let (private, own) = new_key()?;
     stream.write_all(&own)?;
     let peer = read_key(&mut stream)?;
-    let secret = secret(token, private, &peer, [&own, &peer])?;
+    let secret = secret(&token.0, private, &peer, [&own, &peer])?;
     keys(&secret, FROM_JOINING, FROM_MEMBER)
 }
 
@@ -155,7 +157,7 @@ pub fn accept(mut stream: impl Read + Write, token: &Token) -> io::Result<Keys> 
     // Another release learns the version from this.
     stream.write_all(&own)?;
     let peer = peer?;
-    let secret = secret(token, private, &peer, [&peer, &own])?;
+    let secret = secret(&token.0, private, &peer, [&peer, &own])?;
     keys(&secret, FROM_MEMBER, FROM_JOINING)
 }
 
@@ -185,14 +187,14 @@ fn read_key(stream: &mut impl Read) -> io::Result<Introduction> {
 /// Derives the secret of both sides from the token, the public key of the other side, and all that
 /// was sent so far: first by the joining host, then by the member.
 fn secret(
-    token: &Token,
+    token: &[u8],
     private: EphemeralPrivateKey,
     peer: &Introduction,
     sent: [&Introduction; 2],
 ) -> io::Result<Prk> {
     let salt = Salt::new(HKDF_SHA256, &sent.map(|it| &it[..]).concat());
     let peer = UnparsedPublicKey::new(&X25519, peer.get(MAGIC.len()..).unwrap_or_default());
-    agree_ephemeral(private, &peer, |shared| salt.extract(&[&token.0, shared].concat()))
+    agree_ephemeral(private, &peer, |shared| salt.extract(&[token, shared].concat()))
         .map_err(failed)
 }
 

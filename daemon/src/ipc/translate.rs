@@ -22,7 +22,7 @@ use client::proto::{self, NodeState as State, Reason, reply, request};
 use quorum::{DeviceRefused, FaultTolerance, RegisteredDevice, Tally, Votes, WhatIfStep};
 use totem::{Configuration, Evidence, Guarantee, Instant, Kind, NodeId, NodeSet};
 
-use self::context::ReplyContext;
+use self::context::{KeyState, ReplyContext};
 pub(crate) use self::tree::Origin;
 use super::session::{Key, VERSION};
 pub(super) use crate::group_notices::group_message;
@@ -31,7 +31,7 @@ use crate::stack::command::{
     Command, DeviceCommand, GroupCommand, Leave, ManageCommand, PortCommand, VoteCommand, Wanted,
 };
 use crate::stack::effect::{
-    Departure, KillReason, Node, NodeState, Notice, Refusal, Reply, Running, Status,
+    Departure, KeyStatus, KillReason, Node, NodeState, Notice, Refusal, Reply, Running, Status,
 };
 
 /// State of the ring while no interface has an address of this node.
@@ -88,6 +88,7 @@ pub(super) fn request(what: request::What) -> Result<ClientRequest, InvalidReque
             Command::Reload(Wanted { least, dry_run, force })
         }
         request::What::Kill(proto::Kill { node }) => Command::Kill(node_id(node)?),
+        request::What::AdmitHost(proto::AdmitHost { node }) => Command::AdmitHost(node_id(node)?),
         request::What::ShutdownReply(proto::ShutdownReply { agree }) => Command::Agree(agree),
         request::What::SetDirty(proto::SetDirty {}) => Command::SetDirty,
         request::What::SetDebug(proto::SetDebug { on }) => Command::Debug(on),
@@ -320,6 +321,7 @@ fn status(status: &Status, around: &ReplyContext, sessions: usize) -> proto::Sta
         stats,
         pace,
     } = status;
+    let releases = around.shell.network.releases.iter();
     proto::Status {
         cluster: cluster.clone(),
         cluster_id: (*cluster_id).into(),
@@ -345,13 +347,22 @@ fn status(status: &Status, around: &ReplyContext, sessions: usize) -> proto::Sta
         waits: around.shell.waits.clone(),
         ways: around.shell.network.paths.iter().map(ring::path).collect(),
         links: around.shell.network.links.iter().map(|row| ring::link(row, around)).collect(),
-        releases: around
-            .shell
-            .network
-            .releases
-            .iter()
-            .map(|(node, release)| ring::release(*node, *release))
-            .collect(),
+        releases: releases.map(|(node, release)| ring::release(*node, *release)).collect(),
+        key: Some(key(&around.shell.key)),
+    }
+}
+
+fn key(KeyState { agreement, former, has_corosync_conf }: &KeyState) -> proto::KeyStatus {
+    let KeyStatus { is_agreed, is_changing, former: ids, in_memory, refused, refused_by } =
+        agreement.clone().unwrap_or_default();
+    proto::KeyStatus {
+        agreed: is_agreed,
+        changing: is_changing,
+        former_nodes: ids.iter().map(|id| format!("node {id}")).chain(former.clone()).collect(),
+        in_memory: in_memory.into_iter().collect(),
+        refused: refused.into_iter().collect(),
+        refused_by: refused_by.map_or(0, NodeId::get),
+        corosync_conf: *has_corosync_conf,
     }
 }
 
@@ -482,6 +493,10 @@ fn refused_by_stack(refusal: &Refusal) -> reply::What {
             let text = "votes cannot be set while nodes with state are excluded (disallowed)";
             refused(Reason::Invalid, text.to_owned())
         }
+        Refusal::NoAgreedKey => refused(
+            Reason::Invalid,
+            "this node has no key that the nodes have agreed on".to_owned(),
+        ),
         Refusal::Votes(why) => refused(votes_reason(why), votes_refused(why)),
         Refusal::Device(why) => refused(device_reason(why), why.to_string()),
         Refusal::Port(why) => refused(ports::reason(why), why.to_string()),

@@ -11,7 +11,7 @@ use super::cipher::Quick;
 use super::receive::Sealed;
 use super::{Net, Row};
 use crate::stack::effect::LinkReport;
-use crate::stack::{Adapter, SealedPacket};
+use crate::stack::{Adapter, KeyDatagram, SealedPacket};
 
 #[doc(hidden)]
 impl Adapter for Net {
@@ -27,7 +27,9 @@ impl Adapter for Net {
         loop {
             let Sealed { source, bytes } = self.arrived.pop_front()?;
             let ((link, port), address) = (self.port, source.map(|source| source.ip()));
-            if self.admits(now, &bytes, address) {
+            if let Some(datagram) = KeyDatagram::decode(&bytes) {
+                self.note_key_datagram(datagram, source);
+            } else if self.admits(now, &bytes, address) {
                 self.follow_cluster_id(&bytes, address);
                 let origin = Origin::Direct { link, port, source: address };
                 return Some(SealedPacket { origin, source, bytes });
@@ -49,7 +51,10 @@ impl Adapter for Net {
                     self.admission.accept(now, opened.from, &opened.bytes);
                 }
             }
-            Err(error) => self.refuse(now, source, size, *error),
+            Err(error) => {
+                self.note_unknown_key(*error, source);
+                self.refuse(now, source, size, *error);
+            }
         }
         opened
     }

@@ -1,4 +1,4 @@
-//! Admission by source address, for a cluster without a key.
+//! Admission by source address, for a cluster that has not agreed on a key yet.
 //!
 //! The key of such a cluster is derived from its name, so every host can encrypt packets. They are
 //! dropped before decryption unless they come from an address that is known for their sender:
@@ -12,7 +12,7 @@
 //!   could not join its ring otherwise.
 //!
 //! This keeps out hosts that were set up by mistake or removed. It does not keep out a host that
-//! takes or forges the address of a node, so all status views still ask for a key.
+//! takes or forges the address of a node, so the status warns until the cluster has a key.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -146,11 +146,13 @@ impl Net {
         self.admission.public_key.as_ref().is_some_and(|(_, public)| held.any(|key| key == public))
     }
 
-    /// Conditions of the keys that apply now, with their meanings.
-    pub(crate) fn key_flags(&self) -> Vec<(&'static str, &'static str)> {
+    /// Conditions of the keys that apply now, with their meanings. `is_unsaved` tells that a restart
+    /// would bring the public key back.
+    pub(crate) fn key_flags(&self, is_unsaved: bool) -> Vec<(&'static str, &'static str)> {
         let no_key = ("no_key", "Present while the cluster has no secret key");
         let old_key = ("old_key", "Present while the previous key is still accepted");
-        let flags = [self.has_no_key().then_some(no_key), self.keys().old().map(|_| old_key)];
+        let is_open = is_unsaved || self.has_no_key();
+        let flags = [is_open.then_some(no_key), self.keys().old().map(|_| old_key)];
         flags.into_iter().flatten().collect()
     }
 
@@ -190,6 +192,12 @@ impl Net {
         })
     }
 
+    /// Whether this is a known address of the node.
+    pub(super) fn is_listed(&self, node: NodeId, source: IpAddr) -> bool {
+        self.links.iter().any(|link| link.config.addresses.of(node) == Some(source))
+            || self.admission.expects(node, source)
+    }
+
     /// Whether an encrypted packet from this source address may be decrypted.
     pub(super) fn admits(&mut self, now: Instant, sealed: &[u8], source: Option<IpAddr>) -> bool {
         let (Some((cluster, public)), Some(claim)) =
@@ -204,11 +212,10 @@ impl Net {
             return true;
         }
         let Some(source) = source else { return false };
-        let is_known = |link: &Link| match link.config.addresses.of(node) {
-            Some(address) => address == source,
-            None => link.config.addresses.node(source).is_some(),
+        let has_wrong_id = |Link { config, .. }: &Link| {
+            config.addresses.of(node).is_none() && config.addresses.node(source).is_some()
         };
-        if self.links.iter().any(is_known) || self.admission.expects(node, source) {
+        if self.is_listed(node, source) || self.links.iter().any(has_wrong_id) {
             self.admission.refused.retain(|id, host| (*id, host.address) != (node, source));
             return true;
         }

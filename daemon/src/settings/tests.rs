@@ -60,7 +60,7 @@ fn listing1_becomes_a_two_node_cluster() {
     assert_eq!(settings.logging.logfile, None);
     assert_eq!(settings.timing.token, Duration::from_secs(10));
     assert_eq!(settings.timing.consensus, Duration::from_secs(2));
-    assert_eq!(settings.notes.len(), 1, "{:?}", settings.notes);
+    assert_eq!(settings.notes, [""; 0]);
 }
 
 #[test]
@@ -88,7 +88,7 @@ fn a_peer_name_that_resolves_to_this_node_counts_as_unresolved() {
     let me = iscsi1("192.168.10.11");
     let settings = settings(&cluster(LISTING1), &me, &resolved, &Overrides::default()).unwrap();
     assert!(settings.nodes[1].addresses.is_empty());
-    assert!(settings.notes[1].starts_with("iscsi2 is 192.168.10.11 here"), "{:?}", settings.notes);
+    assert!(settings.notes[0].starts_with("iscsi2 is 192.168.10.11 here"), "{:?}", settings.notes);
 }
 
 #[test]

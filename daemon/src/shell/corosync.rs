@@ -103,6 +103,11 @@ impl Corosync {
         }
     }
 
+    /// Whether the configuration is a `corosync.conf`.
+    pub(super) const fn is_used(&self) -> bool {
+        self.step.is_some()
+    }
+
     /// Handles the switch to another text.
     pub(super) fn on_switch(&mut self, new: &Evaluation) {
         if let Some(step) = &mut self.step {
@@ -159,7 +164,11 @@ impl Shell {
     ) {
         self.stack.set_outdated_file(is_outdated);
         let key = new.as_ref().map(|new| &new.keys.current);
-        self.stack.set_new_key(key != Some(self.sources.net.keys().current()));
+        let is_new = key != Some(self.held_keys().current());
+        self.stack.set_new_key(is_new);
+        if let Some(new) = &new {
+            self.stack.set_authkey(self.clock.now(), new.keys.authkey.clone());
+        }
         self.corosync.read_for_reload = new.map(|new| (text, new));
     }
 
@@ -170,12 +179,10 @@ impl Shell {
         new: Box<Evaluation>,
     ) -> Result<Box<Evaluation>, ReloadError> {
         let is_proposed = self.sources.reload.text(ticket).is_some_and(|text| !text.in_use);
-        let current = self.sources.net.keys().current().clone();
+        let current = self.held_keys().current().clone();
         let is_known = self.corosync.can_use_key(&new.settings);
         if new.details.is_some() && is_proposed && is_known && new.keys.current != current {
-            let next = Some(new.keys.current.clone());
-            let accepted = self.sources.net.apply_configured_keys(&current, next);
-            accepted.map_err(ReloadError::NewKey)?;
+            self.set_next_key(Some(new.keys.current.clone())).map_err(ReloadError::NewKey)?;
             self.corosync.new_key = Some(ticket);
         }
         Ok(new)
@@ -184,9 +191,8 @@ impl Shell {
     /// Stops accepting the key of a proposal that has failed.
     pub(super) fn forget_key(&mut self, ticket: Ticket) {
         if self.corosync.new_key.take_if(|it| *it == ticket).is_some() {
-            let current = self.sources.net.keys().current().clone();
             // Keeping the key in use cannot fail.
-            let _ = self.sources.net.apply_configured_keys(&current, None);
+            let _ = self.set_next_key(None);
         }
     }
 
@@ -276,7 +282,7 @@ impl Shell {
             .map(|keys| keys.iter().cloned().collect::<BTreeMap<String, Value>>());
         let names: BTreeSet<&str> = used.keys().chain(read.keys()).map(String::as_str).collect();
         let differs = |it: &&str| used.get(*it) != read.get(*it) && !it.starts_with("runtime.");
-        let is_new = new.keys.current != *self.sources.net.keys().current();
+        let is_new = new.keys.current != *self.held_keys().current();
         let key = (is_new && self.corosync.can_use_key(&new.settings)).then_some("the key");
         names.into_iter().filter(differs).chain(key).collect::<Vec<_>>().join(", ")
     }

@@ -4,6 +4,7 @@
 use totem::RingSeq;
 
 use super::directory::DirectoryEvent;
+use super::keys::files;
 use super::lookup::Found;
 use super::reload::Done;
 use super::signals::Request;
@@ -22,6 +23,8 @@ pub(super) enum LoopEvent {
     Stored(RingSeq),
     /// A file operation on the configuration has finished.
     Reload(Done),
+    /// A file about the key was written.
+    KeyFiles(files::Done),
     /// More node names were resolved.
     Names(Found),
     /// The directory has answered, or is due for the next poll.

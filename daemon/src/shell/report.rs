@@ -6,6 +6,7 @@
 
 mod embedded;
 mod identity;
+mod keys;
 mod paths;
 mod pauses;
 mod versions;
@@ -192,6 +193,7 @@ impl Reporter {
             Report::OldRelease { node, release } => {
                 vec![error(self.old_release(*node, *release)).about_node(*node)]
             }
+            Report::Key(event) => vec![keys::line(self, *event)],
             Report::DeviceLost => vec![info("CMAN", "lost contact with quorum device")],
             Report::NotReloaded { why, later } => {
                 let line = |why: &str| {

@@ -13,6 +13,7 @@ use super::alarm::Alarm;
 use super::directory::Directory;
 use super::disk::Disk;
 use super::event::LoopEvent;
+use super::keys::files::KeyFiles;
 use super::lookup::Lookup;
 use super::reload::Reload;
 use super::signals::Signals;
@@ -34,6 +35,8 @@ pub(super) struct Sources {
     pub disk: Disk,
     /// Changes of the configuration file.
     pub reload: Reload,
+    /// The files about the key.
+    pub key_files: KeyFiles,
     /// Name resolution for nodes whose names do not resolve yet.
     pub names: Lookup,
     /// The LDAP directory, if the configuration comes from one.
@@ -79,6 +82,7 @@ impl Sources {
             incoming = self.ipc.next() => LoopEvent::Client(incoming),
             stored = self.disk.stored() => LoopEvent::Stored(stored),
             done = self.reload.next() => LoopEvent::Reload(done),
+            done = self.key_files.next() => LoopEvent::KeyFiles(done),
             found = self.names.found() => LoopEvent::Names(found),
             looked = self.directory.next() => LoopEvent::Directory(looked),
             request = self.signals.next() => LoopEvent::Signal(request),

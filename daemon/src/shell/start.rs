@@ -44,6 +44,8 @@ use super::corosync::Corosync;
 use super::directory::Directory;
 use super::directory::follower::Follower;
 use super::disk::{Disk, DiskError, Store};
+use super::keys::KeyOwner;
+use super::keys::files::KeyFiles;
 use super::last_quorum::Recorder;
 use super::logging::{self, Logging, Plan, SYSLOG};
 use super::lookup::Lookup;
@@ -479,12 +481,15 @@ fn open(
         ipc,
         disk: Disk::new(prepared.store),
         reload,
+        key_files: KeyFiles::new(options.lib_dir.clone()),
         names,
         directory: Directory::new(options),
         signals,
         alarm: Alarm::new().map_err(system("make a timer"))?,
         pulse: WatchdogTimer::new(Readiness::pulse().filter(|_| !embedded)),
     };
+    let key_owner = (!embedded && !options.no_config)
+        .then(|| KeyOwner::new(settings.cluster.name.clone(), options.lib_dir.clone(), keys));
     Ok(move |readiness| Shell {
         stack: LinkedStack::new(config, clock.now()),
         wall: clock.unix_time_at_origin(),
@@ -499,6 +504,7 @@ fn open(
         proposed: None,
         errors: Limiter::default(),
         corosync,
+        key_owner,
         end: None,
         stopping: None,
         outgrown: false,

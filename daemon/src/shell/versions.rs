@@ -20,6 +20,7 @@ impl Shell {
         let now = self.clock.now();
         if let Done::Tried(_, Ok(new)) | Done::Staged(_, Ok(new)) = &done {
             self.sources.net.expect_nodes(&new.settings.nodes);
+            self.stack.expect_nodes(now, &new.settings.nodes);
         }
         match done {
             Done::Fetched(request, fetched) => self.stack.fetched(now, request, as_text(fetched)),
@@ -31,7 +32,7 @@ impl Shell {
             Done::Compared(new) => self.on_compared(new),
             Done::Tried(request, evaluation) => {
                 let separates = evaluation.as_ref().ok().and_then(|new| self.separation(new));
-                let result = Reload::fitting(evaluation, self.sources.net.keys());
+                let result = Reload::fitting(evaluation, &self.held_keys());
                 let result = result.map(|evaluation| Reload::reconfiguration(&evaluation));
                 let result = result.map(|new| Box::new(Reconfiguration { separates, ..*new }));
                 self.stack.tried(now, request, as_text(result));
@@ -39,8 +40,8 @@ impl Shell {
             Done::Staged(ticket, staged) => {
                 let staged = staged.and_then(|new| self.accept_key(ticket, new));
                 let separates = staged.as_ref().ok().and_then(|new| self.separation(new));
-                let keys = self.sources.net.keys();
-                let result = self.sources.reload.keep(ticket, staged, keys);
+                let keys = self.held_keys();
+                let result = self.sources.reload.keep(ticket, staged, &keys);
                 let result = result.map(|new| Box::new(Reconfiguration { separates, ..*new }));
                 self.stack.staged(now, ticket, as_text(result));
             }
@@ -164,7 +165,7 @@ impl Shell {
         net.set_dscp(details.map_or(0, |details| details.dscp));
         net.forget_expected_nodes();
         net.set_priorities(settings.link_priorities);
-        if let Err(why) = net.apply_configured_keys(&keys.current, keys.next) {
+        if let Err(why) = self.apply_keys(keys) {
             error!(target: "TOTEM", "keeping the old key: {why}");
         }
     }

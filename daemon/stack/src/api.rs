@@ -6,6 +6,7 @@
 
 pub mod faults;
 pub mod groups;
+pub mod keys;
 pub mod links;
 pub mod managers;
 pub mod map;

@@ -65,6 +65,8 @@ pub enum Command {
     Agree(bool),
     /// Kill a node. The reply is sent when the kill message is delivered.
     Kill(NodeId),
+    /// Let the host at the address of this absent node get the agreed key.
+    AdmitHost(NodeId),
     /// Mark this node as having state that forbids merging it after a partition (CMAN's dirty
     /// flag).
     SetDirty,
@@ -114,6 +116,7 @@ impl Command {
             | Self::Stop
             | Self::Agree(_)
             | Self::Kill(_)
+            | Self::AdmitHost(_)
             | Self::SetDirty
             | Self::ReportFaults { .. }
             | Self::Debug(_)

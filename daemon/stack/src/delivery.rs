@@ -156,6 +156,7 @@ impl Stack {
             | ServiceId::Groups
             | ServiceId::Ports
             | ServiceId::Links
+            | ServiceId::Key
             | ServiceId::Faults => {
                 let Self { ring, members, services, outbox, .. } = self;
                 let of_it = |service: &&mut dyn Service| service.id() == Some(id);

@@ -17,6 +17,7 @@ pub use super::api::faults::{NodeFaults, ProgramFaults};
 pub use super::api::groups::{
     Address, GroupList, GroupNotice, GroupReason, GroupView, Part, RingView,
 };
+pub use super::api::keys::{KeyEvent, KeyJob, KeyStatus};
 pub use super::api::links::{LinkReport, NodeLinks};
 pub use super::api::managers::{ClusterView, Counting, ViewPart};
 pub use super::api::map::{Admitted, Found, KeyChange, KeyRefused};
@@ -61,6 +62,8 @@ pub enum Effect {
     },
     /// Run a job on the configuration file. Jobs run one at a time.
     File(FileJob),
+    /// Run a job of the key agreement.
+    Key(KeyJob),
     /// Log a membership change or another event that matters to operators.
     Report(Report),
     /// Turn debug logging on or off.
@@ -200,6 +203,8 @@ pub enum Refusal {
     NotThere(NodeId),
     /// Some nodes are disallowed. Vote settings cannot change until that is resolved.
     Disallowed,
+    /// The cluster does not use a key that its nodes have agreed on.
+    NoAgreedKey,
     /// The vote counter rejected the request.
     Votes(quorum::Refused),
     /// Invalid request for a quorum device.
@@ -339,6 +344,8 @@ pub enum Report {
     Silence(PauseEvent),
     /// A node is ignored, because it runs a release that cannot share a ring with this one.
     OldRelease { node: NodeId, release: Release },
+    /// An event of the key agreement.
+    Key(KeyEvent),
     /// The quorum device timed out, or its program exited.
     DeviceLost,
     /// A `corosync.conf` was not activated.

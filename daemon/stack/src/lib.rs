@@ -22,6 +22,7 @@ mod evs;
 mod faults;
 mod groups;
 mod history;
+mod key_agreement;
 mod linked;
 mod links;
 pub mod lookup;
@@ -51,10 +52,12 @@ use totem::{
     Timer, Tuning,
 };
 
+pub use self::api::keys::{Crypto, KeySetup, Recipient};
 use self::command::{Command, RequestId, SessionId};
 pub use self::config::{Config, StoredConfiguration};
 pub use self::database::arbiter::{Arbiter, Candidate, Roles};
 use self::effect::{Effect, Report};
+pub use self::key_agreement::KeyDatagram;
 pub use self::linked::{Adapter, Inbound, LinkedStack, SealedPacket};
 use self::members::Members;
 use self::outbox::Outbox;
@@ -177,7 +180,9 @@ impl Stack {
     /// Processes the outputs of the ring and the requests of the services until both are done.
     fn settle(&mut self, now: Instant) {
         self.follow(now);
-        while self.drain(now) {}
+        while self.drain(now)
+            || self.services.key.advance(&self.ring, &mut self.members, &mut self.outbox)
+        {}
         while let Some(silence) = self.ring.poll_pause() {
             self.outbox.report(Report::Silence(silence));
         }

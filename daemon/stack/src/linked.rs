@@ -18,7 +18,7 @@ use totem::{Deadline, Instant, NodeSet, Timer};
 pub use self::adapter::{Adapter, Inbound, SealedPacket};
 use self::rotation::Rotation;
 use crate::effect::{Effect, Report};
-use crate::{Config, Stack};
+use crate::{Config, KeySetup, Stack};
 
 /// A [`Stack`] that sends through a transport. Inputs, commands and queries are those of the stack.
 ///
@@ -90,8 +90,27 @@ impl LinkedStack {
         self.stack.restart_ring(now, boot);
     }
 
+    /// Lets the nodes agree on a key, because the configuration names none. The stored key applies
+    /// at once, so a shell calls this before its first poll.
+    pub fn start_key_agreement(
+        &mut self,
+        now: Instant,
+        setup: KeySetup,
+        adapter: &mut impl Adapter,
+    ) {
+        self.stack.set_key_setup(now, Some(setup));
+        self.stack.follow_seal(now, &mut adapter.transport().seal);
+    }
+
+    /// Leaves the keys of the transport to the shell again.
+    pub fn end_key_agreement(&mut self, now: Instant, adapter: &mut impl Adapter) {
+        self.stack.follow_seal(now, &mut adapter.transport().seal);
+        self.stack.set_key_setup(now, None);
+    }
+
     /// Maintains keys, links and paths, until that is done or has caused an effect.
     fn maintain(&mut self, now: Instant, adapter: &mut impl Adapter) {
+        self.stack.follow_seal(now, &mut adapter.transport().seal);
         self.rotate_keys(now, adapter);
         if !adapter.has_paths() {
             return;

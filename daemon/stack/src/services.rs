@@ -14,6 +14,7 @@ use super::evs::Evs;
 use super::faults::Faults;
 use super::groups::Groups;
 use super::history::History;
+use super::key_agreement::KeyAgreement;
 use super::links::Links;
 use super::lookup::Lookup;
 use super::managers::Managers;
@@ -31,6 +32,7 @@ pub(super) struct Services {
     pub(super) managers: Managers,
     history: History,
     pub(super) links: Links,
+    pub(super) key: KeyAgreement,
     pub(super) faults: Faults,
 }
 
@@ -45,14 +47,15 @@ impl Services {
             managers: Managers::default(),
             history: History::default(),
             links: Links::new(me),
+            key: KeyAgreement::new(&config.nodes),
             faults: Faults::new(me),
         }
     }
 
     /// All services, in the order of event delivery.
-    pub(super) fn in_order(&mut self) -> [&mut dyn Service; 8] {
-        let Self { evs, ports, groups, lookup, managers, history, links, faults } = self;
-        [evs, ports, groups, lookup, managers, history, links, faults]
+    pub(super) fn in_order(&mut self) -> [&mut dyn Service; 9] {
+        let Self { evs, ports, groups, lookup, managers, history, links, key, faults } = self;
+        [evs, ports, groups, lookup, managers, history, links, key, faults]
     }
 
     /// Does what a program asks. Each request is answered once, now or later.
@@ -98,6 +101,7 @@ impl Services {
             Command::Stop => context.members.stop(request, context.outbox),
             Command::Agree(agrees) => context.members.agree(request, agrees, context.outbox),
             Command::Kill(node) => context.members.kill(request, node, context.outbox),
+            Command::AdmitHost(node) => context.reply(self.key.admit(node)),
             Command::Reload(wanted) => context.members.reload(request, wanted, context.outbox),
             Command::Vote(command) => context.members.vote(now, request, command, context.outbox),
             Command::Attach => {

@@ -15,7 +15,7 @@ use super::reconfigure::Reconfiguration;
 use super::wire::HEADER;
 use super::*;
 
-fn node(id: u32) -> NodeId {
+pub(crate) fn node(id: u32) -> NodeId {
     NodeId::new(id).expect("not zero")
 }
 
@@ -25,21 +25,21 @@ fn set(ids: &[u32]) -> NodeSet {
 
 /// Summary of a `cluster.conf` with this many nodes of one vote each.
 #[derive(Clone, Copy)]
-struct File {
-    nodes: u32,
-    two_node: bool,
-    expected: Option<u32>,
-    version: u64,
-    disallowed: bool,
-    waits: bool,
+pub(crate) struct File {
+    pub(crate) nodes: u32,
+    pub(crate) two_node: bool,
+    pub(crate) expected: Option<u32>,
+    pub(crate) version: u64,
+    pub(crate) disallowed: bool,
+    pub(crate) waits: bool,
     /// The text has an unsafe setting.
-    is_unsafe: bool,
+    pub(crate) is_unsafe: bool,
 }
 
 /// The two-node cluster of listing 1.
-const TWO: File = File { nodes: 2, two_node: true, expected: Some(1), ..THREE };
+pub(crate) const TWO: File = File { nodes: 2, two_node: true, expected: Some(1), ..THREE };
 /// The same with three nodes and no vote settings.
-const THREE: File = File {
+pub(crate) const THREE: File = File {
     nodes: 3,
     two_node: false,
     expected: None,
@@ -153,6 +153,7 @@ impl World {
                 | Effect::File(FileJob::Unstage(_))
                 | Effect::StoreQuorum(_)
                 | Effect::Debug(_)
+                | Effect::Key(_)
                 | Effect::Admit(_)
                 | Effect::Exit(_)) => self.effects.entry(me).or_default().push(effect),
             }
@@ -250,7 +251,9 @@ fn text(version: u64) -> Vec<u8> {
 
 /// Configuration text for a file. The list of nodes is the same for every file, and only the vote
 /// settings differ. The nodes get their configuration from the file, not from the text.
-fn text_of(File { nodes, two_node, expected, version, waits, is_unsafe, .. }: File) -> Vec<u8> {
+pub(crate) fn text_of(
+    File { nodes, two_node, expected, version, waits, is_unsafe, .. }: File,
+) -> Vec<u8> {
     let entry = |id: u32| format!("<clusternode name=\"iscsi{id}\" nodeid=\"{id}\"/>");
     let entries: String = (1..=4).map(entry).collect();
     let [two_node, waits] = [two_node, waits].map(u32::from);
@@ -268,7 +271,7 @@ fn text_of(File { nodes, two_node, expected, version, waits, is_unsafe, .. }: Fi
 }
 
 /// Configuration that a node gets from this text, provided that the text matches this file.
-fn reconfiguration(me: NodeId, text: &[u8], file: File) -> Box<Reconfiguration> {
+pub(crate) fn reconfiguration(me: NodeId, text: &[u8], file: File) -> Box<Reconfiguration> {
     let read = confdb::load::configuration("cluster.conf", text).expect("it is valid");
     let version = read.cluster.config_version.into();
     let Config { ring, nodes, voting, disallowed, shutdown_timeout, .. } =
@@ -289,7 +292,7 @@ fn reconfiguration(me: NodeId, text: &[u8], file: File) -> Box<Reconfiguration> 
     })
 }
 
-fn config(id: u32, boot: u64, last: RingSeq, file: File) -> Config {
+pub(crate) fn config(id: u32, boot: u64, last: RingSeq, file: File) -> Config {
     let identity = Identity { me: node(id), boot, weight: 1, seed: u64::from(id) };
     let limits = Limits::for_packet(1400);
     let entry = |id: u32| NodeEntry {

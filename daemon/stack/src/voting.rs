@@ -147,6 +147,12 @@ impl Voting {
         self.publish(outbox);
     }
 
+    /// Sets whether the cluster refuses the key of this node.
+    pub(crate) fn set_excluded(&mut self, is_excluded: bool, outbox: &mut Outbox) {
+        self.quorum.set_excluded(is_excluded);
+        self.publish(outbox);
+    }
+
     /// Holds back all outputs until [`Voting::unmute`], which publishes them together.
     pub(crate) const fn mute(&mut self) {
         self.muted = true;

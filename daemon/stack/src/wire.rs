@@ -43,13 +43,16 @@ pub(crate) enum ServiceId {
     /// Link status reports. Sent once all members have announced
     /// [`Features::LINKS`](totem::Features::LINKS).
     Links,
+    /// Agreement on a key. Sent once all members have announced
+    /// [`Features::AGREED_KEY`](totem::Features::AGREED_KEY).
+    Key,
     /// Reports of local faults. Sent once all members have announced
     /// [`Features::FAULTS`](totem::Features::FAULTS).
     Faults,
 }
 
 impl ServiceId {
-    pub(crate) const ALL: [Self; 9] = [
+    pub(crate) const ALL: [Self; 10] = [
         Self::Sync,
         Self::Nodes,
         Self::Voting,
@@ -58,6 +61,7 @@ impl ServiceId {
         Self::Groups,
         Self::Ports,
         Self::Links,
+        Self::Key,
         Self::Faults,
     ];
 
@@ -72,6 +76,7 @@ impl ServiceId {
             Self::Groups => "cpg",
             Self::Ports => "ports",
             Self::Links => "links",
+            Self::Key => "key",
             Self::Faults => "faults",
         }
     }
@@ -87,6 +92,7 @@ impl ServiceId {
             Self::Groups => 6,
             Self::Ports => 9,
             Self::Links => 10,
+            Self::Key => 11,
             Self::Faults => 12,
         }
     }
@@ -101,6 +107,7 @@ impl ServiceId {
             6 => Some(Self::Groups),
             9 => Some(Self::Ports),
             10 => Some(Self::Links),
+            11 => Some(Self::Key),
             12 => Some(Self::Faults),
             _ => None,
         }

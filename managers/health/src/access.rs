@@ -1,15 +1,17 @@
-//! Problems of access to the cluster: it has no key, or a host takes part in the ring without being
-//! a member.
+//! Problems of access to the cluster: it has no key, a node lacks the key, a former host has it, or
+//! a host takes part in the ring without being a member.
 
-use crate::picture::Picture;
+use crate::picture::{Picture, several};
 use client::{NodeState, Status};
+use text::quote;
 
 use crate::code::Code;
 use crate::problem::{Found, List, Problem};
 
 const NO_KEY: &str = "the cluster has no key";
 const DANGER: &str = "any host on the network can become root on all nodes";
-const REMEDY: &str = "cluster key rotate";
+const ROTATE: &str = "cluster key rotate";
+const AGREEMENT: &str = "it gets one when all nodes are members, and all are upgraded";
 
 /// Whether the daemon accepts packets that any host can encrypt.
 #[must_use]
@@ -17,21 +19,89 @@ pub fn has_no_key(status: &Status) -> bool {
     status.counters.iter().any(|(name, _)| name == "no_key")
 }
 
-/// The warning about a cluster without a key and its remedy, in one line.
+/// The warning about a cluster without a key, in one line.
 #[must_use]
 pub fn no_key_warning() -> String {
-    format!("{NO_KEY}: {DANGER}. Create one: {REMEDY}")
+    format!("{NO_KEY}: {DANGER}; {AGREEMENT}")
 }
 
-/// The problem of a cluster without a key. It is a note, so that it neither hides the state of the
-/// services in the headline nor changes the exit status that monitoring scripts check.
+/// The problem of a cluster without a key. It follows the others, so that it does not hide the
+/// state of the services in the headline.
 pub(crate) fn no_key(picture: &Picture) -> Option<Problem> {
-    has_no_key(&picture.status).then(missing_key)
+    let remedy = format!("start, upgrade or remove the other nodes; or {}", key_file(picture));
+    let texts = [format!("{NO_KEY}: {DANGER}"), AGREEMENT.to_owned(), remedy];
+    has_no_key(&picture.status).then(|| Problem::new(Code::NoKey, Vec::new(), texts))
 }
 
-fn missing_key() -> Problem {
-    let texts = [format!("{NO_KEY}: {DANGER}"), String::new(), REMEDY.to_owned()];
-    Problem::new(Code::NoKey, Vec::new(), texts)
+/// How the configuration gets a key file.
+fn key_file(picture: &Picture) -> String {
+    if picture.status.key.corosync_conf {
+        "give all nodes one authkey, and set crypto_cipher: aes256 and crypto_hash: sha256"
+            .to_owned()
+    } else {
+        format!("create a key file: {ROTATE}")
+    }
+}
+
+fn name(picture: &Picture, id: u32) -> String {
+    let node = picture.nodes.iter().find(|node| node.id == id);
+    node.map_or_else(|| format!("node {id}"), |node| node.name.clone())
+}
+
+/// This node, or other running ones, lack the key that the cluster has agreed on.
+pub(crate) fn refusals(picture: &Picture) -> List {
+    let Status { key, me, .. } = &picture.status;
+    let admit = |node: &str| format!("cluster key admit {}", quote(node));
+    let own = (key.refused_by != 0).then(|| Found {
+        predicate: "no quorum here, because this node lacks the key of the cluster".to_owned(),
+        why: "the nodes have agreed on a key, and this host was reinstalled or restored since"
+            .to_owned(),
+        remedy: format!("on {}: {}", quote(&name(picture, key.refused_by)), admit(&me.name)),
+        ..Found::default()
+    });
+    let others = key.refused.iter().map(|id| name(picture, *id)).map(|name| Found {
+        predicate: "is refused".to_owned(),
+        why: "the host at its address lacks the key that the nodes have agreed on".to_owned(),
+        remedy: format!("if you have reinstalled or restored it: {}", admit(&name)),
+        name,
+        since: None,
+    });
+    let own = own.map(|found| (Code::KeyRefused, found));
+    own.into_iter().chain(others.map(|found| (Code::NodeRefused, found))).collect()
+}
+
+fn exposed_key(picture: &Picture) -> Option<Found> {
+    let key = &picture.status.key;
+    let former: Vec<&str> = key.former_nodes.iter().map(String::as_str).collect();
+    let (why, remedy) = if key.changing {
+        (
+            "the key changes when all nodes are members".to_owned(),
+            "start or remove the missing nodes",
+        )
+    } else if former.is_empty() {
+        return None;
+    } else {
+        let remedy = match key.corosync_conf {
+            true => "replace the key file on all nodes, then: corosync-cfgtool -R",
+            false => "cluster key revoke",
+        };
+        (format!("the key has not changed since the removal of {}", several(&former)), remedy)
+    };
+    let predicate = "a former host has the key, and can become root on all nodes".to_owned();
+    Some(Found { predicate, why, remedy: remedy.to_owned(), ..Found::default() })
+}
+
+fn key_in_memory(picture: &Picture, id: u32) -> Found {
+    Found {
+        name: name(picture, id),
+        predicate: "is unable to keep a key".to_owned(),
+        why: "its state directory is in memory".to_owned(),
+        remedy: format!(
+            "put /var/lib/cluster on a disk, and restart the node; or {}",
+            key_file(picture)
+        ),
+        since: None,
+    }
 }
 
 /// Ids of the hosts in the ring that are not in the node table. They receive all
@@ -51,10 +121,15 @@ pub(crate) fn problems(picture: &Picture) -> List {
             name: format!("node {id}{}", at.unwrap_or_default()),
             predicate: "is in the ring without being a member".to_owned(),
             why: "it receives all messages, and the log says why it is not admitted".to_owned(),
-            remedy: format!("if it does not belong here, stop it and change the key: {REMEDY}"),
+            remedy: format!("if it does not belong here, stop it and change the key: {ROTATE}"),
             since: None,
         };
         (Code::NonMember, found)
     };
-    non_members(&picture.status, &picture.nodes).into_iter().map(problem).collect()
+    let mut list: List =
+        non_members(&picture.status, &picture.nodes).into_iter().map(problem).collect();
+    list.extend(exposed_key(picture).map(|found| (Code::KeyExposed, found)));
+    let in_memory = picture.status.key.in_memory.iter();
+    list.extend(in_memory.map(|id| (Code::KeyInMemory, key_in_memory(picture, *id))));
+    list
 }

@@ -61,6 +61,8 @@ struct Row {
 codes! {
     DaemonDown, "daemon_down", DaemonDown, Critical,
         "the cluster daemon of this node does not answer";
+    KeyRefused, "key_refused", NotQuorate, Critical,
+        "this node has no quorum, because it lacks the key that the others have agreed on";
     NotQuorate, "not_quorate", NotQuorate, Critical, "this node has no quorum";
     WitnessRefuses, "witness_refuses", NotQuorate, Critical,
         "this node has no quorum, because the witness does not know it to be current";
@@ -81,6 +83,8 @@ codes! {
         "this host has not finished a switch of the engine";
     NodeSilent, "node_silent", NodeSilent, Warning, "no link reaches a member";
     FencingPending, "fencing_pending", FencingPending, Warning, "a lost node is being fenced";
+    NodeRefused, "node_refused", NodeMissing, Warning,
+        "a running node lacks the key that the others have agreed on";
     NodeMissing, "node_missing", NodeMissing, Warning, "a node was lost, or has not joined";
     NodeRefused, "node_refused", NodeMissing, Warning, "a node runs, and is not admitted";
     OldRelease, "old_release", NodeMissing, Warning, "a node is ignored, because it is too old";
@@ -161,7 +165,9 @@ codes! {
     GatewayLost, "gateway_lost", Waiting, Warning, "another node lacks the gateway of a service";
     FilesFailed, "files_failed", Waiting, Warning, "a group of files needs attention on a node";
     FilesUnknown, "files_unknown", Waiting, Warning, "`cluster-files` does not answer on this node";
-    NoKey, "no_key", Waiting, Note, "the cluster has no key";
+    NoKey, "no_key", Waiting, Warning, "the cluster has no key";
+    KeyExposed, "key_exposed", Waiting, Warning, "a former host has the key of the cluster";
+    KeyInMemory, "key_in_memory", Waiting, Warning, "a node cannot keep an agreed key over a reboot";
     PacemakerUnchecked, "pacemaker_unchecked", Waiting, Note,
         "Pacemaker runs beside `rgmanager`, and its resources are not checked";
     ServiceRestarted, "service_restarted", Waiting, Note,

@@ -122,6 +122,7 @@ impl CorosyncState {
             ways: paths,
             links: links.clone(),
             meanings: BTreeMap::new(),
+            key: client::proto::KeyStatus::default(),
             releases: BTreeMap::from([(me, release.clone())]),
         };
         let links = NodeLinks { node: me, release: Some(release), able: true, links: Some(links) };

@@ -11,7 +11,7 @@
 //! | [`nodes`] | quorum, nodes, links and configuration, from the cluster daemon |
 //! | `faults` | what each node reports about itself; [`unused`] files are one such fault |
 //! | [`adopt`] | an unfinished switch of the engine |
-//! | [`access`] | a missing key, and non-members in the ring |
+//! | [`access`] | a missing, refused or exposed key, and non-members in the ring |
 //! | [`fencing`] | the fence domain |
 //! | `programs` | members without `fenced` or `rgmanager` |
 //! | [`modes`] | modes that an operator has turned on |
@@ -71,6 +71,8 @@ pub fn problems(facts: &Facts<'_>) -> Vec<Problem> {
         };
         list.push((Code::DaemonDown, found));
     } else if let Some(picture) = facts.picture {
+        // A refused key explains the missing quorum or node that follows.
+        list.extend(access::refusals(picture));
         list.extend(nodes::problems(picture, &times, facts));
         list.extend(faults::problems(picture, facts.faults));
         list.extend(access::problems(picture));

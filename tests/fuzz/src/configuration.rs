@@ -1,5 +1,6 @@
 //! The configuration: `cluster.conf`, `corosync.conf`, `local.conf`, LDIF, and the names in them.
 
+use confdb::agreed_key::{KeyRecord, with_checksum};
 use confdb::directory::dn::Dn;
 use confdb::directory::write::entries;
 use confdb::edit::Document;
@@ -17,7 +18,11 @@ pub(crate) const TARGETS: &[Target] = &[
     Target { name: "ldif", run: directory, seeds: directory_seeds },
     Target { name: "names", run: names, seeds: || texts(&NAMES) },
     Target { name: "redaction", run: redaction, seeds: || texts(&SECRETS) },
+    Target { name: "agreed-key", run: agreed_key, seeds: || texts(&[AGREED_KEY]) },
 ];
+
+const AGREED_KEY: &str =
+    "cluster 61\ncurrent 0102 random secret 1,2 1\nnext 03 authkey exposed - -\nearlier 04\n";
 
 const SAMPLE: &str = include_str!("../samples/cluster.conf");
 const THREE: &str = include_str!("../../../confdb/src/load/testdata/three.conf");
@@ -38,6 +43,11 @@ const NAMES: [&str; 3] = [
 
 const SECRETS: [&str; 2] =
     [r#"<fencedevice name="a" passwd="secret"/>"#, "https://user:secret@example.org/"];
+
+fn agreed_key(data: &[u8]) -> bool {
+    let record = KeyRecord::decode(&with_checksum(&String::from_utf8_lossy(data)));
+    record.inspect(|it| assert_eq!(KeyRecord::decode(&it.encode()).as_ref(), Some(it))).is_some()
+}
 
 fn check_lines(problems: &[Problem]) {
     for problem in problems {

@@ -21,6 +21,18 @@ pub(crate) const TARGETS: &[Target] = &[
     Target { name: "ring", run: ring, seeds: choices },
     Target { name: "services", run: services, seeds: choices },
     Target { name: "members", run: |it| round_trip(MEMBERS, it), seeds: || kind_seeds(MEMBERS) },
+    Target {
+        name: "key-datagram",
+        run: |it| daemon::stack::KeyDatagram::decode(it).is_some(),
+        seeds: || KEY_DATAGRAMS.map(<[u8]>::to_vec).into(),
+    },
+];
+
+/// A refusal, a request and a grant of node 1.
+const KEY_DATAGRAMS: [&[u8]; 3] = [
+    b"Tk\0\0\0\x01\x01\0its markin proof",
+    b"Tk\0\0\0\x01\x02its mark\x03key",
+    b"Tk\0\0\0\x01\x03\x03key\0\x06sealed",
 ];
 
 /// Messages of the quorum, of the configuration and of clients in strict mode.

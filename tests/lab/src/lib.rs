@@ -246,6 +246,15 @@ impl Lab {
             self.start(host, &[]);
         }
         self.agree(&all);
+        // A complete cluster of this release gets a key at once.
+        let is_of_this_release = self.nodes.iter().all(|node| {
+            let daemon = Connection::open(&node.home.socket(), NAME);
+            daemon.is_ok_and(|it| it.welcome().daemon == env!("CARGO_PKG_VERSION"))
+        });
+        let nodes = self.connect(0).and_then(|mut daemon| daemon.nodes()).unwrap_or_default();
+        if is_of_this_release && nodes.len() == all.len() {
+            self.await_key(&all);
+        }
     }
 
     /// Starts the daemon of a host with additional arguments, and waits until it is ready.

@@ -33,6 +33,21 @@ impl Lab {
         self.shows(hosts, &what, |status| status.config_version == version);
     }
 
+    /// Waits until these hosts accept only a secret key that no former host has.
+    ///
+    /// # Panics
+    /// After a timeout.
+    pub fn await_key(&self, hosts: &[usize]) {
+        let has_key = |Status { counters, key, .. }| {
+            let has_other = counters.iter().any(|(name, _)| name == "no_key" || name == "old_key");
+            !has_other && !key.changing && key.former_nodes.is_empty()
+        };
+        for &host in hosts {
+            let status = || self.connect(host).and_then(|mut daemon| daemon.status());
+            self.until(host, "there is no secret key", || status().is_ok_and(has_key));
+        }
+    }
+
     /// Waits until the log of a host contains this text. A separate thread writes the log.
     ///
     /// # Panics

@@ -190,6 +190,7 @@ impl<W: Wiring> Node<W> {
             | Effect::Report(_)
             | Effect::StoreQuorum(_)
             | Effect::Debug(_)
+            | Effect::Key(_)
             | Effect::Admit(_)
             | Effect::Wait(_) => {}
         })

@@ -9,6 +9,7 @@ mod addresses;
 mod administration;
 mod admission;
 mod adopt;
+mod agreed_key;
 mod arm64;
 mod async_client;
 mod callbacks;

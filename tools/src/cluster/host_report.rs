@@ -185,11 +185,22 @@ pub(super) struct Daemon {
     pub(super) foreign_packets: u64,
     /// Whether the daemon still accepts the key from before a change.
     pub(super) has_old_key: bool,
+    /// Whether it uses a key that the nodes have agreed on.
+    pub(super) has_agreed_key: bool,
+    /// Whether a former host may have the key in use.
+    pub(super) has_exposed_key: bool,
     /// Conditions that the daemon waits for, as text.
     pub(super) waits: Vec<String>,
     /// Paths to the other nodes.
     #[serde(rename = "ways")]
     pub(super) paths: Vec<PeerPath>,
+}
+
+impl Host {
+    /// Whether the daemon of this host uses a key that the nodes have agreed on.
+    pub(super) fn has_agreed_key(&self) -> bool {
+        self.report.daemon.as_ref().is_some_and(|daemon| daemon.has_agreed_key)
+    }
 }
 
 impl Daemon {

@@ -9,6 +9,8 @@
 //! under a name of its own, and renamed only on a host that still has the expected version. Before
 //! that, the copies of other rotations are removed: one that has passed its check finds no file.
 
+pub(super) mod agreed;
+
 use std::path::Path;
 
 use clap::Subcommand;
@@ -40,7 +42,7 @@ const STAGED: &str = ".staged-";
 
 #[derive(Clone, PartialEq, Eq, Debug, Subcommand)]
 pub(super) enum KeyCommand {
-    /// Change the key on all nodes, or create the first one. All nodes stay members.
+    /// Change the key on all nodes, or create the first key file. All nodes stay members.
     Rotate {
         /// Continue without the witness, and without the nodes that are down. These cannot join
         /// until they get the key.
@@ -48,6 +50,11 @@ pub(super) enum KeyCommand {
         force: bool,
         #[command(flatten)]
         options: StepOptions,
+    },
+    /// Let a reinstalled node get the key that the nodes have agreed on. Run this on a member.
+    Admit {
+        /// Name of the node.
+        node: String,
     },
     /// Let all nodes log in to each other as root: exchange their public ssh keys.
     Ssh(StepOptions),
@@ -71,9 +78,13 @@ impl Session<'_, '_, '_> {
     pub(super) fn key(&mut self, command: &KeyCommand) -> Status {
         match command {
             KeyCommand::Rotate { force, options } => self.rotate(*force, *options),
+            KeyCommand::Admit { node } => self.admit_host(node),
             KeyCommand::Ssh(options) => self.exchange_all_keys(*options),
             KeyCommand::Revoke { force, options } => self.revoke(*force, *options),
-            KeyCommand::Watch => Ok(watch::run(&self.remote([]), self.streams.err)?),
+            KeyCommand::Watch => {
+                let revocation = self.nested("cluster key revoke");
+                Ok(watch::run(&self.remote([]), &revocation, self.streams.err)?)
+            }
             KeyCommand::Addresses { peers } => {
                 let found = watch::source_addresses(peers);
                 self.show(

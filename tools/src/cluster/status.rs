@@ -8,7 +8,6 @@
 use std::io::{self, Write};
 
 use client::{Connection, Error, Link};
-use health::access::no_key_warning;
 use health::nodes::has_failed;
 use health::picture::{is_there, several};
 use health::{
@@ -128,9 +127,7 @@ fn text(
 ) -> String {
     let facts = view.map(ClusterView::facts).unwrap_or_default();
     let headline = headline(&facts, problems);
-    // A missing key is always shown with its remedy, however many other problems there are.
-    let (no_key, others): (Vec<_>, Vec<_>) = problems.iter().partition(|it| it.code == Code::NoKey);
-    let (mut lines, mut more) = (Vec::new(), others.into_iter().peekable());
+    let (mut lines, mut more) = (Vec::new(), problems.iter().peekable());
     match more.next_if(|_| headline.severity < Severity::Note) {
         Some(first) => lines.extend(problem_lines(first, now).into_iter().map(|line| line.text)),
         None => lines.push(format!("{:<7} {}", headline.severity.word(), headline.text)),
@@ -150,7 +147,6 @@ fn text(
         let hidden = if hidden > 0 { format!("{hidden} more. ") } else { String::new() };
         lines.push(format!("        {hidden}All remedies: cluster status --full"));
     }
-    lines.extend(no_key.iter().map(|it| format!("{:<7} {}", it.severity.word(), no_key_warning())));
     if let Some(view) = view {
         let (times, status) = (facts.times(), &view.picture.status);
         let cluster = format!("{}, as {} sees it", status.cluster, status.me.name);

@@ -222,6 +222,28 @@ impl<C: Cipher> Seal<C> {
         Ok(())
     }
 
+    /// Uses these keys, whichever the node has had. After a switch to the next key, the old one stays
+    /// until [`Seal::retire`] removes it, or until a further key needs its place.
+    pub fn set_keys(&mut self, current: &ClusterKey, next: Option<&ClusterKey>) {
+        if self.keys().next() == Some(current) {
+            self.activate();
+        } else if self.keys().current() != current {
+            self.replace_second_key(current);
+            self.activate();
+            self.opener.forget();
+        }
+        match next.filter(|next| *next != current) {
+            Some(next) if self.keys().next() == Some(next) => {}
+            Some(next) => self.replace_second_key(next),
+            None => self.unlearn(),
+        }
+    }
+
+    fn replace_second_key(&mut self, next: &ClusterKey) {
+        self.opener.forget();
+        self.learn(next.clone()).expect("the keyring has only another key");
+    }
+
     /// Removes the next key. An old key stays until [`Seal::retire`] removes it.
     pub fn unlearn(&mut self) {
         if self.keys().next().is_some() {

@@ -165,6 +165,15 @@ impl Keyring {
         Self { current, second: None }
     }
 
+    /// Starts with a key and the next one, if that is another key.
+    #[must_use]
+    pub fn with_next(current: ClusterKey, next: Option<ClusterKey>) -> Self {
+        let mut keys = Self::new(current);
+        // The only possible error is that the key is in use.
+        let _ = next.map(|next| keys.learn(next));
+        keys
+    }
+
     /// The key for encryption.
     #[must_use]
     pub const fn current(&self) -> &ClusterKey {

@@ -209,8 +209,7 @@ pub(in crate::cluster) const CMAN: &[Attribute] = &[
     text(
         "keyfile",
         "path",
-        "file with the encryption key; without one, the key is derived from the cluster name and \
-         is not secret",
+        "file with the encryption key; without one, the nodes agree on a random key",
         Applies::AsKey,
     ),
     text(

@@ -184,8 +184,8 @@ pub const ALL: &[Difference] = &[
         name: "always-encrypted",
         subject: "encryption is off",
         corosync: "sends plain packets (after 3.1.10, no `crypto_cipher` means the key file)",
-        clusterd: "encrypts with a key that is derived from `cluster_name`, and is no secret",
-        reason: "damaged packets and those of other clusters are dropped",
+        clusterd: "encrypts with the `authkey` that all nodes have, or else with a random key",
+        reason: "other hosts on the network cannot join",
         scope: Scope::Files(|it| matches!(it.cluster.ring.key, Key::Name(_))),
     },
     Difference {

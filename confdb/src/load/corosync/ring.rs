@@ -190,7 +190,7 @@ fn dscp(it: &mut Translation<'_>, totem: Option<Handle>) {
 }
 
 /// Converts the key. Packets are always encrypted. If encryption is off for Corosync, the hosts
-/// need no key file, and the key is derived from the name of the cluster.
+/// need no key file, and meet with the key that is derived from the name of the cluster.
 fn key(it: &mut Translation<'_>, totem: Option<Handle>, is_knet: bool) {
     let written = |key: &str| it.text(totem, key).map(|(word, _)| word.to_ascii_lowercase());
     let (cipher, hash) = (written("crypto_cipher"), written("crypto_hash"));
@@ -214,8 +214,8 @@ fn key(it: &mut Translation<'_>, totem: Option<Handle>, is_knet: bool) {
         let key = keys.into_iter().find(|key| it.text(totem, key).is_some());
         let later = "; Corosync after 3.1.10 uses the key file without them";
         let what = format!(
-            "packets are encrypted anyway, with a key that is derived from the cluster name and is \
-             not secret: set crypto_cipher and crypto_hash to have a key file{}",
+            "packets are encrypted anyway, with a key that the nodes agree on when all have met: \
+             set crypto_cipher and crypto_hash to require a key file{}",
             if key.is_none() { later } else { "" }
         );
         it.warning(totem, key, what);

@@ -10,6 +10,7 @@ use totem::{Instant, NodeId, Release};
 
 use super::Origin;
 use crate::net::Row;
+use crate::stack::effect::KeyStatus;
 
 /// One of several links to a node has failed or works again.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -52,6 +53,17 @@ pub struct ShellStatus {
     pub offline: bool,
     /// Only needed for the replies `Status` and `Links`.
     pub network: NetworkStatus,
+    pub key: KeyState,
+}
+
+/// State of the key of the cluster.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct KeyState {
+    /// `None` if the configuration has a key.
+    pub agreement: Option<KeyStatus>,
+    /// Former nodes that have the configured key.
+    pub former: Vec<String>,
+    pub has_corosync_conf: bool,
 }
 
 /// Paths and links to the other nodes, as the sockets see them.

@@ -142,6 +142,7 @@ fn the_status_reply_contains_fields_of_the_stack_and_the_shell() {
                 releases: [(NodeId::new(2).unwrap(), Release::MIN_SUPPORTED)].into(),
                 ..NetworkStatus::default()
             },
+            key: KeyState::default(),
         },
     };
     let told = reply(&Reply::Status(Box::new(status())), &around, 3);

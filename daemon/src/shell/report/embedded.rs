@@ -66,6 +66,7 @@ fn text(reporter: &Reporter, report: &Report) -> Option<String> {
         | Report::VotesSet { .. }
         | Report::AwaitsDevice(_)
         | Report::DeviceSilent(_)
+        | Report::Key(_)
         | Report::DeviceLost
         | Report::OldRelease { .. }
         | Report::Silence(PauseEvent::Waiting { .. } | PauseEvent::Resumed { .. })

@@ -44,6 +44,7 @@ impl Waits {
             | Report::SawDisallowed { .. }
             | Report::Differs { .. }
             | Report::VotesSet { .. }
+            | Report::Key(_)
             | Report::DeviceLost
             | Report::OldRelease { .. }
             | Report::Silence(PauseEvent::Paused { .. })

@@ -15,7 +15,7 @@ use confdb::{Configuration, Problem, Severity};
 use totem::NodeId;
 use totem::seal::Keyring;
 
-use super::keys::{Keys, UnusableKey};
+use super::keys::{Keys, UnusableKey, authkey};
 use super::{LOG_FILE, StartError, files, names, origins, users};
 use crate::ipc::translate::Origin;
 use crate::names::{Answers, Known};
@@ -131,7 +131,8 @@ pub(super) fn for_node(
     let addresses = addresses(&settings, numbers, node_ports(&cluster, details.as_ref()));
     let addresses = addresses.map_err(|why| StartError::Addresses { path, why })?;
     let further = further(&mut settings, numbers);
-    let keys = Keys::read(&settings.key, settings.next_key.as_deref())?;
+    let mut keys = Keys::read(&settings.key, settings.next_key.as_deref())?;
+    keys.authkey = details.as_ref().and_then(|_| authkey(&settings, &options.config_path()));
     let (local, start) = (origins::local(&tree), origins::start(options, &settings.name));
     Ok(Evaluation {
         settings,

@@ -6,6 +6,8 @@
 
 use std::path::{Path, PathBuf};
 
+use confdb::Value;
+use confdb::agreed_key::Secret;
 use totem::NodeId;
 use totem::seal::{ClusterKey, KeyError, Keyring, Seal};
 
@@ -20,6 +22,8 @@ pub(in crate::shell) struct Keys {
     pub(in crate::shell) current: ClusterKey,
     /// Next key, for a key change.
     pub(in crate::shell) next: Option<ClusterKey>,
+    /// The key file beside a `corosync.conf` that does not use it.
+    pub(in crate::shell) authkey: Option<Secret>,
     /// Descriptions of both sources, for messages.
     from: (String, String),
 }
@@ -38,6 +42,7 @@ impl Keys {
         Ok(Self {
             current: read(current)?,
             next: next.as_ref().map(read).transpose()?,
+            authkey: None,
             from: (name(current), next.as_ref().map(name).unwrap_or_default()),
         })
     }
@@ -71,7 +76,7 @@ impl Keys {
     /// Returns the keys that a node holds, with the origin of these.
     pub(in crate::shell) fn held(&self, held: &Keyring) -> Self {
         let (current, next) = (held.current().clone(), held.next().cloned());
-        Self { current, next, from: self.from.clone() }
+        Self { current, next, ..self.clone() }
     }
 
     /// Checks whether a node with the `held` keys can change to these keys.
@@ -93,6 +98,17 @@ impl Keys {
 pub(crate) struct UnusableKey {
     name: String,
     why: KeyError,
+}
+
+/// The `authkey` for a `corosync.conf` without encryption, unless other users can read it.
+pub(super) fn authkey(settings: &Settings, conf: &Path) -> Option<Secret> {
+    let named = settings.shown.keys.iter().rfind(|(key, _)| key == "totem.keyfile");
+    let named = named.map(|(_, path)| path).and_then(Value::as_text);
+    let file = KeySource::File(named.map_or_else(|| conf.with_file_name("authkey"), PathBuf::from));
+    if settings.key.is_secret() || files::exposed(&file).is_some() {
+        return None;
+    }
+    Secret::new(files::secret(&file).ok()?)
 }
 
 /// Key files that users other than the owner can read. The daemon warns about them.

@@ -241,6 +241,7 @@ impl<'a> Waiting<'a> {
                 | Effect::Store(_)
                 | Effect::StoreQuorum(_)
                 | Effect::Report(_)
+                | Effect::Key(_)
                 | Effect::Admit(_) => {}
                 Effect::Wait(_) => return stopped,
             }

@@ -148,6 +148,7 @@ impl Table {
                 | Effect::File(_)
                 | Effect::StoreQuorum(_)
                 | Effect::Debug(_)
+                | Effect::Key(_)
                 | Effect::Admit(_)
                 | Effect::Exit(_)
                 | Effect::Wait(_) => None,
@@ -329,6 +330,7 @@ fn replies(table: &mut Table) -> Vec<Reply> {
             | Effect::File(_)
             | Effect::StoreQuorum(_)
             | Effect::Debug(_)
+            | Effect::Key(_)
             | Effect::Admit(_)
             | Effect::Exit(_)
             | Effect::Wait(_) => None,

@@ -50,6 +50,7 @@ impl Harness {
                 | Effect::File(_)
                 | Effect::StoreQuorum(_)
                 | Effect::Debug(_)
+                | Effect::Key(_)
                 | Effect::Admit(_)
                 | Effect::Exit(_)
                 | Effect::Wait(_) => panic!("{effect:?}"),

@@ -248,6 +248,7 @@ impl Running {
                 | Effect::Report(_)
                 | Effect::StoreQuorum(_)
                 | Effect::Debug(_)
+                | Effect::Key(_)
                 | Effect::Admit(_) => {}
                 Effect::Wait(deadline) => {
                     self.deadline = deadline.map(|it| Duration::from_nanos(it.at.as_nanos()));

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use client::configuration::Running;
+use confdb::agreed_key::{self, AgreedKey, KeyRecord};
 use confdb::cluster::Cluster;
 use confdb::cluster::ring::Key as KeySource;
 use tokio::sync::watch;
@@ -40,6 +41,8 @@ pub(super) struct Settings {
     /// The key that signs, and the next one during a rotation.
     pub(super) keys: Result<(Key, Vec<Key>), KeyError>,
     pub(super) is_stored: bool,
+    /// Name of the cluster, if the nodes agree on its key. That changes without a new version.
+    agreeing: Option<String>,
 }
 
 /// Why this node has no key to sign the record with.
@@ -49,7 +52,7 @@ pub(super) enum KeyError {
     Unreadable { path: PathBuf, source: Arc<io::Error> },
     #[error(
         "the cluster has no secret key, so anybody could write its record: \
-         set a keyfile in the configuration"
+         start all nodes, or set a keyfile in the configuration"
     )]
     NoSecret,
 }
@@ -75,7 +78,8 @@ pub(super) async fn run(
     loop {
         let mut last = loaded.borrow().clone();
         let was_complete = last.as_ref().is_none_or(is_complete);
-        let delay = if was_complete { POLL_INTERVAL } else { RETRY_DELAY };
+        let is_agreeing = last.as_ref().is_some_and(|(it, _)| it.agreeing.is_some());
+        let delay = if was_complete && !is_agreeing { POLL_INTERVAL } else { RETRY_DELAY };
         let is_new = timeout(delay, running.changed()).await.is_ok();
         let text = running.borrow().clone().filter(|_| is_new || last.is_some());
         let Some(text) = text else { continue };
@@ -83,11 +87,12 @@ pub(super) async fn run(
         let load = move || {
             let (settings, client) = last.take().unzip();
             let settings = settings.filter(|_| !is_new && was_complete);
-            let Some(settings) = settings.or_else(|| read(&text, &lib_dir)) else {
+            let Some(mut settings) = settings.or_else(|| read(&text, &lib_dir)) else {
                 return (None, true);
             };
             let (client, is_replaced) = Client::update(client, &settings.address);
-            (Some((settings, client)), is_replaced)
+            let has_new_keys = settings.follow_agreed_keys(&lib_dir);
+            (Some((settings, client)), is_replaced || has_new_keys)
         };
         let (new, is_replaced) = spawn_blocking(load).await.expect("a panic ends the process");
         loaded.send_if_modified(|it| {
@@ -101,12 +106,16 @@ fn read(running: &Running, lib_dir: &Path) -> Option<Settings> {
     let read = confdb::load::configuration("cluster.conf", &running.text).ok()?;
     let (address, cluster) = (confdb::witness::of(&read.tree)?, read.cluster);
     let nodes = cluster.nodes.iter().map(|it| (it.id.get(), (it.name.clone(), it.votes)));
+    let is_agreeing = matches!(cluster.ring.key, KeySource::Name(_))
+        && cluster.ring.next_key.is_none()
+        && variable("CMAN_KEYFILE").is_none();
     Some(Settings {
         running: running.clone(),
         address,
         nodes: nodes.collect(),
         device_timeout: cluster.voting.device_timeout.unwrap_or(cluster.ring.timers.token),
-        keys: keys(&cluster),
+        keys: keys(&cluster, lib_dir),
+        agreeing: is_agreeing.then(|| cluster.name.clone()),
         is_stored: is_stored(&cluster, lib_dir),
     })
 }
@@ -131,7 +140,7 @@ fn is_stored(cluster: &Cluster, lib_dir: &Path) -> bool {
     versions.max().is_none_or(|it| it >= cluster.config_version)
 }
 
-fn keys(cluster: &Cluster) -> Result<(Key, Vec<Key>), KeyError> {
+fn keys(cluster: &Cluster, lib_dir: &Path) -> Result<(Key, Vec<Key>), KeyError> {
     let from_file = |path: &Path| {
         let mut secret = [0; KEY_SIZE];
         let read = File::open(path).and_then(|mut file| file.read_exact(&mut secret));
@@ -142,10 +151,28 @@ fn keys(cluster: &Cluster) -> Result<(Key, Vec<Key>), KeyError> {
         (Some(path), _) => from_file(&path)?,
         (None, KeySource::File(path)) => from_file(path.as_ref())?,
         (None, KeySource::Configured(secret)) => Key::derive(&cluster.name, secret),
-        (None, KeySource::Name(_)) => return Err(KeyError::NoSecret),
+        (None, KeySource::Name(_)) => agreed_keys(&cluster.name, lib_dir)?.0,
     };
     let next = cluster.ring.next_key.iter().map(|path| from_file(path.as_ref()));
     Ok((signing, next.collect::<Result<_, _>>()?))
+}
+
+/// The keys that the cluster daemon has stored.
+fn agreed_keys(cluster: &str, lib_dir: &Path) -> Result<(Key, Vec<Key>), KeyError> {
+    let content = fs::read(lib_dir.join(agreed_key::FILE)).unwrap_or_default();
+    let record = KeyRecord::decode(&content).filter(|it| it.cluster == cluster).unwrap_or_default();
+    let derive = |key: AgreedKey| Key::derive(cluster, key.secret.bytes());
+    let signing = record.current.map(derive).ok_or(KeyError::NoSecret)?;
+    Ok((signing, Vec::from_iter(record.next.map(derive))))
+}
+
+impl Settings {
+    /// Reads the agreed keys again. Returns whether they have changed.
+    fn follow_agreed_keys(&mut self, lib_dir: &Path) -> bool {
+        let Some(cluster) = &self.agreeing else { return false };
+        let before = std::mem::replace(&mut self.keys, agreed_keys(cluster, lib_dir));
+        before.as_ref().ok() != self.keys.as_ref().ok()
+    }
 }
 
 impl Client {

@@ -222,6 +222,7 @@ impl Play {
                 | Effect::Report(_)
                 | Effect::StoreQuorum(_)
                 | Effect::Debug(_)
+                | Effect::Key(_)
                 | Effect::Admit(_)
                 | Effect::Exit(_) => {}
             }

@@ -109,7 +109,7 @@ impl World {
             }
             Effect::NotifyAll { to, notice } => self.notify_sessions(node, &to, &notice),
             Effect::Report(report) => self.report(node, &report),
-            Effect::Debug(_) | Effect::Admit(_) => {}
+            Effect::Debug(_) | Effect::Key(_) | Effect::Admit(_) => {}
             Effect::File(job) => self.file(node, job),
             Effect::Exit(why) => {
                 self.trace.story(self.now, Some(node), || format!("exit: {why:?}"));
@@ -131,6 +131,7 @@ impl World {
                 format!("node {node} has different vote settings: {what}")
             }
             Report::OldRelease { node, release } => format!("refuses {node}: release {release}"),
+            Report::Key(event) => format!("key: {event:?}"),
             Report::DeviceLost => {
                 self.lost_device(node);
                 "quorum device lost".into()

@@ -1,4 +1,4 @@
-//! A cluster without a key admits nodes only from known addresses, and its status asks for a key.
+//! Until a cluster has a key, it admits nodes only from known addresses, and its status warns.
 
 use std::fs;
 
@@ -35,17 +35,15 @@ const THREE: [(u32, u32); 3] = [(1, 1), (2, 2), (3, 3)];
 #[ignore = "root"]
 fn hosts_at_unknown_addresses_stay_outside() {
     let mut lab = Lab::new(&Setup::new(&conf(5, "", &THREE), 5));
-    (0..3).for_each(|host| lab.start(host, &[]));
-    lab.agree(&[0, 1, 2]);
+    (0..2).for_each(|host| lab.start(host, &[]));
+    lab.agree(&[0, 1]);
     for command in
         ["cluster status", ON_TERMINAL, "cman_tool status --json", "cman_tool top --json"]
     {
         let shown = output(&lab, 0, command);
-        assert!(shown.contains(DANGER) && shown.contains("cluster key rotate"), "{shown}");
+        assert!(shown.contains(DANGER), "{shown}");
     }
-    lab.terminate(2);
-    assert!(lab.ended(2).success());
-    // One host takes the id of the stopped node, and the other one an id of its own.
+    // One host takes the id of the absent node, and the other one an id of its own.
     for (host, node) in [(3, (4, 3)), (4, (5, 9))] {
         write(&lab, host, &conf(1, "", &[(1, 1), (2, 2), node]));
         lab.start(host, &[]);

@@ -12,7 +12,7 @@ use super::admission::conf;
 const DEVICES: &str =
     r#"<fencedevices><fencedevice name="apc" agent="fence_apc" passwd="S3cret"/></fencedevices>"#;
 
-/// Starts a cluster without a key.
+/// Starts a cluster without a key file.
 pub(super) fn start(hosts: u32) -> Lab {
     let nodes: Vec<(u32, u32)> = (1..=hosts).map(|id| (id, id)).collect();
     let text = conf(1, "", &nodes).replace("</cluster>", &format!("{DEVICES}</cluster>"));
@@ -55,7 +55,6 @@ fn ring(lab: &Lab) -> u64 {
 fn the_key_is_created_and_changed_whatever_step_is_interrupted() {
     let mut lab = start(2);
     let before = ring(&lab);
-    assert!(succeed(&lab, "status").contains("Create one: cluster key rotate"));
     assert!(succeed(&lab, "key rotate --dry-run").contains("next_keyfile"));
     succeed(&lab, "key rotate");
     let first = common_key(&lab, &[0, 1]);
@@ -106,7 +105,13 @@ fn a_rotation_that_is_overtaken_leaves_the_key_in_use() {
 #[ignore = "root"]
 fn a_lock_out_without_a_key_warns_and_a_revocation_creates_one() {
     let mut lab = start(3);
-    lab.kill(2);
+    // A node of the last release delays the agreement.
+    for host in 0..3 {
+        lab.kill(host);
+        fs::remove_dir_all(lab.home(host).dir().join("lib")).unwrap();
+    }
+    install(&mut lab, 1, &lab::old_release::former().programs);
+    (0..2).for_each(|host| lab.start(host, &[]));
     fs::write(lab.home(2).dir().join("down"), "").unwrap();
     lab.agree(&[0, 1]);
     let output = cluster(&lab, "remove iscsi3", u32::MAX).stdout;
@@ -125,7 +130,7 @@ fn shell(lab: &Lab, line: &str) {
 
 /// Activates a version that `sed` makes with this script, as the tools of CMAN do.
 #[track_caller]
-fn activate(lab: &Lab, script: &str) {
+pub(super) fn activate(lab: &Lab, script: &str) {
     let next = r#"v=$(cman_tool version | sed "s/.* //"); old="config_version=\"$v\""
         new="config_version=\"$((v + 1))\""
         until grep -q "$old" $CLUSTER_CONF; do cman_tool status >/dev/null; done"#;
@@ -158,7 +163,7 @@ fn an_earlier_key_file_is_refused_or_reported_after_a_lock_out() {
 }
 
 /// The script of `sed` that drops the third node.
-const WITHOUT_THIRD: &str = "s,<clusternode name=.iscsi3[^>]*>,,";
+pub(super) const WITHOUT_THIRD: &str = "s,<clusternode name=.iscsi3[^>]*>,,";
 
 /// Starts three nodes with a key, and kills the third one.
 fn with_lost_node() -> Lab {
@@ -267,6 +272,8 @@ fn a_removed_node_is_erased_or_locked_out() {
 fn the_key_changes_with_a_member_of_the_last_release() {
     let mut lab = start(2);
     let former = lab::old_release::former();
+    // That release needs the key in a file.
+    succeed(&lab, "key rotate");
     lab.kill(1);
     install(&mut lab, 1, &former.programs);
     lab.start(1, &[]);

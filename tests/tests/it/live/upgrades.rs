@@ -158,9 +158,20 @@ fn wait_for_files(lab: &Lab, version: u32) {
     }
 }
 
+/// Replaces the agreed key by a key file before a downgrade, with two versions. Returns the text.
+fn create_key_file(lab: &Lab, text: &str, first_version: u32) -> String {
+    let file = lab.scratch().join("key");
+    std::fs::write(&file, [7; 128]).expect("the directory is ours");
+    let with = |attribute| text.replace("<cman ", &format!("<cman {attribute}={file:?} "));
+    lab.await_key(&ALL);
+    next_version(lab, 0, &with("next_keyfile"), first_version);
+    next_version(lab, 0, &with("keyfile"), first_version + 1);
+    with("keyfile")
+}
+
 fn upgrade(transport: &str) {
     let former = former();
-    let conf = THREE.replace("<cman/>", &format!("<cman transport=\"{transport}\"/>"));
+    let mut conf = THREE.replace("<cman/>", &format!("<cman transport=\"{transport}\"/>"));
     let mut lab = Lab::new(&Setup::new(&conf, 3));
     ALL.into_iter().for_each(|host| lab.install(host, &former.programs));
     lab.start_all();
@@ -175,7 +186,10 @@ fn upgrade(transport: &str) {
     let forward = ALL.map(|host| (host, &*now));
     let back = [1, 2, 0].map(|host| (host, &*former.programs));
     let mut waits = Vec::new();
-    for (version, (host, with)) in (6..).zip(forward.into_iter().chain(back)) {
+    for (version, (host, with)) in (8..).step_by(3).zip(forward.into_iter().chain(back)) {
+        if waits.len() == ALL.len() {
+            conf = create_key_file(&lab, &conf, version - 2);
+        }
         waits.push(replace(&mut lab, &mut copies, host, with, &former.programs));
         become_alike(&mut copies);
         assert_eq!(shown(&lab, host, &manager), before[host]);

@@ -11,7 +11,7 @@ use text::secrets::Secrets;
 use super::ssh;
 use crate::cluster::finding::Finding;
 use crate::cluster::host_report::Host;
-use crate::cluster::key::usual_file;
+use crate::cluster::key::{agreed, usual_file};
 use crate::cluster::plan::witness::QDEVICE;
 use crate::cluster::plan::{Action, CONF_MODE, HostTask, Stages, shell_quote};
 use crate::cluster::remote::Remote;
@@ -38,8 +38,12 @@ enum Location {
 
 /// Each secret: its location, its usual path, what it is, and what becomes of it on a host that
 /// cannot be erased.
-const SECRETS: [(Location, [&str; 3]); 10] = [
-    (Location::RingKeys, ["/etc/cluster/key*", "the key of the ring", "changed"]),
+const SECRETS: [(Location, [&str; 3]); 11] = [
+    (Location::RingKeys, ["/etc/cluster/key*", "the key of the ring", CHANGED]),
+    (
+        Location::Pattern(agreed::FILES),
+        ["/var/lib/cluster/agreed_key", "the key of the ring, without a key file", CHANGED],
+    ),
     (
         Location::Pattern("/etc/cluster/ssh_key* /etc/cluster/ssh_list*"),
         ["/etc/cluster/ssh_key", "the `ssh` key of this node", REVOKED],
@@ -90,6 +94,7 @@ const SECRETS: [(Location, [&str; 3]); 10] = [
     ),
 ];
 
+const CHANGED: &str = "changed";
 const REVOKED: &str = "revoked";
 
 /// The files that `cluster-files` keeps of each host.
@@ -182,7 +187,8 @@ pub(super) fn unchanged(remote: &Remote, here: &str, nodes: &[String]) -> Vec<Fi
             | Location::Certificate => return None,
         };
         let test = format!("find {pattern} -type f | grep -q .");
-        let is_left = fate != REVOKED && remote.run_idempotent(here, &test, ssh::TIMEOUT).is_ok();
+        let is_left = ![CHANGED, REVOKED].contains(&fate)
+            && remote.run_idempotent(here, &test, ssh::TIMEOUT).is_ok();
         let what = format!("its old host may still have {}", what.replace('`', ""));
         is_left.then(|| Finding::warning(nodes, what, format!("erase its disk, or {fate}")))
     };

@@ -17,7 +17,7 @@ use crate::cluster::elements::{descendants, value};
 use crate::cluster::finding::{Finding, list};
 use crate::cluster::flags::StepOptions;
 use crate::cluster::host_report::Host;
-use crate::cluster::key::locked_out;
+use crate::cluster::key::{agreed, locked_out};
 use crate::cluster::plan::shell_quote;
 use crate::cluster::remote::Remote;
 use crate::cluster::witness::record::Voters;
@@ -222,8 +222,10 @@ pub(in crate::cluster) fn left_behind<'h>(
 struct LockOut {
     remote: Remote,
     here: String,
-    /// The command that changes the key of the ring, if the cluster has one.
+    /// The command that changes the key of the ring, if the configuration has one.
     rotation: Option<String>,
+    /// Whether the daemons change the key by themselves.
+    has_agreed_key: bool,
     /// Names of the passwords of fence devices, and of the other ones in the configuration.
     passwords: [Vec<String>; 2],
 }
@@ -231,7 +233,7 @@ struct LockOut {
 impl LockOut {
     /// The steps for the former hosts of `nodes`.
     fn steps(self, state: State, nodes: Vec<String>) -> Vec<Step> {
-        let Self { remote, here, rotation, passwords } = self;
+        let Self { remote, here, rotation, has_agreed_key, passwords } = self;
         let mut steps = Vec::new();
         if let Some(line) = rotation {
             steps.push(ring::revoke(&remote, &here, Vec::from_iter(state.members.iter().cloned())));
@@ -239,6 +241,9 @@ impl LockOut {
             let is_away = |it: &&String| !state.members.contains(*it) && !nodes.contains(it);
             let away = state.list.nodes.keys().filter(is_away);
             steps.extend(away.map(|it| Step::Warn(locked_out(it, true))));
+        } else if has_agreed_key {
+            let away = state.list.nodes.keys().filter(|it| !state.members.contains(*it));
+            steps.push(agreed::await_change(&remote, &here, &Vec::from_iter(away.cloned())));
         } else {
             let what = "its old host can still join the ring, because the cluster has no key";
             steps.push(Step::Warn(Finding::warning(&nodes, what, "cluster key revoke")));
@@ -280,6 +285,7 @@ impl Session<'_, '_, '_> {
             remote: remote.clone(),
             here: here.name.clone(),
             rotation: (!matches!(conf.cluster.ring.key, Key::Name(_))).then(|| self.rotation()),
+            has_agreed_key: here.has_agreed_key(),
             passwords: [true, false].map(|of_fencing| passwords(conf, of_fencing)),
         }
     }

@@ -5,16 +5,26 @@
 //! change of the key cannot join, so a node without quorum reads the lists of the others over
 //! `ssh`, and uses the newest one. So does a node that has lost its own copy: without that, it
 //! cannot tell whether its configuration has an old list.
+//!
+//! If another tool drops a node, the first member also locks its host out, as `cluster` would have.
 
 use std::fs;
 use std::io::{self, Write};
 use std::net::{IpAddr, UdpSocket};
+use std::path::Path;
 use std::time::{Duration, Instant};
 
+use confdb::Configuration;
+use confdb::load::configuration;
+
 use super::ssh::{APPLIED, Survey, TIMEOUT};
-use super::{AccessList, State};
+use super::{AccessList, DROPPED, State};
+use crate::cluster::elements::{find, value};
 use crate::cluster::execute::run_tasks;
+use crate::cluster::inspect::daemon::clusterd;
+use crate::cluster::plan::join::key_and_witness;
 use crate::cluster::remote::{Remote, hostname, in_parallel};
+use crate::cluster::{CONF, node_names};
 use crate::loader::Environment;
 
 /// Interval at which the time of the configuration file is compared.
@@ -24,8 +34,17 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// [`POLL_INTERVAL`].
 const MAX_BACKOFF: Duration = Duration::from_secs(30);
 
-/// Runs until the host has no `cluster.conf`. `remote` connects to the other nodes.
-pub(in crate::cluster) fn run(remote: &Remote, log: &mut dyn Write) -> io::Result<u8> {
+/// Timeout of a lock-out in seconds.
+const REVOCATION_TIMEOUT: u32 = 900;
+
+/// Runs until the host has no `cluster.conf`. `remote` connects to the other nodes, and so does the
+/// command `revocation`.
+pub(in crate::cluster) fn run(
+    remote: &Remote,
+    revocation: &str,
+    log: &mut dyn Write,
+) -> io::Result<u8> {
+    let mut revoked_at = None;
     let environment = Environment::from_env();
     let changed = || fs::metadata(environment.file()).and_then(|it| it.modified()).ok();
     let (mut seen, mut due, mut backoff) = (None, Instant::now(), POLL_INTERVAL);
@@ -38,11 +57,47 @@ pub(in crate::cluster) fn run(remote: &Remote, log: &mut dyn Write) -> io::Resul
                 true => MAX_BACKOFF,
                 false => MAX_BACKOFF.min(backoff * 2),
             };
+            // Each attempt activates versions, so a failed one waits for a change by somebody else.
+            if revoked_at != Some(time) && revoke(revocation, log)? {
+                revoked_at = changed();
+            }
             due = Instant::now() + backoff;
         }
         std::thread::park_timeout(POLL_INTERVAL);
     }
     Ok(0)
+}
+
+/// Locks out the hosts that another tool has dropped. Returns whether that was due.
+fn revoke(revocation: &str, log: &mut dyn Write) -> io::Result<bool> {
+    let environment = Environment::from_env();
+    let Some((daemon, Some(text))) = clusterd(&environment.socket) else { return Ok(false) };
+    let conf = configuration(CONF, &text).ok().filter(|_| daemon.has_exposed_key);
+    let Some(conf) = conf.filter(|it| has_own_key(it, &environment)) else { return Ok(false) };
+    let nodes = node_names(&conf);
+    let remote = Remote::new("false", false, &nodes);
+    // A pending record belongs to a command that locks the host out itself.
+    let is_pending = |it| value(&conf.tree, it, "pending") == "1";
+    let is_due = nodes.iter().all(|node| daemon.members.contains(node))
+        && !find(&conf.tree, DROPPED).into_iter().any(is_pending);
+    let Some(here) = remote.own().filter(|own| is_due && nodes.first() == Some(own)) else {
+        return Ok(false);
+    };
+    match remote.run(here, revocation, &[], REVOCATION_TIMEOUT) {
+        Ok(_) => writeln!(log, "locked out the hosts that another tool has dropped")?,
+        Err(why) => writeln!(log, "<4>cannot lock out the dropped hosts: {}", why.cause())?,
+    }
+    Ok(true)
+}
+
+/// Whether `cluster` manages the key file. Others may be distributed by a tool that would undo a
+/// change.
+fn has_own_key(conf: &Configuration, environment: &Environment) -> bool {
+    let list = AccessList::of(conf);
+    let usual = environment.file().with_file_name("key");
+    environment.file_in_use() == environment.file()
+        && key_and_witness(conf).0.is_some_and(|file| usual == Path::new(file))
+        && (list.has_keys() || !list.revoked_keys.is_empty())
 }
 
 /// Corrects the lines. Returns whether they are certain to be right.

@@ -163,11 +163,11 @@ pub(in crate::cluster) fn keys(hosts: &[Host]) -> Vec<Finding> {
         return findings;
     };
     let Key::File(path) = key else {
-        if matches!(key, Key::Name(_)) {
+        if matches!(key, Key::Name(_)) && !hosts.iter().any(Host::has_agreed_key) {
             findings.push(Finding::warning(
                 names_of(hosts, |_| true),
-                "no key file is configured: any host on the network can become root on all \
-                 nodes",
+                "no key file is configured: until the nodes have agreed on a key, any host on the \
+                 network can become root on all nodes",
                 if hosts.iter().any(has_corosync_conf) {
                     "run corosync-keygen, copy /etc/corosync/authkey to all nodes, set \
                      crypto_cipher: aes256 and crypto_hash: sha256 in totem, and restart all nodes"

@@ -10,6 +10,7 @@ use crate::cluster::CONF;
 use crate::cluster::elements::find;
 use crate::cluster::finding::Finding;
 use crate::cluster::host_report::{Daemon, Host, QdeviceState};
+use crate::cluster::key::agreed;
 
 /// A start is skipped on hosts that use Corosync. The journal has the reason.
 pub(in crate::cluster) const START_DAEMON: &str =
@@ -109,6 +110,7 @@ pub(in crate::cluster) fn stages(
         }
     }
     let mut stages = vec![files];
+    stages.extend(agreed::readmission(from, hosts));
     if let Some((witness, cluster)) = admission.witness {
         let certified = from.report.device == QdeviceState::Certified;
         let known = certified.then_some(from.name.as_str());

@@ -134,7 +134,8 @@ impl Store {
             let remedy = "add the witness when there is a second node";
             problems.push(Finding::problem([&node.name], what, remedy));
         }
-        if matches!(conf.cluster.ring.key, Key::Name(_)) {
+        if matches!(conf.cluster.ring.key, Key::Name(_)) && !hosts.iter().all(Host::has_agreed_key)
+        {
             let what = "the cluster has no secret key, so anybody could sign its record";
             let remedy = "see \"Change the key\" in /usr/share/doc/clusterd/docs/operations.md";
             problems.push(Finding::problem(hosts.iter().map(|it| &it.name), what, remedy));

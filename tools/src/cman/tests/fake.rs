@@ -90,6 +90,7 @@ impl FakeCluster {
                 ways: vec![],
                 links: vec![],
                 releases: vec![],
+                key: None,
             },
             nodes: vec![me],
             changes: VecDeque::new(),
@@ -349,6 +350,7 @@ impl<'a> Session<'a> {
             | request::What::ReportFaults(_)
             | request::What::ShutdownReply(_)
             | request::What::SetDirty(_)
+            | request::What::AdmitHost(_)
             | request::What::Attach(_)
             | request::What::Multicast(_)
             | request::What::Listen(_)

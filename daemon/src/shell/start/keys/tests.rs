@@ -9,6 +9,7 @@ fn secret(letter: u8) -> ClusterKey {
 fn keys(current: u8, next: Option<u8>) -> Keys {
     let name = |letter: u8| format!("key file /{}", char::from(letter));
     Keys {
+        authkey: None,
         current: secret(current),
         next: next.map(secret),
         from: (name(current), next.map(name).unwrap_or_default()),

@@ -372,8 +372,7 @@ mod long {
         hosts.ok(0, &format!("cd {etc} && mkdir tree && touch other tree/a && cluster-files push"));
         hosts.write(1, "tree/new", "1\n");
         hosts.ok(1, "! cluster-files status");
-        let shown = hosts.expect(0, "cluster status --full", 0, "undistributed").stdout;
-        assert_eq!(shown.matches("has no key").count(), 1, "{shown}");
+        hosts.expect(0, "cluster status --full", 0, "undistributed");
         let refused = hosts.expect(0, &format!("rm -r {etc}/tree && cluster-files push"), 3, "new");
         let remedy = refused.stdout.lines().find(|line| line.starts_with("Use this version:"));
         let (_, remedy) = remedy.and_then(|it| it.split_once("cluster files")).expect("it has one");

@@ -61,7 +61,7 @@ const STATUS: &str = "cluster status";
 const TOP: &str = "cman_tool top --once";
 const CHECK: &str = "cluster check";
 
-const PROBLEMS: [Problem; 15] = [
+const PROBLEMS: [Problem; 14] = [
     Problem {
         cause: (0, "clusvcadm -Z www"),
         shown: (1, TOP),
@@ -159,13 +159,6 @@ const PROBLEMS: [Problem; 15] = [
         problem: "WARNING iscsi2: its clock is ",
         remedy: "{}",
         typed: (1, "{}"),
-    },
-    Problem {
-        cause: (0, ":"),
-        shown: (0, CHECK),
-        problem: "no key file is configured",
-        remedy: "create one: {}",
-        typed: (0, "{}"),
     },
 ];
 

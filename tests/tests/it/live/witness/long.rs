@@ -317,6 +317,28 @@ fn a_restart_of_the_vote_does_not_cost_the_last_host_its_quorum() {
 
 #[test]
 #[ignore = "root"]
+fn the_record_follows_an_agreed_key_when_a_node_is_dropped() {
+    let conf = Witnessed::conf(3, "", "<totem token=\"2000\"/>").replace(" keyfile=\"@KEY@\"", "");
+    let mut site = Witnessed::running(&conf, 3);
+    site.kill(2);
+    site.until_current(&[0, 1]);
+    let edit = "sed -i -e /iscsi3/d -e 's/config_version=.1./config_version=\"2\"/' $CLUSTER_CONF";
+    site.shell(0, &format!("{edit} && cman_tool version -r"));
+    site.lab.wait_for_version(&[0, 1], 2);
+    site.lab.await_key(&[0, 1]);
+    // The vote reads the keys a moment after the daemon.
+    stays(&site, 0, 1);
+    assert!([0, 1].into_iter().all(|host| probe(&site, host).is_key_current), "{}", site.logs());
+    site.kill(0);
+    site.until_current(&[1]);
+    site.start(2);
+    site.lab.agree(&[2]);
+    let view = probe(&site, 2);
+    assert!(view.health == Health::Foreign && !is_quorate(&site, 2), "{view:?}");
+}
+
+#[test]
+#[ignore = "root"]
 fn the_record_follows_a_rotation_of_the_key_while_a_host_is_away() {
     let mut site = running(2);
     site.kill(1);

@@ -19,12 +19,30 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
     ),
     (
         "the_key_is_created_and_changed_whatever_step_is_interrupted",
+        &[("cluster/key.rs", "cluster key rotate"), ("cluster/key.rs", "cman_keygen -f {}")],
+    ),
+    (
+        "a_state_directory_in_memory_is_named_and_a_key_file_helps",
         &[
-            ("daemon/src/settings.rs", "cluster key rotate"),
             ("health/src/access.rs", "cluster key rotate"),
-            ("cluster/key.rs", "cluster key rotate"),
-            ("cluster/key.rs", "cman_keygen -f {}"),
+            ("diagnosis/files.rs", "create one: cluster key rotate"),
         ],
+    ),
+    (
+        "a_reinstalled_node_of_listing_1_has_no_quorum_and_names_the_remedy",
+        &[("health/src/access.rs", "cluster key admit"), ("report/keys.rs", "cluster key admit")],
+    ),
+    (
+        "cluster_replaces_and_removes_nodes_without_a_key_file",
+        &[("key/agreed.rs", "cluster key admit")],
+    ),
+    (
+        "a_key_file_is_reported_after_a_drop_and_changed_if_cluster_manages_it",
+        &[("health/src/access.rs", "cluster key revoke"), ("cluster/key.rs", "cluster key revoke")],
+    ),
+    (
+        "a_corosync_conf_without_encryption_uses_and_follows_the_authkey_of_all_nodes",
+        &[("health/src/access.rs", "corosync-cfgtool -R")],
     ),
     (
         "a_node_that_was_off_locks_the_removed_host_out_by_itself",
@@ -92,7 +110,7 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
     ),
     ("lines_of_release_0_4_are_revoked_and_replaced", &[("access/check.rs", "cluster key ssh")]),
     (
-        "a_node_that_another_tool_has_dropped_is_reported_and_locked_out",
+        "a_node_that_is_deleted_with_its_access_entry_is_reported_and_locked_out",
         &[("gate/config.rs", "cluster remove")],
     ),
     (
@@ -129,7 +147,6 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
             ("managers/health/src/modes.rs", "cluster unstandby {}"),
             ("diagnosis.rs", "restart it: systemctl restart clusterd"),
             ("diagnosis.rs", "timedatectl set-ntp true"),
-            ("diagnosis/files.rs", "create one: cluster key rotate"),
             ("diagnosis/members.rs", "systemctl start cman.target"),
         ],
     ),

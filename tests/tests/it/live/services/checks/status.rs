@@ -18,7 +18,7 @@ fn all_views_have_the_codes_of_the_problems() {
             problems.iter().map(|it| it["code"].as_str().unwrap().to_owned()).collect::<Vec<_>>()
         };
         site.until(1, "cluster status | grep '^PROBLEM no service may start on iscsi1'");
-        let expected = ["stop_unfinished", "no_service_runs", "no_key"];
+        let expected = ["stop_unfinished", "no_service_runs"];
         for line in ["cluster status --json", "cman_tool top --json", "clustat --json"] {
             assert_eq!(codes(line), expected, "{line}");
         }

@@ -1,0 +1,83 @@
+//! Interface of the key agreement to the shell, which supplies random numbers, public-key
+//! encryption and the disk. `key_agreement.rs` has the protocol.
+
+use std::fmt::Debug;
+
+use confdb::agreed_key::{Ids, KeyRecord, Secret};
+use totem::NodeId;
+use totem::seal::ClusterKey;
+
+/// Start parameters of the key agreement.
+#[derive(Debug)]
+pub struct KeySetup {
+    /// The record on this node's disk.
+    pub record: KeyRecord,
+    /// The secret that is derived from the name of the cluster.
+    pub name_key: Secret,
+    /// The `authkey` beside a `corosync.conf` that does not use it.
+    pub authkey: Option<Secret>,
+    /// The key that the configuration changes to.
+    pub configured_next: Option<ClusterKey>,
+    /// Whether a reboot loses the record.
+    pub is_in_memory: bool,
+    pub crypto: Box<dyn Crypto>,
+}
+
+/// The operations that need random numbers. They return `None` if the system has none.
+pub trait Crypto: Debug + Send + Sync {
+    fn new_secret(&mut self) -> Option<Secret>;
+
+    fn new_recipient(&mut self) -> Option<Box<dyn Recipient>>;
+
+    /// Encrypts a message for one recipient. The `shared` secret authenticates the sender, and does
+    /// not suffice to decrypt the message.
+    fn seal(&mut self, public_key: &[u8], shared: &Secret, message: &[u8]) -> Option<Vec<u8>>;
+}
+
+/// The key pair for one message of [`Crypto::seal`].
+pub trait Recipient: Debug + Send + Sync {
+    fn public_key(&self) -> &[u8];
+
+    fn open(self: Box<Self>, shared: &Secret, sealed: &[u8]) -> Option<Vec<u8>>;
+}
+
+/// An action of the shell for the key agreement.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum KeyJob {
+    /// Write the record to stable storage, then call `Stack::key_stored`.
+    Store(Box<KeyRecord>),
+    /// Send a datagram, without further encryption, to the source of the last one of this node.
+    Reply { to: NodeId, datagram: Vec<u8> },
+}
+
+/// An event of the key agreement, for the log.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum KeyEvent {
+    /// This node uses a new key.
+    Agreed { is_authkey: bool },
+    /// This node has sent the key to another one.
+    Granted(NodeId),
+    /// Another node has an outdated key, and may not get the current one.
+    Refused(NodeId),
+    /// The key of this node is outdated, and it may not get the current one.
+    RefusedBy(NodeId),
+    /// The others change the key without this node, which is not in their configuration.
+    Dropped,
+}
+
+/// State of the key agreement.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct KeyStatus {
+    /// This node uses an agreed key, and has stored that.
+    pub is_agreed: bool,
+    /// A former host may have the key, which changes when all holders are members.
+    pub is_changing: bool,
+    /// Former nodes that have the `authkey` in use.
+    pub former: Ids,
+    /// Nodes that would lose the key at a reboot.
+    pub in_memory: Ids,
+    /// Running nodes with an outdated key, which may not get the current one.
+    pub refused: Ids,
+    /// The node that refuses this one.
+    pub refused_by: Option<NodeId>,
+}

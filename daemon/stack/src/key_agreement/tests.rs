@@ -1,0 +1,230 @@
+//! Simulations of the key agreement. The first three interrupt it after each of its events.
+
+mod world;
+
+use confdb::agreed_key::{KeyRecord, Secret};
+
+use self::world::{World, secret};
+use crate::tests::{File, THREE, TWO, node};
+
+const ALL: [u32; 3] = [1, 2, 3];
+const FOUR: File = File { nodes: 4, ..THREE };
+
+fn keyed(ids: &[u32], file: File) -> (World, Secret) {
+    let mut world = World::new();
+    world.start(ids, file);
+    let key = world.agree(ids);
+    (world, key)
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Fault {
+    PowerLoss { keeps_write: bool },
+    Partition,
+}
+
+/// Interrupts the world of `begin` after each number of events until the nodes `ids` have a key,
+/// with each fault on each subset of them. They must agree afterwards, and pass `check`.
+fn interrupt_each_step(
+    begin: impl Fn() -> World,
+    (ids, file): (&[u32], File),
+    check: impl Fn(&mut World, Secret),
+) {
+    let (mut world, mut steps) = (begin(), 0);
+    while world.common_key(ids).is_none() {
+        world.step();
+        steps += 1;
+    }
+    assert!(steps > 20, "only {steps} events");
+    let faults = [true, false].map(|keeps_write| Fault::PowerLoss { keeps_write });
+    let cases = (1..1 << ids.len()).flat_map(|set: u32| {
+        let hit = ids.iter().enumerate().filter(|(bit, _)| set >> bit & 1 == 1);
+        let hit = Vec::from_iter(hit.map(|(_, id)| *id));
+        faults.into_iter().chain([Fault::Partition]).map(move |fault| (hit.clone(), fault))
+    });
+    for (hit, fault) in cases {
+        // The seed in the message of a failure is the number of events.
+        println!("{fault:?} of {hit:?}");
+        kit::check_seeds(0..steps, |events| {
+            let mut world = begin();
+            (0..events).for_each(|_| world.step());
+            match fault {
+                Fault::PowerLoss { keeps_write } => {
+                    world.crash(&hit, keeps_write);
+                    world.start(&hit, file);
+                }
+                Fault::Partition => {
+                    world.partition(&hit);
+                    world.wait(15);
+                    world.partition(&[]);
+                }
+            }
+            let key = world.agree(ids);
+            world.until("a quorum", |world| ids.iter().all(|id| world.is_quorate(*id)));
+            check(&mut world, key);
+        });
+    }
+}
+
+#[test]
+fn no_fault_during_the_first_meeting_locks_a_node_out() {
+    let begin = || {
+        let mut world = World::new();
+        world.start(&ALL, THREE);
+        world.until("a ring", |world| world.has_ring(&ALL));
+        world
+    };
+    interrupt_each_step(begin, (&ALL, THREE), |_, key| assert_ne!(key, secret(b"name")));
+}
+
+#[test]
+fn no_fault_during_a_change_locks_a_node_out_or_lets_the_dropped_one_in() {
+    let begin = || {
+        let (mut world, _) = keyed(&ALL, THREE);
+        world.reconfigure(&[1, 2], TWO);
+        world
+    };
+    // The dropped node is still on the ring. The version stays, so that it needs no other text.
+    interrupt_each_step(begin, (&[1, 2], TWO), |world, key| {
+        let KeyRecord { current, next, .. } = &world.host(3).disk;
+        assert!(current.iter().chain(next).all(|it| it.secret != key));
+    });
+}
+
+#[test]
+fn no_fault_during_its_first_start_locks_an_added_node_out() {
+    let begin = || {
+        let (mut world, _) = keyed(&[1, 2], TWO);
+        world.crash(&[1, 2], false);
+        world.start(&[1, 2], THREE);
+        world.agree(&[1, 2]);
+        world.start(&[3], THREE);
+        world
+    };
+    let (_, first) = keyed(&[1, 2], TWO);
+    interrupt_each_step(begin, (&ALL, THREE), |_, key| assert_eq!(key, first));
+}
+
+#[test]
+fn the_key_waits_for_all_nodes_and_for_their_disks() {
+    let mut world = World::new();
+    world.start(&[1, 2], THREE);
+    world.wait(20);
+    assert!(world.has_ring(&[1, 2]) && !world.status(1).is_agreed);
+    world.host(3).is_in_memory = true;
+    world.start(&[3], THREE);
+    world.wait(20);
+    assert!(world.has_ring(&ALL) && !world.status(1).is_agreed);
+    assert_eq!(world.status(1).in_memory, [3].into());
+    world.crash(&[3], false);
+    world.host(3).is_in_memory = false;
+    world.start(&[3], THREE);
+    world.agree(&ALL);
+}
+
+#[test]
+fn a_wiped_node_of_a_pair_has_no_quorum_until_it_is_admitted_once() {
+    let (mut world, mut key) = keyed(&[1, 2], TWO);
+    for _ in 0..2 {
+        world.crash(&[2], false);
+        world.host(2).disk = KeyRecord::default();
+        world.start(&[2], TWO);
+        world.wait(20);
+        assert!(world.has_ring(&[1]) && world.is_quorate(1) && !world.is_quorate(2));
+        assert_eq!(
+            (world.status(1).refused, world.status(2).refused_by),
+            ([2].into(), Some(node(1)))
+        );
+        world.admit(1, 2);
+        let old = std::mem::replace(&mut key, world.agree(&[1, 2]));
+        assert_ne!(key, old, "the old disk has the key");
+        assert!(world.is_quorate(2) && world.status(1).refused.is_empty());
+    }
+}
+
+#[test]
+fn a_change_waits_for_an_absent_node_and_a_dropped_host_can_be_added_again() {
+    let (mut world, first) = keyed(&[1, 2, 3, 4], FOUR);
+    world.crash(&[1, 2, 3, 4], false);
+    world.start(&[1, 2], THREE);
+    world.wait(20);
+    assert!(world.status(1).is_changing);
+    world.start(&[3], THREE);
+    let second = world.agree(&ALL);
+    assert_ne!(second, first);
+
+    world.start(&[4], FOUR);
+    world.wait(20);
+    assert!(world.has_ring(&ALL) && world.has_ring(&[4]));
+    world.crash(&ALL, false);
+    world.start(&ALL, FOUR);
+    assert_eq!(world.agree(&[1, 2, 3, 4]), second);
+}
+
+#[test]
+fn a_dropped_node_leaves_the_ring() {
+    let (mut world, _) = keyed(&ALL, THREE);
+    world.reconfigure(&[1, 2], TWO);
+    world.agree(&[1, 2]);
+    assert!(!world.runs(3));
+}
+
+#[test]
+fn a_node_that_has_missed_a_join_does_not_take_another_host_for_the_new_node() {
+    let (mut world, _) = keyed(&ALL, THREE);
+    world.crash(&ALL, false);
+    world.start(&[1, 2, 4], FOUR);
+    // Two of four votes cannot tell whether the fourth node has joined the third one.
+    world.wait(20);
+    assert!(world.status(4).refused_by.is_some());
+    world.admit(1, 4);
+    world.agree(&[1, 2, 4]);
+
+    world.crash(&[1, 2, 4], false);
+    world.host(4).disk = KeyRecord::default();
+    world.start(&[3, 4], FOUR);
+    world.wait(20);
+    assert_eq!(world.host(4).disk, KeyRecord::default());
+}
+
+#[test]
+fn hosts_that_have_each_been_a_cluster_of_one_meet() {
+    let (mut world, first) = keyed(&[1], File { nodes: 1, ..THREE });
+    world.crash(&[1], false);
+    let mut other = world.host(1).disk.clone();
+    let key = other.current.as_mut().unwrap();
+    (key.secret, key.holders, key.joined) = (secret(b"other"), [2].into(), [2].into());
+    world.host(2).disk = other;
+    world.start(&[1, 2], TWO);
+    assert!(![first, secret(b"other")].contains(&world.agree(&[1, 2])));
+}
+
+#[test]
+fn an_authkey_is_used_if_all_nodes_have_it_and_only_the_administrator_changes_it() {
+    let with = |authkeys: [&[u8]; 3]| {
+        let mut world = World::new();
+        ALL.into_iter()
+            .zip(authkeys)
+            .for_each(|(id, it)| world.host(id).authkey = Some(secret(it)));
+        world.start(&ALL, THREE);
+        world
+    };
+    assert!(![secret(b"a"), secret(b"b")].contains(&with([b"a", b"a", b"b"]).agree(&ALL)));
+    let mut world = with([b"a"; 3]);
+    assert_eq!(world.agree(&ALL), secret(b"a"));
+
+    world.crash(&[2], false);
+    world.host(2).disk = KeyRecord::default();
+    world.start(&[2], THREE);
+    assert_eq!(world.agree(&ALL), secret(b"a"));
+
+    world.crash(&ALL, false);
+    world.start(&[1, 2], TWO);
+    world.wait(20);
+    assert_eq!((world.agree(&[1, 2]), world.status(1).former), (secret(b"a"), [3].into()));
+    world.crash(&[1, 2], false);
+    [1, 2].into_iter().for_each(|id| world.host(id).authkey = Some(secret(b"b")));
+    world.start(&[1, 2], TWO);
+    world.until("the new key", |world| world.common_key(&[1, 2]) == Some(secret(b"b")));
+    assert!(world.status(1).former.is_empty());
+}

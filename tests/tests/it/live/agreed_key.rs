@@ -1,0 +1,250 @@
+//! The key that the nodes agree on if the configuration names none, and the keys of hosts that the
+//! tools of CMAN have dropped.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::path::PathBuf;
+use std::process::Command;
+
+use confdb::agreed_key::{FILE, KeyRecord, Secret};
+use lab::keys::{cluster, etc};
+use lab::{Lab, Setup};
+
+use super::admission::conf;
+use super::cman::{output, succeed};
+use super::keys::{WITHOUT_THIRD, activate};
+
+const THREE: [(u32, u32); 3] = [(1, 1), (2, 2), (3, 3)];
+const PASSWORD: &str = r#"<fencedevices><fencedevice name="a" agent="fence_apc" passwd="S3cret"/></fencedevices></cluster>"#;
+const EXPOSED: &str = "a former host has the key";
+
+fn file(lab: &Lab, host: usize) -> PathBuf {
+    lab.home(host).dir().join("lib").join(FILE)
+}
+
+fn key(lab: &Lab, host: usize) -> Secret {
+    let record = KeyRecord::decode(&fs::read(file(lab, host)).expect("it has stored a key"));
+    record.and_then(|it| it.current).expect("the key is in use").secret
+}
+
+/// Waits until the hosts use a key that no former host has, and returns it.
+fn common_key(lab: &Lab, hosts: &[usize]) -> Secret {
+    lab.agree(hosts);
+    lab.await_key(hosts);
+    assert!(hosts.iter().all(|host| key(lab, *host) == key(lab, hosts[0])));
+    key(lab, hosts[0])
+}
+
+fn write(lab: &Lab, host: usize, text: &str) {
+    fs::write(lab.home(host).config(), text).expect("the test owns it");
+}
+
+fn reinstall(lab: &mut Lab, host: usize) {
+    lab.terminate(host);
+    assert!(lab.ended(host).success());
+    fs::remove_dir_all(lab.home(host).dir().join("lib")).expect("the test owns it");
+}
+
+/// Waits until the status of a host has this text, and returns all of it.
+fn await_status(lab: &Lab, host: usize, text: &str) -> String {
+    succeed(
+        lab,
+        host,
+        &format!("until cluster status --full | grep -q '{text}'; do sleep 0.1; done"),
+    );
+    output(lab, host, "cluster status --full || :")
+}
+
+#[test]
+#[ignore = "root"]
+fn another_machine_at_the_address_of_a_node_gets_nothing_until_it_is_admitted() {
+    let mut lab = Lab::new(&Setup::new(&conf(5, "", &THREE).replace("</cluster>", PASSWORD), 3));
+    lab.start_all();
+    let first = common_key(&lab, &[0, 1, 2]);
+    assert!(output(&lab, 0, "cluster status").starts_with("OK"));
+    assert_eq!(file(&lab, 0).metadata().unwrap().permissions().mode() & 0o777, 0o600);
+
+    reinstall(&mut lab, 2);
+    write(&lab, 2, &conf(1, "", &THREE));
+    lab.start(2, &[]);
+    lab.logged(2, "this node lacks the key of the cluster");
+    let shown = await_status(&lab, 0, "iscsi3 is refused");
+    assert!(shown.contains("cluster key admit iscsi3"), "{shown}");
+    write(&lab, 2, &conf(6, "", &THREE));
+    assert_ne!(lab.run(2, "cman_tool version -r").code, Some(0));
+    let status = lab.connect(0).unwrap().status().unwrap();
+    assert_eq!((status.ring_members, status.config_version), (vec![1, 2], 5));
+    assert_eq!(lab.connect(2).unwrap().status().unwrap().config_version, 1);
+
+    succeed(&lab, 0, "cluster key admit iscsi3");
+    assert_ne!(common_key(&lab, &[0, 1, 2]), first, "the old disk has the key");
+}
+
+#[test]
+#[ignore = "root"]
+fn a_reinstalled_node_of_listing_1_has_no_quorum_and_names_the_remedy() {
+    let mut lab = Lab::new(&Setup::new(include_str!("listing1.conf"), 2));
+    lab.start_all();
+    reinstall(&mut lab, 1);
+    lab.start(1, &[]);
+    let shown = await_status(&lab, 1, "lacks the key of the cluster");
+    assert!(
+        shown.starts_with("CRITICAL") && shown.contains("on iscsi1: cluster key admit iscsi2"),
+        "{shown}"
+    );
+    assert!(!lab.connect(1).unwrap().status().unwrap().quorum.quorate);
+    assert_eq!(lab.run(1, "cluster key admit iscsi2").code, Some(3));
+    succeed(&lab, 0, "cluster key admit iscsi2");
+    common_key(&lab, &[0, 1]);
+    lab.shows(&[0, 1], "a quorum", |status| status.quorum.quorate);
+}
+
+#[test]
+#[ignore = "root"]
+fn the_tools_of_cman_drop_a_node_and_add_it_again() {
+    let mut lab = Lab::new(&Setup::new(&conf(5, "", &THREE), 3));
+    lab.start_all();
+    let first = common_key(&lab, &[0, 1, 2]);
+    lab.terminate(2);
+    assert!(lab.ended(2).success());
+    lab.agree(&[0, 1]);
+    let next = conf(6, "", &THREE[..2]).replace("</cluster>", PASSWORD);
+    write(&lab, 0, &next);
+    succeed(&lab, 0, "cman_tool version -r");
+    let second = common_key(&lab, &[0, 1]);
+    assert_ne!(second, first);
+    lab.start(2, &[]);
+    lab.logged(0, "packets with another key come from 192.168.10.13");
+    assert_eq!(lab.connect(0).unwrap().status().unwrap().ring_members, [1, 2]);
+    assert_eq!(lab.connect(2).unwrap().status().unwrap().config_version, 5);
+
+    write(&lab, 0, &conf(7, "", &THREE));
+    succeed(&lab, 0, "cman_tool version -r");
+    assert_eq!(common_key(&lab, &[0, 1, 2]), second);
+}
+
+#[test]
+#[ignore = "root"]
+fn a_state_directory_in_memory_is_named_and_a_key_file_helps() {
+    let mut lab = super::keys::start(2);
+    (0..2).for_each(|host| reinstall(&mut lab, host));
+    let memory = tempfile::tempdir_in("/dev/shm").unwrap();
+    std::os::unix::fs::symlink(memory.path(), lab.home(1).dir().join("lib")).unwrap();
+    (0..2).for_each(|host| lab.start(host, &[]));
+    let shown = await_status(&lab, 0, "iscsi2 is unable to keep a key");
+    assert!(shown.starts_with("WARNING") && shown.contains("the cluster has no key"), "{shown}");
+    assert!(shown.contains("create a key file: cluster key rotate"), "{shown}");
+    assert!(!file(&lab, 0).exists());
+    assert!(cluster(&lab, "check", u32::MAX).stdout.contains("create one: cluster key rotate"));
+    for words in ["key rotate", "status"] {
+        let ran = cluster(&lab, words, u32::MAX);
+        assert_eq!(ran.code, Some(0), "{ran:?}");
+    }
+}
+
+#[test]
+#[ignore = "root"]
+fn cluster_replaces_and_removes_nodes_without_a_key_file() {
+    let mut lab = super::keys::start(3);
+    let first = common_key(&lab, &[0, 1, 2]);
+    reinstall(&mut lab, 2);
+    fs::remove_file(etc(&lab, 2).join("cluster.conf")).unwrap();
+    let ran = cluster(&lab, "replace iscsi3", u32::MAX);
+    let second = key(&lab, 0);
+    assert!(ran.code == Some(0) && second != first, "{ran:?}");
+    let ran = cluster(&lab, "remove iscsi3", u32::MAX);
+    assert!(ran.code == Some(0) && !file(&lab, 2).exists(), "{ran:?}");
+    assert_ne!(common_key(&lab, &[0, 1]), second);
+}
+
+#[test]
+#[ignore = "root"]
+fn a_key_file_is_reported_after_a_drop_and_changed_if_cluster_manages_it() {
+    let mut lab = super::keys::start(3);
+    assert_eq!(cluster(&lab, "key revoke", u32::MAX).code, Some(0));
+    assert!(!file(&lab, 0).exists());
+    let first = fs::read(etc(&lab, 0).join("key")).unwrap();
+    lab.kill(2);
+    lab.agree(&[0, 1]);
+    activate(&lab, WITHOUT_THIRD);
+    let shown = await_status(&lab, 1, EXPOSED);
+    assert!(shown.contains("removal of iscsi3") && shown.contains("cluster key revoke"), "{shown}");
+    lab.kill(1);
+    lab.start(1, &[]);
+    lab.agree(&[0, 1]);
+    await_status(&lab, 1, EXPOSED);
+
+    let (scratch, log) = (lab.scratch().display(), lab.scratch().join("watch"));
+    let line = format!("exec {scratch}/enter cluster key watch --ssh {scratch}/ssh 2>{log:?}");
+    let _watch = lab.spawn(0, Command::new("sh").args(["-c", &line]));
+    let logged = lab.written(0, &log, |it| it.contains("lock"));
+    assert!(logged.contains("locked out the hosts"), "{logged}");
+    assert_ne!(fs::read(etc(&lab, 1).join("key")).unwrap(), first);
+    lab.await_key(&[0, 1]);
+    lab.start(2, &[]);
+    lab.logged(0, "packets with another key come from 192.168.10.13");
+}
+
+#[test]
+#[ignore = "root"]
+fn a_corosync_conf_without_encryption_uses_and_follows_the_authkey_of_all_nodes() {
+    let text = |nodes: u32| {
+        let node = |id| {
+            format!("node {{\nring0_addr: 192.168.10.1{id}\nname: iscsi{id}\nnodeid: {id}\n}}\n")
+        };
+        let nodes = String::from_iter((1..=nodes).map(node));
+        format!(
+            "totem {{\nversion: 2\ncluster_name: shop\n}}\nnodelist {{\n{nodes}}}\n\
+             quorum {{\nprovider: corosync_votequorum\n}}\n"
+        )
+    };
+    let mut lab = Lab::new(&Setup::new(&text(3), 3));
+    let distribute = |lab: &Lab, byte: u8| {
+        for host in 0..3 {
+            let path = lab.home(host).config().with_file_name("authkey");
+            fs::write(&path, [byte; 256]).unwrap();
+            fs::set_permissions(&path, fs::Permissions::from_mode(0o600)).unwrap();
+        }
+        Secret::new(vec![byte; 128]).unwrap()
+    };
+    let first = distribute(&lab, 1);
+    lab.start_all();
+    assert_eq!(common_key(&lab, &[0, 1, 2]), first);
+    reinstall(&mut lab, 2);
+    lab.start(2, &[]);
+    assert_eq!(common_key(&lab, &[0, 1, 2]), first);
+
+    lab.terminate(2);
+    lab.agree(&[0, 1]);
+    (0..2).for_each(|host| write(&lab, host, &text(2)));
+    succeed(&lab, 0, "cman_tool version -r");
+    let shown = await_status(&lab, 1, EXPOSED);
+    assert!(
+        shown.contains("replace the key file on all nodes, then: corosync-cfgtool -R"),
+        "{shown}"
+    );
+    let second = distribute(&lab, 2);
+    // This sends the same request as the tool of Corosync.
+    lab.run(0, "cman_tool version -r");
+    assert_eq!(common_key(&lab, &[0, 1]), second);
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    #[ignore = "root"]
+    fn the_key_appears_with_the_upgrade_of_the_last_node() {
+        let mut lab = Lab::new(&Setup::new(&conf(5, "", &THREE), 3));
+        lab.install(2, &lab::old_release::former().programs);
+        lab.start_all();
+        let shown = await_status(&lab, 0, "the cluster has no key");
+        assert!(shown.starts_with("WARNING") && !file(&lab, 0).exists(), "{shown}");
+        lab.terminate(2);
+        assert!(lab.ended(2).success());
+        lab.install(2, &lab::programs());
+        lab.start(2, &[]);
+        common_key(&lab, &[0, 1, 2]);
+        assert!(!lab.whole_log(2).contains("unknown service"));
+    }
+}

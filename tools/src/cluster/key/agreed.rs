@@ -1,0 +1,75 @@
+//! `cluster key admit`, and the steps of other commands for a key that the nodes have agreed on.
+//! The daemons distribute and change that key, so no command copies it.
+
+use client::Connection;
+use serde_json::json;
+use text::quote;
+
+use crate::cluster::command::{Status, Step};
+use crate::cluster::finding::Finding;
+use crate::cluster::host_report::{Host, ReportRequest};
+use crate::cluster::plan::{HostTask, Stages, shell_quote};
+use crate::cluster::remote::Remote;
+use crate::cluster::{NAME, Session, collect};
+use crate::loader::Environment;
+
+/// The stored keys of a host, as a pattern of the shell.
+pub(in crate::cluster) const FILES: &str = "\"${CLUSTER_LIB_DIR:-/var/lib/cluster}\"/agreed_key*";
+
+impl Session<'_, '_, '_> {
+    pub(super) fn admit_host(&mut self, name: &String) -> Status {
+        let (here, conf) = self.local_host(&[])?;
+        let refused = |what: &str, remedy: &str| Finding::problem([name], what, remedy);
+        let Some(node) = conf.cluster.node(name) else {
+            return Err(refused("it is not in the configuration", "check the name").into());
+        };
+        if !here.has_agreed_key() {
+            let what = format!("{} uses no key that the nodes have agreed on", here.name);
+            let remedy = "run this on a member that has one; a key file has to be copied instead";
+            return Err(refused(&what, remedy).into());
+        }
+        let result = if here.members().contains(name) {
+            format!("{} is a member, and has the key", quote(name))
+        } else {
+            Connection::open(&Environment::from_env().socket, NAME)
+                .and_then(|mut daemon| daemon.admit_host(node.id.get()))
+                .map_err(|why| refused(&why.to_string(), "correct that first"))?;
+            format!(
+                "the host at the address of {} may get the key, until it has joined",
+                quote(name)
+            )
+        };
+        self.show(&json!({ "result": result }), vec![result])
+    }
+}
+
+/// The steps that let new hosts take the place of configured nodes. They precede a start of their
+/// daemons. A key of another cluster with this name would keep a host out.
+pub(in crate::cluster) fn readmission(member: &Host, hosts: &[&Host]) -> Stages {
+    let Some(conf) = member.conf().filter(|_| member.has_agreed_key()) else {
+        return Stages::new();
+    };
+    let absent = hosts.iter().filter(|host| !member.members().contains(&host.name));
+    let erase = |host: &&Host| HostTask::run(&host.name, format!("rm -f {FILES}"));
+    let configured = absent.clone().filter(|host| conf.cluster.node(&host.name).is_some());
+    let admit = |host: &&Host| {
+        HostTask::run(&member.name, format!("cluster key admit {}", shell_quote(&host.name)))
+    };
+    vec![absent.map(erase).chain(configured.map(admit)).collect()]
+}
+
+/// The step that waits for the change of the key after a host was dropped or replaced. The nodes
+/// that are `away` delay it.
+pub(in crate::cluster) fn await_change(remote: &Remote, here: &str, away: &[String]) -> Step {
+    if !away.is_empty() {
+        let what = "it is not a member, and former hosts keep the key until it is";
+        return Step::Warn(Finding::warning(away, what, "start it, or remove it"));
+    }
+    let (remote, here) = (remote.clone(), [here.to_owned()]);
+    let missing = move || {
+        let (hosts, _) = collect::reports(&remote, &here, &ReportRequest::default());
+        let daemon = hosts.first().and_then(|host| host.report.daemon.as_ref());
+        daemon.is_none_or(|it| it.has_exposed_key || it.has_old_key).then(|| here.concat())
+    };
+    Step::Until("the nodes have agreed on a new key".to_owned(), Box::new(missing))
+}
