@@ -48,7 +48,7 @@ pub enum EditError {
     Tree(#[from] TreeError),
     /// The text would no longer be valid XML.
     #[error("{0}")]
-    Unreadable(Problem),
+    Unreadable(Box<Problem>),
 }
 
 /// A new element, with attributes and children.
@@ -282,7 +282,7 @@ impl Document {
             Ok(edited) => *self = edited,
             Err(problems) => {
                 let problem = problems.into_iter().next().expect("there is at least one error");
-                return Err(EditError::Unreadable(problem));
+                return Err(EditError::Unreadable(Box::new(problem)));
             }
         }
         Ok(())

@@ -60,7 +60,7 @@ pub enum PathEdit {
 pub enum PathEditError {
     /// The original text is not valid XML.
     #[error("the configuration cannot be read: {0}")]
-    Unreadable(Problem),
+    Unreadable(Box<Problem>),
     /// A path does not match any element.
     #[error("there is no {0} in the configuration")]
     NoElement(Path),
@@ -98,7 +98,8 @@ pub fn apply(source: &str, text: &[u8], steps: &[PathEdit]) -> Result<String, Pa
         return Err(PathEditError::Number { steps: steps.len(), size });
     }
     let mut document = Document::parse(source, text).map_err(|problems| {
-        PathEditError::Unreadable(problems.into_iter().next().expect("there is at least one error"))
+        let first = problems.into_iter().next().expect("there is at least one error");
+        PathEditError::Unreadable(Box::new(first))
     })?;
     let before = version(&document);
     let mut is_explicit = false;

@@ -83,7 +83,7 @@ codes! {
         "this host has not finished a switch of the engine";
     NodeSilent, "node_silent", NodeSilent, Warning, "no link reaches a member";
     FencingPending, "fencing_pending", FencingPending, Warning, "a lost node is being fenced";
-    NodeRefused, "node_refused", NodeMissing, Warning,
+    NodeLacksKey, "node_lacks_key", NodeMissing, Warning,
         "a running node lacks the key that the others have agreed on";
     NodeMissing, "node_missing", NodeMissing, Warning, "a node was lost, or has not joined";
     NodeRefused, "node_refused", NodeMissing, Warning, "a node runs, and is not admitted";

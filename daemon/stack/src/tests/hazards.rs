@@ -23,8 +23,8 @@ fn write(world: &mut World, command: TreeCommand) -> Result<Reloaded, NotReloade
 }
 
 #[track_caller]
-fn assert_refused(result: Result<Reloaded, NotReloaded>) {
-    let Err(NotReloaded::Unsafe(added)) = &result else { panic!("{result:?}") };
+fn assert_refused(result: &Result<Reloaded, NotReloaded>) {
+    let Err(NotReloaded::Unsafe(added)) = result else { panic!("{result:?}") };
     assert_eq!(Vec::from_iter(added.iter().flat_map(|it| &it.hazard)), [&Hazard::LowExpectedVotes]);
 }
 
@@ -34,7 +34,7 @@ fn a_reload_that_adds_an_unsafe_setting_must_be_forced() {
     let mut world = three(THREE);
     world.next = UNSAFE;
     for dry_run in [true, false] {
-        assert_refused(reload(&mut world, 1, Wanted { dry_run, ..Wanted::default() }));
+        assert_refused(&reload(&mut world, 1, Wanted { dry_run, ..Wanted::default() }));
     }
     assert_eq!(world.status(1).config_version, 5);
     let forced = reload(&mut world, 1, Wanted { force: true, ..Wanted::default() });
@@ -50,7 +50,7 @@ fn an_edit_that_adds_an_unsafe_setting_is_refused() {
         value: "1".to_owned(),
         create: true,
     };
-    assert_refused(write(&mut world, TreeCommand::Edit(vec![lower])));
+    assert_refused(&write(&mut world, TreeCommand::Edit(vec![lower])));
 }
 
 #[test]
