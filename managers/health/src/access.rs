@@ -67,7 +67,7 @@ pub(crate) fn refusals(picture: &Picture) -> List {
         since: None,
     });
     let own = own.map(|found| (Code::KeyRefused, found));
-    own.into_iter().chain(others.map(|found| (Code::NodeLacksKey, found))).collect()
+    own.into_iter().chain(others.map(|found| (Code::NodeRefused, found))).collect()
 }
 
 fn exposed_key(picture: &Picture) -> Option<Found> {

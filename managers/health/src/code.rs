@@ -83,12 +83,12 @@ codes! {
         "this host has not finished a switch of the engine";
     NodeSilent, "node_silent", NodeSilent, Warning, "no link reaches a member";
     FencingPending, "fencing_pending", FencingPending, Warning, "a lost node is being fenced";
-    NodeLacksKey, "node_lacks_key", NodeMissing, Warning,
-        "a running node lacks the key that the others have agreed on";
     NodeMissing, "node_missing", NodeMissing, Warning, "a node was lost, or has not joined";
-    NodeRefused, "node_refused", NodeMissing, Warning, "a node runs, and is not admitted";
+    NodeRefused, "node_refused", NodeMissing, Warning,
+        "a node runs, and is not admitted or lacks the agreed key";
     OldRelease, "old_release", NodeMissing, Warning, "a node is ignored, because it is too old";
-    NodeUnknown, "node_unknown", Waiting, Warning, "a member has not reported its local problems";
+    NodeUnknown, "node_unknown", Waiting, Warning,
+        "a member has not reported its local problems, or a report is old";
     NodeFault, "node_fault", Waiting, Warning, "a member reports a problem of a later release";
     NodeLeft, "node_left", NodeMissing, Warning, "a node has left cleanly";
     NodeFenced, "node_fenced", NodeMissing, Warning,
