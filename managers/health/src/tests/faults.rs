@@ -59,6 +59,23 @@ fn a_member_without_a_report_is_unknown() {
 }
 
 #[test]
+fn a_fault_does_not_end_when_its_program_hangs() {
+    let with_old_report = |node: u32, program: &str| {
+        let mut faults = reports(node, program, &[]);
+        for report in faults.iter_mut().filter(|it| it.node == node) {
+            report.programs.insert(program.to_owned(), None);
+        }
+        judged(&picture(|_, _| {}), &faults)
+    };
+    let found = with_old_report(2, "files");
+    let [only] = &found[..] else { panic!("{found:?}") };
+    assert_eq!((only.code, &only.what[..]), (Code::NodeUnknown, "iscsi2 is in an unknown state"));
+    assert_eq!(only.remedy, "on iscsi2: cluster status");
+    assert_eq!(with_old_report(1, "files"), [], "this node queries its own programs");
+    assert_eq!(with_old_report(2, "cluster-witness"), [], "it has a code of its own");
+}
+
+#[test]
 fn nodes_that_are_too_old_get_no_advice_about_firewalls() {
     let alone = picture(|status, nodes| {
         status.ring_members = vec![1];

@@ -301,6 +301,7 @@ fn service_changes_become_events_after_the_first_view() {
     assert_eq!(kinds(&moved), ["service_recovering", "service_started"]);
     assert!(moved[0].text.contains("iscsi1 was lost: fenced"), "{moved:?}");
     assert_eq!(moved[1].nodes, ["iscsi3"]);
+    assert!(moved[1].text.ends_with(" started on iscsi3"), "{moved:?}");
     assert_eq!(state.update_services(3, None), []);
     assert_eq!(state.update_services(4, Some(services(true))), [], "the same as before");
     assert!(moved.iter().all(|event| KINDS.contains(&event.kind)));

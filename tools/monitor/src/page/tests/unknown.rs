@@ -3,7 +3,9 @@
 use runtime::witness::Health;
 
 use super::*;
-use crate::state::tests::scenes::{add_witness, healthy, lose_quorum, silence, with_clone};
+use crate::state::tests::scenes::{
+    add_witness, cut_third_from_witness, healthy, lose_quorum, silence, with_clone,
+};
 
 fn overview(state: &ClusterState) -> String {
     render(state, NOW, &TimeZone::UTC, Layout::Desk, &operator())
@@ -86,4 +88,16 @@ fn the_witness_is_named_whether_it_works_or_not() {
         assert!(section.contains(&format!("s3://vault/alpha {text}")), "{section}");
         assert_eq!(section.contains("good"), is_good, "{section}");
     }
+}
+
+#[test]
+fn the_witness_is_not_good_while_another_node_cannot_reach_it() {
+    let mut state = healthy();
+    add_witness(&mut state, Health::Working);
+    cut_third_from_witness(&mut state);
+    let page = overview(&state);
+    assert!(page.contains("on iscsi3, the witness s3://vault/alpha is unavailable"), "{page}");
+    let (_, section) = page.split_once("id=\"witness\"").unwrap();
+    let (section, _) = section.split_once("</section>").unwrap();
+    assert!(section.contains("warning") && !section.contains("good"), "{section}");
 }

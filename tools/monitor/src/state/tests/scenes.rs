@@ -2,6 +2,7 @@
 //! number of services of a small company.
 
 use client::HistoryEvent;
+use client::faults::NodeFaults;
 use client::proto::{self, Departure};
 use control::Witness;
 use control::forecast::{Change, forecast};
@@ -203,6 +204,14 @@ pub(crate) fn add_witness(state: &mut ClusterState, health: Health) {
     let claim = Claim { copies: view.identities.clone(), term: 1 };
     view.recorded.insert(VOTE.to_owned(), claim);
     state.set_witness(Some(Witness { view: Ok(view) }));
+}
+
+/// `iscsi3` reports that it cannot reach the witness.
+pub(crate) fn cut_third_from_witness(state: &mut ClusterState) {
+    let health = Health::Unavailable("no route to host".to_owned());
+    let view = WitnessView { url: Some(String::new()), health, ..WitnessView::default() };
+    let programs = [("cluster-witness".to_owned(), view.faults())].into();
+    state.faults = vec![NodeFaults { node: 3, able: true, started: Some(0), programs }];
 }
 
 /// The healthy cluster with a clone, two services that run together, and a node in standby.

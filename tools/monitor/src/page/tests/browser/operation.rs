@@ -11,8 +11,9 @@ use serde_json::{Value, json};
 use super::{Browser, FAINT, SCREENS, TIMEOUT, program};
 use crate::action_service::tests::{PASSWORD, TestService, set_password};
 use crate::http_server::tests::start_changeable;
-use crate::state::tests::scenes::{healthy, lose_quorum, move_to, silence, with_clone};
-use crate::watcher::Watcher;
+use crate::state::tests::scenes::{healthy, lose_quorum, move_to, scenes, silence, with_clone};
+use crate::summary::{OtherCluster, Summary};
+use crate::watcher::{Watcher, unix_time};
 
 const WWW: &str = "service:www";
 
@@ -174,6 +175,33 @@ impl Desk {
         self.keep_pictures("operator-silent-node");
     }
 
+    fn a_node_that_has_returned_is_not_confirmed_to_be_off(&self) {
+        self.open("");
+        let lost = scenes().into_iter().find(|it| it.name == "failed-fencing").unwrap();
+        *self.watcher.state() = lost.state;
+        self.browser.wait_for("Confirm that iscsi3 is off");
+        self.browser.click("#operator a");
+        self.browser.click("input[name=sure]");
+        *self.watcher.state() = healthy();
+        self.browser.click("form button");
+        self.browser.wait_for("Nothing was done");
+        assert!(self.is("document.forms.length === 0"));
+    }
+
+    fn another_cluster_comes_first_once_it_does_not_answer(&self) {
+        self.open("");
+        let show = |summary: Result<Summary, String>| {
+            let address = format!("http://{}/", self.at);
+            self.watcher.state().set_other_cluster(0, OtherCluster { address, summary });
+        };
+        show(Ok(Summary::of(&healthy(), unix_time())));
+        self.browser.wait_for("Other clusters");
+        assert!(self.is("document.getElementById('elsewhere') === null"));
+        show(Err("no answer in 3 s".to_owned()));
+        self.browser.wait_until("document.getElementById('elsewhere') !== null");
+        assert!(self.is("document.title.includes('no answer, its state is unknown')"));
+    }
+
     fn a_page_is_outdated_while_the_monitor_hangs(&self) {
         self.open("");
         let _ = self.browser.run("scrollTo(0, 900)");
@@ -255,6 +283,8 @@ async fn the_page_stays_true_while_an_operator_works() {
         desk.the_focus_stays_on_its_button();
         desk.a_double_click_restarts_a_clone_once();
         desk.a_silent_node_takes_the_buttons_away();
+        desk.a_node_that_has_returned_is_not_confirmed_to_be_off();
+        desk.another_cluster_comes_first_once_it_does_not_answer();
         desk.a_page_is_outdated_while_the_monitor_hangs();
         desk.a_page_without_its_script_becomes_outdated();
         desk.the_end_of_a_session_leads_back_to_the_question();
