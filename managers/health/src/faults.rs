@@ -1,6 +1,6 @@
 //! Problems that only one node can observe, from the reports that every node sends to all others.
 //!
-//! A member without a report is a problem too, because its state is unknown.
+//! A member with a missing or old report is a problem too, because its state is unknown.
 
 use client::Node;
 use client::faults::{Fault, FaultKind, NodeFaults};
@@ -14,6 +14,9 @@ use crate::unused;
 
 const UPGRADE: &str =
     "upgrade it to 0.5 first, or stop the cluster and upgrade all nodes (docs/upgrade.md)";
+
+/// The program whose reports the crate `control` judges, also when they are old.
+const WITNESS: &str = "cluster-witness";
 
 /// The problems in the reports of all nodes, except those of the witness and of `cluster-files`.
 pub(crate) fn problems(picture: &Picture, reports: &[NodeFaults]) -> List {
@@ -30,6 +33,7 @@ pub(crate) fn problems(picture: &Picture, reports: &[NodeFaults]) -> List {
         // The ring explains a missing report while it forms.
         if picture.is_settled() {
             list.extend(unknown(node, report, reports));
+            list.extend(old_report(node, report, picture));
             list.extend(waits(node, report, picture));
         }
     }
@@ -54,6 +58,18 @@ fn unknown(node: &Node, report: &NodeFaults, all: &[NodeFaults]) -> Option<(Code
     };
     let texts = ["is in an unknown state", why, remedy];
     (is_there(node) && !report.is_complete()).then(|| found(Code::NodeUnknown, &node.name, texts))
+}
+
+/// A program of another node has stopped repeating its report, so its faults are unknown.
+fn old_report(node: &Node, report: &NodeFaults, picture: &Picture) -> Option<(Code, Found)> {
+    if node.id == picture.status.me.id || !report.is_complete() {
+        return None;
+    }
+    let mut programs = report.programs.iter();
+    let (program, _) = programs.find(|(name, faults)| faults.is_none() && *name != WITNESS)?;
+    let why = format!("its report about {program} is old, so a program may hang there");
+    let remedy = format!("on {}: cluster status", quote(&node.name));
+    Some(found(Code::NodeUnknown, &node.name, ["is in an unknown state", &why, &remedy]))
 }
 
 /// The conditions that another node waits for, and this one does not.

@@ -59,7 +59,8 @@ impl Manager {
         }
     }
 
-    /// Reports the problems of this node, for the status of nodes without this program.
+    /// Reports the problems of this node, for the status of nodes without this program. An empty
+    /// report is repeated too, so that all nodes notice if this program hangs.
     fn report_faults(&self, groups: &BTreeMap<String, GroupSummary>) {
         let mut faults = Vec::new();
         for (group, summary) in groups {
@@ -67,6 +68,6 @@ impl Manager {
                 faults.push(Fault::new(FaultKind::Files, &format!("group {group}: {node} {why}")));
             }
         }
-        self.faults.set(Some(faults).filter(|it| !it.is_empty()));
+        self.faults.set((!groups.is_empty()).then_some(faults));
     }
 }
