@@ -62,6 +62,14 @@ mod tests {
     use super::Remedy;
 
     #[test]
+    fn the_name_of_a_node_is_never_an_option() {
+        for remedy in [Remedy::Fence, Remedy::Confirm].map(|kind| kind("-n1".to_owned())) {
+            assert!(remedy.to_string().ends_with(" -- -n1"), "{remedy}");
+            assert!(remedy.for_cman().ends_with(" -- -n1"), "{remedy}");
+        }
+    }
+
+    #[test]
     fn each_name_is_one_word_for_the_shell() {
         let kinds =
             [Remedy::Enable, Remedy::Unfreeze, Remedy::Recover, Remedy::Fence, Remedy::Confirm];

@@ -1,3 +1,5 @@
+use std::os::unix::fs::PermissionsExt;
+
 use super::*;
 use crate::cman::tests::fake::{FakeCluster, FakeDaemon};
 use crate::scratch::{LISTING1, Output, Scratch, environment, run_tool, without_exposure};
@@ -144,8 +146,11 @@ fn n_keeps_the_temporary_file() {
     let refused = run_tool(run, &here, &line("-q -n"));
     assert_eq!(refused.code, 255);
     assert!(refused.err.contains("exists"), "{refused:?}");
+    let mode = || kept.metadata().expect("it was kept").permissions().mode() & 0o777;
+    assert_eq!(mode(), 0o600, "it can have passwords");
+    std::fs::set_permissions(&kept, std::fs::Permissions::from_mode(0o644)).expect("it is ours");
     let copy = format!("{} -f {}", line("-q -n -o"), here.file().display());
-    assert_eq!(run_tool(run, &here, &copy).code, 0);
+    assert_eq!((run_tool(run, &here, &copy).code, mode()), (0, 0o640));
     assert_eq!(std::fs::read_to_string(&kept).expect("it was kept"), LISTING1);
 }
 

@@ -153,6 +153,22 @@ fn content_outside_the_root_element_is_refused() {
 }
 
 #[test]
+fn no_problem_quotes_a_password() {
+    for text in [
+        "<a passwd='S3cret<'/>",
+        "<a passwd='S3cret&'/>",
+        "<a command='login S3cret <in'/>",
+        "<a passwd='S3cret/>",
+        "<a>b passwd='S3cret'/></a>",
+        "b passwd='S3cret'/><a/>",
+        "<a/>b passwd='S3cret'/>",
+    ] {
+        let problems = lines(text.as_bytes()).concat();
+        assert!(!problems.is_empty() && !problems.contains("S3cret"), "{text}: {problems}");
+    }
+}
+
+#[test]
 fn text_between_elements_is_reported() {
     assert_only("<a>\n hello <b/></a>", "f:2: warning: text \"hello\" in a is ignored");
     assert_only("<a><![CDATA[x]]></a>", "f:1: warning: text \"x\" in a is ignored");

@@ -20,6 +20,7 @@ fn secrets_of_all_sources_are_hidden() {
         "<!-- key: -----BEGIN PRIVATE KEY-----\nS3cret\n-----END PRIVATE KEY-----\n-->",
         r#"<!DOCTYPE a [<!ENTITY db "S3cret"><!ENTITY % b 'a">S3cret'>]><a b="mysql -p&db;"/>"#,
         "totem {\n  key: S3cret\n}\n",
+        "heuristics {\n  exec_db: redis-cli -a S3cret ping\n}\n",
         "COROSYNC_LDAP_BINDPWD=\"S3cret\"\nexport PASSWORD=S3cret\n",
         "nodes { \"apiToken\": \"S3cret\" }",
         "hook http://monitor:S3cret@192.0.2.1:80/x failed\n",

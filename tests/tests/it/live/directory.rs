@@ -166,8 +166,8 @@ fn nodes_start_from_a_directory_with_tcp_and_a_password() {
         for host in 0..nodes {
             let line = format!(
                 "export COROSYNC_LDAP_URL='{listen}' COROSYNC_LDAP_BINDDN={ADMIN} \
-                 COROSYNC_LDAP_BINDPWD_FILE={password} COROSYNC_LDAP_STARTTLS=false; env -u CONFIG_LOADER \
-                 cman_tool join -C ldapconfig"
+                 COROSYNC_LDAP_BINDPWD_FILE={password} COROSYNC_LDAP_STARTTLS=false; \
+                 env -u CONFIG_LOADER cman_tool join -C ldapconfig"
             );
             let ran = lab.run(host, &line);
             assert_eq!((ran.code, ran.stderr.as_str()), (Some(0), ""), "{}", lab.log(host));
@@ -177,6 +177,7 @@ fn nodes_start_from_a_directory_with_tcp_and_a_password() {
         assert!(status.contains("Config Version: 5\nCluster Name: some\n"), "{status}");
         assert!(status.contains(&format!("\nNodes: {nodes}\n")), "{status}");
         assert!(!status.contains("copy"), "{status}");
+        assert_eq!(fs::metadata(&password).unwrap().permissions().mode() & 0o007, 0);
         for host in 0..nodes {
             assert_eq!(lab.run(host, "cman_tool leave").code, Some(0));
         }

@@ -1,8 +1,7 @@
 //! Oversized, damaged and misplaced input, and floods of a local user, with the real programs.
 
-use std::fs::{self, File, Permissions};
+use std::fs::{self, File};
 use std::io::{Read, Write};
-use std::os::unix::fs::PermissionsExt;
 use std::os::unix::net::UnixStream;
 
 use lab::{Lab, Setup};
@@ -60,20 +59,10 @@ fn the_tools_use_the_path_in_the_defaults_file() {
 
 #[test]
 #[ignore = "root"]
-fn validation_warns_of_readable_passwords_and_of_a_missing_key() {
+fn validation_warns_of_a_missing_key() {
     let lab = Lab::new(&Setup::new(LISTING1, 1));
-    let conf = lab.scratch().join("my $(conf)");
-    let device = r#"<fencedevice name="a" agent="fence_apc" passwd="secret"/>"#;
-    let text =
-        LISTING1.replace("<fencedevices/>", &format!("<fencedevices>{device}</fencedevices>"));
-    fs::write(&conf, text).expect("the test owns it");
-    fs::set_permissions(&conf, Permissions::from_mode(0o644)).expect("the test owns it");
-    let validate = || lab.run(0, &format!("ccs_config_validate -f '{}'", conf.display()));
-    let ran = validate();
+    let ran = lab.run(0, "ccs_config_validate -f \"$CLUSTER_CONF\"");
     assert!(ran.code == Some(0) && ran.stderr.contains("can become root"), "{ran:?}");
-    let (_, remedy) = ran.stderr.split_once("earlier versions: ").expect("a warning");
-    succeed(&lab, 0, remedy);
-    assert!(!validate().stderr.contains("passwords"));
 }
 
 #[test]

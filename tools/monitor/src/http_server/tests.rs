@@ -76,6 +76,9 @@ async fn invalid_requests_get_an_error_status() {
             "{request:.40}"
         );
     }
+    let many = format!("GET / HTTP/1.1\r\n{}\r\n", "x: y\r\n".repeat(101));
+    let answer = ask(at, many.as_bytes()).await;
+    assert!(answer.ends_with(&format!("100 headers with {MAX_HEADER_BYTES} bytes\n")), "{answer}");
 }
 
 #[tokio::test]

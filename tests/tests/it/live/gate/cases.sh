@@ -227,6 +227,8 @@ for command in check 'config show' 'service list'; do
     # shellcheck disable=SC2086
     gives 3 'run this as root' setpriv --reuid=nobody ./cluster $command
 done
+gives 3 'run this as root' unshare -m sh -c 'mount -t tmpfs none /etc/default &&
+    install -m 600 /dev/null /etc/default/cman && CLUSTER_CONF=missing setpriv --reuid=nobody ./cluster check'
 
 # A misspelled attribute would drop the password.
 echo S3cret >password
