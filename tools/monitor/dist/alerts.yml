@@ -48,7 +48,7 @@ groups:
     labels: {severity: critical}
     annotations:
       summary: '{{ $labels.node }} was lost and could not be fenced, so nobody takes over its services'
-      description: 'Once you have made sure that it is off: fence_tool confirm {{ $labels.node }}'
+      description: 'Once you have made sure that it is off: cluster fence confirm {{ $labels.node }}'
   - alert: ClusterDaemonDown
     expr: clusterd_up == 0 or up{job=~"cluster.*"} == 0
     for: 2m

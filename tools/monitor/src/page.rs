@@ -242,7 +242,9 @@ fn witness(state: &ClusterState, judgement: &Judgement) -> Markup {
     let (severity, text) = if judgement.is_blind() {
         (Severity::Warning, UNKNOWN.to_owned())
     } else {
-        let worst = witness.problems(picture).iter().map(|it| it.severity).min();
+        let of_all = judgement.problems.iter().filter(|it| it.code.name().starts_with("witness_"));
+        let own = witness.problems(picture);
+        let worst = own.iter().chain(of_all).map(|it| it.severity).min();
         let otherwise = if witness.is_up() { Severity::Good } else { Severity::Warning };
         (worst.unwrap_or(otherwise), witness.summary(picture))
     };

@@ -45,6 +45,8 @@ fn event(at: i64, step: &Step, view: &ServiceView) -> Option<Event> {
         | ServiceState::Stopping
         | ServiceState::Unknown => return None,
     };
-    let text = format!("{} {what}: {}", step.service, step.why);
+    // The reason of a start is still that of the last stop.
+    let why = if control::is_start(step) { String::new() } else { format!(": {}", step.why) };
+    let text = format!("{} {what}{why}", step.service);
     Some(Event { at, kind, trouble, nodes: node.into_iter().collect(), text })
 }
