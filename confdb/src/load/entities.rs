@@ -19,6 +19,12 @@ pub(super) fn display_name(name: &str) -> String {
     if is_xml_name(name) { name.to_owned() } else { quoted(name) }
 }
 
+/// A value for an error message, without its secrets. The element is unknown here, so each address
+/// counts as that of an alert.
+pub(super) fn display_value(attribute: &Attribute<'_>) -> String {
+    quoted(&redact_attribute("alert", attribute.key.into_inner(), &attribute.value))
+}
+
 /// Maximum total size of all replacements in bytes.
 const MAX_EXPANSION: usize = super::text::MAX_TEXT_LEN;
 
@@ -96,9 +102,7 @@ impl Entities {
         };
         let value = attribute.normalized_value_with(XmlVersion::Explicit1_0, MAX_NESTING, resolve);
         value.map(String::from).map_err(|error| {
-            // The element is unknown here, so each address counts as that of an alert.
-            let name = display_name(attribute.key.into_inner());
-            let raw = quoted(&redact_attribute("alert", &name, &attribute.value));
+            let (name, raw) = (display_name(attribute.key.into_inner()), display_value(attribute));
             unresolved.unwrap_or_else(|| {
                 if let Error::Escape(EscapeError::UnterminatedEntity(_)) = error {
                     let what = format!("value {raw} of {name} has an '&' without ';'");

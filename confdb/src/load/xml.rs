@@ -15,7 +15,7 @@ use quick_xml::events::{BytesDecl, BytesStart, Event};
 use quick_xml::reader::Reader;
 
 use super::Loaded;
-use super::entities::{Entities, display_name};
+use super::entities::{Entities, display_name, display_value};
 use super::text::{Cursor, decode};
 use crate::error::{Fault, Location, Problems, Severity, TreeError, quoted};
 use crate::markup::{is_xml_character, is_xml_name};
@@ -226,7 +226,7 @@ impl<'t> Loader<'t> {
         let position = self.offset_of(name).map_or(element, |offset| self.position(offset));
         if attribute.value.contains('<') {
             let name = display_name(name);
-            let what = format!("value {} of {name} contains '<'", quoted(&attribute.value));
+            let what = format!("value {} of {name} contains '<'", display_value(attribute));
             self.error(position, Fault::new(what).expected("&lt;"));
             return Ok(());
         }
@@ -278,12 +278,12 @@ impl<'t> Loader<'t> {
             let fault = if self.seen_root {
                 extra_content(text)
             } else {
-                Fault::new(format!("Start tag expected, '<' not found: {}", quoted(text)))
+                Fault::new(format!("Start tag expected, '<' not found: {}", excerpt(text)))
             };
             self.error(position, fault);
             return Err(Stop);
         };
-        let what = format!("text {} in {} is ignored", quoted(text), display_name(&open.name));
+        let what = format!("text {} in {} is ignored", excerpt(text), display_name(&open.name));
         self.problems.add(Severity::Warning, Location::at(position), Fault::new(what));
         Ok(())
     }
@@ -326,7 +326,7 @@ impl<'t> Loader<'t> {
         let rest = self.text.get(offset..).unwrap_or_default();
         // Limit the copied text, since a long line can contain many errors.
         let start: String = rest.chars().take(65).take_while(|c| *c != '\n').collect();
-        let what = format!("{error}, at {}", quoted(&start));
+        let what = format!("{error}, at {}", excerpt(&start));
         self.error(position, Fault::new(what));
     }
 
@@ -345,8 +345,13 @@ impl<'t> Loader<'t> {
     }
 }
 
+/// Quotes broken markup up to its first value, which may be a password: the log is public.
+fn excerpt(markup: &str) -> String {
+    quoted(markup.split('=').next().unwrap_or_default())
+}
+
 fn extra_content(content: &str) -> Fault {
-    Fault::new(format!("Extra content at the end of the document: {}", quoted(content)))
+    Fault::new(format!("Extra content at the end of the document: {}", excerpt(content)))
 }
 
 fn attribute_fault(tag: &BytesStart<'_>, error: &AttrError) -> Fault {

@@ -373,6 +373,10 @@ fn assigned_secret(before: &str, mark: &str, rest: &str, syntax: Syntax) -> Opti
         Syntax::File => name.rsplit(|letter| !is_letter(letter)).next()?,
         Syntax::Value => name.rsplit(SEPARATORS).next()?,
     };
+    // A heuristic in `corosync.conf` has the rest of its line.
+    if mark == ":" && name.starts_with("exec_") && is_command_line(name, rest.trim()) {
+        return Some(rest.len() - rest.trim_start().len()..rest.trim_end().len());
+    }
     // CIFS takes `user=NAME%PASSWORD`.
     let is_user = matches!(name, "user" | "username");
     let is_in_query =
