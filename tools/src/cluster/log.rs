@@ -3,10 +3,12 @@
 
 use std::collections::BTreeSet;
 
+use client::{HistoryEvent, Node};
 use control::{
     FENCING_LOG, Facts, FenceView, HostPaths, LogEntry, SERVICE_LOG, Unknown, log_entry,
     read_events,
 };
+use health::picture::several;
 use jiff::tz::TimeZone;
 use serde::Serialize;
 use serde_json::json;
@@ -27,6 +29,25 @@ pub(super) struct Entry {
 
 fn entry(at: impl TryInto<i64>, kind: &'static str, text: &str) -> Entry {
     Entry { at: at.try_into().unwrap_or(i64::MAX), kind, text: text.replace('\n', "; ") }
+}
+
+/// The changes of the members, as the node `me` has seen them. The first nodes that it meets may
+/// have run long before it, so they have not joined.
+fn membership(events: &[HistoryEvent], nodes: &[Node], me: u32) -> Vec<Entry> {
+    let first = events.iter().position(|event| event.members.iter().any(|id| *id != me));
+    let line = |(place, event): (usize, &HistoryEvent)| {
+        let others = || event.members.iter().filter(|id| **id != me);
+        let was_alone = event.left.is_empty() && others().all(|id| event.joined.contains(id));
+        let text = if Some(place) == first && was_alone {
+            let names: Vec<String> = others().map(|id| history::name(*id, nodes)).collect();
+            let names: Vec<&str> = names.iter().map(String::as_str).collect();
+            format!("this node met {}", several(&names))
+        } else {
+            history::describe(event, nodes)
+        };
+        entry(event.at, "membership", &text)
+    };
+    events.iter().enumerate().map(line).collect()
 }
 
 fn of_manager(it: &LogEntry) -> Entry {
@@ -75,10 +96,8 @@ impl Session<'_, '_, '_> {
     /// Prints the last `count` events, the oldest first.
     pub(super) fn log(&mut self, count: usize) -> Status {
         let (_, facts) = self.connect()?;
-        let nodes = &facts.picture.nodes;
-        let members = facts.history.iter();
-        let mut entries: Vec<Entry> =
-            members.map(|it| entry(it.at, "membership", &history::describe(it, nodes))).collect();
+        let picture = &facts.picture;
+        let mut entries = membership(&facts.history, &picture.nodes, picture.status.me.id);
         for (at, text) in config::activations() {
             entries.push(entry(at, "configuration", &text));
         }
@@ -99,5 +118,27 @@ impl Session<'_, '_, '_> {
         finding::print(&findings, self.streams.err)?;
         let lines = lines(&entries, "no events are stored");
         self.show(&json!({ "events": entries, "findings": findings }), lines)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_node_that_ran_before_this_one_has_not_joined() {
+        let event = |members: &[u32], joined: u32| HistoryEvent {
+            at: 0,
+            members: members.to_vec(),
+            joined: vec![joined],
+            left: Vec::new(),
+            quorate: true,
+        };
+        let events = [event(&[1], 1), event(&[1, 2], 2), event(&[1, 2, 3], 3)];
+        let texts = |events: &[HistoryEvent]| -> Vec<String> {
+            membership(events, &[], 1).into_iter().map(|it| it.text).collect()
+        };
+        assert_eq!(texts(&events), ["node 1 joined", "this node met node 2", "node 3 joined"]);
+        assert_eq!(texts(&events[2..]), ["node 3 joined"], "the older events were dropped");
     }
 }

@@ -109,7 +109,7 @@ fn object(event: &HistoryEvent, nodes: &[Node]) -> Value {
 }
 
 /// The name of a node, or its id if it is no longer configured.
-fn name(id: u32, nodes: &[Node]) -> String {
+pub(crate) fn name(id: u32, nodes: &[Node]) -> String {
     let known = nodes.iter().find(|node| node.id == id);
     known.map_or_else(|| format!("node {id}"), |node| node.name.clone())
 }
