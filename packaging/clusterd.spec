@@ -261,6 +261,8 @@ ldconfig
 %restart_at_upgrade cluster-files.service
 
 %post -n cluster-monitor
+# An upgrade keeps the mode of an edited file, and of its copies.
+grep -ls 'HOOKS *=.*http' /etc/default/cluster-monitor* /etc/sysconfig/cluster-monitor* | xargs -r -d '\n' chmod o= || :
 %enable_once cluster-alerts.service
 
 %preun -n cluster-monitor

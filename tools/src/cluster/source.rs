@@ -22,6 +22,10 @@ pub(super) fn in_directory(host: &str) -> Finding {
 
 /// The remedy on a host that has no configuration.
 pub(super) fn no_cluster() -> String {
+    // The variables may name another file, or an LDAP directory.
+    if Defaults::are_denied() {
+        return "run this as root".to_owned();
+    }
     ignored_variable().map_or_else(|| NO_CLUSTER.to_owned(), |it| it.remedy)
 }
 

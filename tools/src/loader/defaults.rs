@@ -34,6 +34,12 @@ impl Defaults {
         Self(files.into_iter().flatten().collect())
     }
 
+    /// Whether this user may not read one of the files.
+    pub(crate) fn are_denied() -> bool {
+        let mut errors = FILES.iter().filter_map(|path| std::fs::File::open(path).err());
+        errors.any(|why| why.kind() == std::io::ErrorKind::PermissionDenied)
+    }
+
     pub(crate) fn parse(text: &str) -> Self {
         let (mut all, mut rest) = (BTreeMap::new(), text.trim_start());
         while let Some(line) = rest.split(['\n', '\r']).next().filter(|it| !it.is_empty()) {

@@ -3,6 +3,7 @@
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
+use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::PathBuf;
 
 use confdb::TreeError;
@@ -37,11 +38,12 @@ impl Temporary {
         let keep = options.keep;
         if let Some(path) = &options.temporary {
             let mut how = OpenOptions::new();
-            how.write(true).create(true);
+            how.write(true).create(true).mode(os::file::PRIVATE);
             let how = if options.overwrite { how.truncate(true) } else { how.create_new(true) };
             let name = path.display().to_string();
             let file = how
                 .open(path)
+                .and_then(without_others)
                 .map_err(|source| TemporaryError::Create { path: path.clone(), source });
             return Ok(Self { open: Some((path.clone(), file?)), name, keep });
         }
@@ -69,6 +71,16 @@ impl Temporary {
         let Some((path, file)) = &mut self.open else { return Ok(()) };
         file.write_all(text).map_err(|source| TemporaryError::Write { path: path.clone(), source })
     }
+}
+
+/// Keeps other users from reading the passwords in an existing file. A device keeps its mode.
+fn without_others(file: File) -> io::Result<File> {
+    let found = file.metadata()?;
+    let mode = found.permissions().mode();
+    if found.is_file() && mode & os::file::OTHERS != 0 {
+        file.set_permissions(fs::Permissions::from_mode(mode & !os::file::OTHERS))?;
+    }
+    Ok(file)
 }
 
 impl Drop for Temporary {

@@ -390,7 +390,11 @@ pub(crate) enum ReadError {
 
 /// Takes the permissions of others from a file and its copies, if they have secrets.
 pub(in crate::shell) fn protect(path: &Path) {
-    let has_secret = |file: &Path| bounded(file).is_ok_and(|text| is_confidential(&text));
+    protect_if(path, |file| bounded(file).is_ok_and(|text| is_confidential(&text)));
+}
+
+/// Like [`protect`], for files whose text does not show that it is secret.
+pub(in crate::shell) fn protect_if(path: &Path, has_secret: impl Fn(&Path) -> bool) {
     if let Err(why) = protect_with_copies(path, has_secret) {
         warn!(target: "confdb", "every user can read the passwords in a file: cannot change the mode of {why}");
     }
