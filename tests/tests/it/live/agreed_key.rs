@@ -61,7 +61,9 @@ fn another_machine_at_the_address_of_a_node_gets_nothing_until_it_is_admitted() 
     let mut lab = Lab::new(&Setup::new(&conf(5, "", &THREE).replace("</cluster>", PASSWORD), 3));
     lab.start_all();
     let first = common_key(&lab, &[0, 1, 2]);
-    assert!(output(&lab, 0, "cluster status").starts_with("OK"));
+    // No `fenced` runs for the device, so the status is not OK.
+    let shown = await_status(&lab, 0, "^Cluster");
+    assert!(!shown.contains("has no key"), "{shown}");
     assert_eq!(file(&lab, 0).metadata().unwrap().permissions().mode() & 0o777, 0o600);
 
     reinstall(&mut lab, 2);
@@ -89,7 +91,7 @@ fn a_reinstalled_node_of_listing_1_has_no_quorum_and_names_the_remedy() {
     lab.start(1, &[]);
     let shown = await_status(&lab, 1, "lacks the key of the cluster");
     assert!(
-        shown.starts_with("CRITICAL") && shown.contains("on iscsi1: cluster key admit iscsi2"),
+        shown.starts_with("PROBLEM") && shown.contains("on iscsi1: cluster key admit iscsi2"),
         "{shown}"
     );
     assert!(!lab.connect(1).unwrap().status().unwrap().quorum.quorate);

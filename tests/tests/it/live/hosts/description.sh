@@ -29,7 +29,7 @@ play() {
         play.yml "$@" </dev/null >output 2>&1 || { cat output; exit 1; }
     { grep -q "changed=$changes " output && ! grep -q 'hunter[23]' output; } || { cat output; exit 1; }
 }
-# has_members COUNT. These hosts run no fenced, which is a warning after 90 s.
+# has_members COUNT. These hosts run no fenced, which is a warning.
 has_members() {
     cluster status | tee status | grep "^Votes  *quorate: $1 here, 2 needed, $1 expected" ||
         { cat status; exit 1; }
