@@ -115,7 +115,7 @@ impl Lost {
             return NextStep::Stopped(proof);
         }
         let Node { name, victim, .. } = node;
-        let quoted = text::quote(name);
+        let quoted = text::operand(name);
         if let Some(victim) = victim {
             if victim.attempt == 0 && node.restart_grace > 0 {
                 return NextStep::Return(format!("{name} may return after a restart of clusterd"));

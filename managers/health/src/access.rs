@@ -3,7 +3,7 @@
 
 use crate::picture::{Picture, several};
 use client::{NodeState, Status};
-use text::quote;
+use text::{operand, quote};
 
 use crate::code::Code;
 use crate::problem::{Found, List, Problem};
@@ -51,7 +51,7 @@ fn name(picture: &Picture, id: u32) -> String {
 /// This node, or other running ones, lack the key that the cluster has agreed on.
 pub(crate) fn refusals(picture: &Picture) -> List {
     let Status { key, me, .. } = &picture.status;
-    let admit = |node: &str| format!("cluster key admit {}", quote(node));
+    let admit = |node: &str| format!("cluster key admit {}", operand(node));
     let own = (key.refused_by != 0).then(|| Found {
         predicate: "no quorum here, because this node lacks the key of the cluster".to_owned(),
         why: "the nodes have agreed on a key, and this host was reinstalled or restored since"

@@ -1,6 +1,6 @@
 //! Modes that an operator turns on: maintenance of the cluster, and standby of single nodes.
 
-use text::quote;
+use text::operand;
 
 use crate::code::Code;
 use crate::problem::{Found, List};
@@ -17,7 +17,7 @@ pub(crate) fn problems(maintenance: bool, standby: &[String]) -> List {
         name: node.clone(),
         predicate: "is in standby".to_owned(),
         why: "no service runs there".to_owned(),
-        remedy: format!("cluster unstandby {}", quote(node)),
+        remedy: format!("cluster unstandby {}", operand(node)),
         since: None,
     });
     let maintenance = maintenance.into_iter().map(|found| (Code::Maintenance, found));

@@ -4,7 +4,7 @@ use crate::picture::{OPERATIONAL, Picture, is_there, ring_waits};
 use client::faults::FaultKind;
 use client::proto::Departure;
 use client::{Link, Node, NodeState};
-use text::quote;
+use text::operand;
 
 use crate::code::Code;
 use crate::facts::Facts;
@@ -206,7 +206,7 @@ fn left_after_fencing(node: &Node, times: &Times, facts: &Facts<'_>) -> Option<(
 
 fn missing(node: &Node, times: &Times, is_fenced: bool) -> (Code, Found) {
     let (why, name) = (state_and_cause(node).1, &node.name);
-    let start = format!("if it does not return by itself: cluster start {}", quote(name));
+    let start = format!("if it does not return by itself: cluster start {}", operand(name));
     let (code, predicate, why, remedy) = match node.departure {
         _ if is_fenced => {
             (Code::NodeFenced, "is missing", "it was fenced, or confirmed to be off", start)
@@ -215,7 +215,7 @@ fn missing(node: &Node, times: &Times, is_fenced: bool) -> (Code, Found) {
             Code::NodeLeft,
             "is down",
             why,
-            format!("to bring it back: cluster start {}", quote(name)),
+            format!("to bring it back: cluster start {}", operand(name)),
         ),
         // Its host may have been fenced or rebooted by an operator.
         Some(Departure::Refused | Departure::Restarted) => {

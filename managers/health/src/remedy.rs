@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use text::quote;
+use text::{operand, quote};
 
 /// The next command for an operator. `Display` prints it for `cluster`.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -33,8 +33,8 @@ impl Remedy {
             Self::Recover(service) => {
                 format!("clusvcadm -d {0} && clusvcadm -e {0}", quote(service))
             }
-            Self::Fence(node) => format!("fence_node {}", quote(node)),
-            Self::Confirm(node) => format!("fence_tool confirm {}", quote(node)),
+            Self::Fence(node) => format!("fence_node {}", operand(node)),
+            Self::Confirm(node) => format!("fence_tool confirm {}", operand(node)),
             Self::EndMaintenance | Self::StartManager(_) => self.to_string(),
         }
     }
@@ -50,8 +50,8 @@ impl fmt::Display for Remedy {
                 write!(f, "cluster service disable {service} && cluster service enable {service}")
             }
             Self::EndMaintenance => f.write_str("cluster maintenance off"),
-            Self::Fence(node) => write!(f, "cluster fence node {}", quote(node)),
-            Self::Confirm(node) => write!(f, "cluster fence confirm {}", quote(node)),
+            Self::Fence(node) => write!(f, "cluster fence node {}", operand(node)),
+            Self::Confirm(node) => write!(f, "cluster fence confirm {}", operand(node)),
             Self::StartManager(node) => write!(f, "on {}: systemctl start rgmanager", quote(node)),
         }
     }

@@ -3,7 +3,7 @@
 
 use health::{Code, Problem, Remedy, duration};
 use services::{CheckOutcome, Restarts, Stray};
-use text::quote;
+use text::{operand, quote};
 
 use crate::{Goal, Phase, ServiceView};
 
@@ -33,7 +33,7 @@ pub fn standby_problems(view: &ServiceView, name: &str) -> Vec<Problem> {
     let problem = |code, texts| Problem::new(code, vec![name.to_owned()], texts);
     let node = |id| view.services.policies().name(id);
     let failed_start = |(id, why): (u32, &str)| {
-        let (service, target) = (quote(name), quote(&node(id)).into_owned());
+        let (service, target) = (quote(name), operand(&node(id)).into_owned());
         let clear = format!("cluster service clear {service}");
         let remedy = if view.services.policies().clone_of(name).is_some() {
             format!("repair the cause; then: {clear}")

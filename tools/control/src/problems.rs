@@ -5,7 +5,7 @@ use client::faults::FaultKind;
 use fence::domain::FenceReason;
 use health::picture::{Picture, is_there, several};
 use health::{Code, MissingProgram, Problem, Program, hang_remedy};
-use text::quote;
+use text::operand;
 
 use crate::{FenceRecord, FenceView, Goal, ServiceView, Sources, Unknown, failures};
 
@@ -67,7 +67,7 @@ pub(crate) fn explain_fencings(problems: &mut [Problem], sources: &Sources<'_>) 
             problem.code = Code::NodeFenced;
             "an operator has fenced it".clone_into(&mut problem.why);
             problem.remedy =
-                format!("if it does not return by itself: cluster start {}", quote(name));
+                format!("if it does not return by itself: cluster start {}", operand(name));
         }
     }
 }
@@ -127,7 +127,7 @@ fn unknown_fencing(sources: &Sources<'_>, me: &Node, should_act: bool) -> Option
 fn no_reply(program: Program, why: &Unknown, me: &Node) -> [String; 2] {
     let remedy = match why {
         Unknown::NotRunning => {
-            format!("if it does not start by itself: cluster start {}", quote(&me.name))
+            format!("if it does not start by itself: cluster start {}", operand(&me.name))
         }
         Unknown::NoReply | Unknown::Refused(_) | Unknown::Broken(_) => FIND_CAUSE.to_owned(),
     };

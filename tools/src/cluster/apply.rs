@@ -23,7 +23,7 @@ use confdb::resources::TOP_LEVEL;
 use confdb::{Handle, Problem, Tree};
 use control::{Goal, Operation};
 use health::Remedy;
-use text::{password, quote};
+use text::{operand, password};
 
 use super::access::AccessList;
 use super::backend::RealCluster;
@@ -140,7 +140,7 @@ impl Session<'_, '_, '_> {
             return Err(Finding::problem([&draft.here.name], what, remedy).into());
         }
         if let Some(node) = draft.here.members().iter().find(|it| new.cluster.node(it).is_none()) {
-            let remedy = format!("remove it first: cluster remove {}", quote(node));
+            let remedy = format!("remove it first: cluster remove {}", operand(node));
             let what = "it is a member, and not in the description";
             return Err(Finding::problem([node], what, remedy).into());
         }

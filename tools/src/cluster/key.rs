@@ -16,7 +16,7 @@ use std::path::Path;
 use clap::Subcommand;
 use confdb::Cluster;
 use confdb::cluster::ring::Key;
-use text::quote;
+use text::operand;
 
 use super::access::{ring, watch};
 use super::command::{Plan, Status, Step};
@@ -257,7 +257,11 @@ fn await_use(remote: Remote, members: Vec<String>, file: String) -> Step {
 pub(super) fn locked_out(node: &str, force: bool) -> Finding {
     let what = "it is not a member, and cannot join after a change of the key";
     if force {
-        Finding::warning([node], what, format!("when it is back: cluster replace {}", quote(node)))
+        Finding::warning(
+            [node],
+            what,
+            format!("when it is back: cluster replace {}", operand(node)),
+        )
     } else {
         Finding::problem([node], what, "start it first, or accept that with --force")
     }

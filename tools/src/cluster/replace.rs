@@ -100,7 +100,7 @@ impl Session<'_, '_, '_> {
         plan.steps.push(self.replace_keys(remote, conf, [node, new]));
         plan.steps.push(self.lock_out(remote, &here, conf, dropped));
         if is_blank && new == node && copies(node).is_dir() {
-            let command = format!("cluster replace {} --adopt", text::quote(node));
+            let command = format!("cluster replace {}", text::operand_with(node, "--adopt"));
             self.note(format_args!(
                 "to give a new machine the packages and files of {node}: {command}"
             ))?;

@@ -10,7 +10,7 @@ use client::NodeState;
 use control::forecast::{Change, forecast};
 use control::{Facts, Goal, Operation, Phase, ServiceRecord, Unknown};
 use health::services::split_instance;
-use text::quote;
+use text::{operand, quote};
 
 use super::access::witness::Witness;
 use super::access::{AccessList, inventory};
@@ -48,7 +48,7 @@ pub(super) fn stop_node(
     let (mut plan, _) = vacate(cluster, facts, node, force)?;
     let step = if node.state == NodeState::Dead { Step::ensure } else { Step::run };
     plan.steps.push(step(std::slice::from_ref(&node.name), &stop("clusterd")));
-    let recovery = format!("to bring it back: cluster start {}", quote(&node.name));
+    let recovery = format!("to bring it back: cluster start {}", operand(&node.name));
     Ok(Plan { result: format!("{} is stopped", node.name), recovery, ..plan })
 }
 

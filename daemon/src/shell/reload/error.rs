@@ -27,7 +27,7 @@ pub(crate) enum ReloadError {
     #[error(
         "{0} is running, and this version does not contain it: run cluster stop {quoted} first, \
          or add it again",
-        quoted = text::quote(.0)
+        quoted = text::operand(.0)
     )]
     Removed(String),
     #[error(transparent)]

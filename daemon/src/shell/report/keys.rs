@@ -6,7 +6,7 @@ use crate::stack::effect::KeyEvent;
 pub(super) fn line(reporter: &Reporter, event: KeyEvent) -> Line {
     let admit = |node| {
         let name = reporter.nodes.get(&node).map_or("NODE", |(name, _)| name.as_str());
-        format!("cluster key admit {}", text::quote(name))
+        format!("cluster key admit {}", text::operand(name))
     };
     match event {
         KeyEvent::Agreed { is_authkey } => {

@@ -134,7 +134,7 @@ impl Journal {
                     "{} may still run: it is tried again. If you have made sure that it is off: \
                      fence_tool confirm {}",
                     record.name,
-                    text::quote(&record.name),
+                    text::operand(&record.name),
                 );
                 self.log_node(record.victim, &text);
             }

@@ -241,7 +241,7 @@ impl Subject<'_> {
             Finding::Fails(text, remedy) => (false, true, text, remedy),
             Finding::Unknown(text) if is_proven => (true, false, text, String::new()),
             Finding::Unknown(text) => {
-                let hint = format!("to try it: fence_node {}", text::quote(&node));
+                let hint = format!("to try it: fence_node {}", text::operand(&node));
                 (false, false, format!("{text}, and no other method works; {hint}"), String::new())
             }
         };

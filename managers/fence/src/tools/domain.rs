@@ -316,7 +316,7 @@ fn confirm(fenced: &mut Asker, options: &Options, err: &mut impl Write) -> Resul
         None => Err(Failure(format!("{NAME}: {}\n", unknown(&view, name)))),
         Some((_, node)) if node.member => Err(Failure(format!(
             "{NAME}: {name} is a member of the cluster and runs; to stop it: fence_node {}\n",
-            text::quote(name)
+            text::operand(name)
         ))),
         // The confirmation of an operator takes precedence over the recorded state.
         Some((&node, _)) => {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use health::{Precondition, Wait};
 use serde::{Deserialize, Deserializer, Serialize};
-use text::quote;
+use text::{operand, quote};
 
 use super::changes::ChangeReport;
 use super::recovery::HealthReport;
@@ -246,7 +246,7 @@ impl Services {
         let event = "an instance that is known to have the newest data";
         let event = format!("{event} ({node}: {})", held[&best]);
         let wait = Wait { event, precondition: Some(Precondition::LossIsAccepted), remedy: None };
-        Some((wait, format!("cluster service promote {} {}", quote(name), quote(&node))))
+        Some((wait, format!("cluster service promote {} {}", quote(name), operand(&node))))
     }
 
     /// The running instances whose agents forbid a promotion, with the reasons.

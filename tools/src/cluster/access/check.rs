@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use confdb::Configuration;
-use text::quote;
+use text::operand;
 
 use super::ssh::{APPLIED, Output, Survey};
 use super::witness::{Witness, clients};
@@ -156,7 +156,7 @@ fn at_witness(witness: &Witness, state: &State, found: &BTreeMap<String, Survey>
     for (node, _) in
         found.iter().filter(|(node, it)| state.members.contains(*node) && is_revoked(it))
     {
-        let replace = |(other, _)| format!("on {other}: cluster replace {}", quote(node));
+        let replace = |(other, _)| format!("on {other}: cluster replace {}", operand(node));
         let remedy = valid.map_or_else(|| REVOKE.to_owned(), replace);
         findings.push(Finding::problem(
             [node],

@@ -388,6 +388,6 @@ fn replace_command(holder: &Host, nodes: &[String]) -> String {
 
 /// One command for each node, with the same options.
 fn replace_commands(nodes: &[String], options: &str) -> String {
-    let command = |node: &String| format!("cluster replace {}{options}", text::quote(node));
+    let command = |node: &String| format!("cluster replace {}", text::operand_with(node, options));
     nodes.iter().map(command).collect::<Vec<_>>().join("; ")
 }

@@ -9,7 +9,7 @@ use std::{fs, io};
 
 use client::NodeState;
 use control::Facts;
-use text::quote;
+use text::{operand, operand_with};
 
 use super::machine::{self, Machine, Phase};
 use super::packages::Packages;
@@ -204,7 +204,7 @@ impl<'a> Adoption<'a> {
             steps.run_and_print(node, &format!("cluster-files adopt --unattended{force}"));
         adopted.map_err(|mut failed| {
             if !self.options.force {
-                let command = format!("cluster replace {} --adopt --force", quote(node));
+                let command = format!("cluster replace {}", operand_with(node, "--adopt --force"));
                 failed.why =
                     format!("{}\nto continue without missing parts: {command}", failed.why);
             }
@@ -228,7 +228,7 @@ impl<'a> Adoption<'a> {
     fn print_services(&self, steps: &mut Steps<'_>) -> StepResult<bool> {
         let (node, facts) = (&self.options.node, steps.facts()?);
         if self.was_standby {
-            let command = format!("cluster unstandby {}", quote(node));
+            let command = format!("cluster unstandby {}", operand(node));
             steps.print(format_args!("{node} is in standby, as before; to end that: {command}"));
         }
         let Ok(view) = &facts.services else { return Ok(!facts.required.rgmanager) };

@@ -185,7 +185,7 @@ fn obstacles(table: &Table, domain: &Domain) -> impl Iterator<Item = String> {
         let name = name(table, id);
         let is_member = domain.nodes().get(&id).is_some_and(|node| node.member);
         let word =
-            if node.name.is_empty() { id.to_string().into() } else { text::quote(&node.name) };
+            if node.name.is_empty() { id.to_string().into() } else { text::operand(&node.name) };
         let confirm = format!("once you have made sure that it is off: fence_tool confirm {word}");
         if node.daemon != 0 {
             format!("{name} has not reported yet which commands run there")

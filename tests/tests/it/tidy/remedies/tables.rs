@@ -119,7 +119,7 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
             ("diagnosis/files.rs", "chmod 400 {}"),
             ("diagnosis/files.rs", "correct the file, and check it with ccs_config_validate"),
             ("diagnosis/files.rs", "run cman_tool version -r there"),
-            ("diagnosis/files.rs", "cluster replace {}{options}"),
+            ("diagnosis/files.rs", "cluster replace {}"),
             ("diagnosis/files.rs", "; then run cman_tool leave on all nodes"),
             ("diagnosis/files.rs", "cman_tool -w leave; cman_tool join"),
             ("diagnosis.rs", "free some space; df -h {first}"),
@@ -269,8 +269,8 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
     (
         "one_command_turns_a_blank_machine_into_a_replacement",
         &[
-            ("cluster/replace.rs", "cluster replace {} --adopt"),
-            ("replace/adoption.rs", "cluster replace {} --adopt --force"),
+            ("cluster/replace.rs", "cluster replace {}"),
+            ("replace/adoption.rs", "cluster replace {}"),
             ("replace/adoption.rs", "cluster unstandby {}"),
             ("replace/packages.rs", "cluster replace {} --adopt ./*.deb"),
         ],
