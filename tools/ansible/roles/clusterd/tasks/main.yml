@@ -1,7 +1,7 @@
 ---
 - name: Check that YAML has not read a password as a number or a list
   ansible.builtin.assert:
-    that: clusterd_passwords.values() | reject('string') | list | length == 0
+    that: clusterd_passwords.values() | reject('string') | reject('vault_encrypted') | list | length == 0
     fail_msg: Put each value of clusterd_passwords in quotation marks, and end a template with the filter string.
     quiet: true
 
