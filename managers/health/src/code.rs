@@ -83,9 +83,9 @@ codes! {
         "this host has not finished a switch of the engine";
     NodeSilent, "node_silent", NodeSilent, Warning, "no link reaches a member";
     FencingPending, "fencing_pending", FencingPending, Warning, "a lost node is being fenced";
-    NodeMissing, "node_missing", NodeMissing, Warning, "a node was lost, or has not joined";
     NodeRefused, "node_refused", NodeMissing, Warning,
         "a node runs, and is not admitted or lacks the agreed key";
+    NodeMissing, "node_missing", NodeMissing, Warning, "a node was lost, or has not joined";
     OldRelease, "old_release", NodeMissing, Warning, "a node is ignored, because it is too old";
     NodeUnknown, "node_unknown", Waiting, Warning,
         "a member has not reported its local problems, or a report is old";
