@@ -2,7 +2,7 @@
 //!
 //! The key that is derived from the cluster's name only lets the nodes meet. When all configured
 //! nodes are members, the lowest one proposes a random key, or the `authkey` that all hosts have.
-//! The same steps replace a random key after a node was dropped:
+//! With the same steps, a quorate cluster replaces a random key after a node was dropped:
 //!
 //! 1. Each node sends an ephemeral public key, and the leader replies with the new key, sealed to
 //!    it. So a host that can read the ring does not learn the key.
@@ -31,6 +31,7 @@ use self::message::Message;
 use self::outsiders::Outsiders;
 use self::round::Round;
 use super::api::keys::KeyEvent;
+use super::api::membership::MembershipEvent;
 use super::command::NodeEntry;
 use super::effect::{Exit, KillReason, Refusal, Reply, Report};
 use super::members::Members;
@@ -62,13 +63,15 @@ struct View {
     me: u32,
     configured: Ids,
     members: Ids,
+    is_quorate: bool,
 }
 
 impl View {
     fn of(members: &Members) -> Self {
         let nodes = &members.nodes;
         let configured = nodes.configured().map(NodeId::get).collect();
-        Self { me: nodes.me().get(), configured, members: ids(&nodes.admitted()) }
+        let is_quorate = members.is_quorate();
+        Self { me: nodes.me().get(), configured, members: ids(&nodes.admitted()), is_quorate }
     }
 }
 
@@ -91,6 +94,11 @@ impl Service for KeyAgreement {
     }
 
     fn on_members(&mut self, _states: Option<&States>, _context: &mut Context<'_>) {
+        self.has_news = true;
+    }
+
+    /// A change of the key may have waited for the quorum.
+    fn on_membership(&mut self, _event: &MembershipEvent, _context: &mut Context<'_>) {
         self.has_news = true;
     }
 
@@ -224,7 +232,7 @@ impl KeyAgreement {
             let joined = &keys.record.current.as_ref()?.joined;
             let is_informed = !joined.is_empty()
                 && view.members.iter().all(|member| round.offers.contains_key(member))
-                && (members.is_quorate() || (joined & &view.configured).is_subset(&view.members));
+                && (view.is_quorate || (joined & &view.configured).is_subset(&view.members));
             Some(!joined.contains(&node) && (is_informed || keys.guests.contains(&node)))
         };
         self.outsiders.invited.contains(&node) || is_new() == Some(true)

@@ -75,7 +75,7 @@ fn exposed_key(picture: &Picture) -> Option<Found> {
     let former: Vec<&str> = key.former_nodes.iter().map(String::as_str).collect();
     let (why, remedy) = if key.changing {
         (
-            "the key changes when all nodes are members".to_owned(),
+            "the key changes when all nodes are members, and have quorum".to_owned(),
             "start or remove the missing nodes",
         )
     } else if former.is_empty() {

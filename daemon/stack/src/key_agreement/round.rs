@@ -122,6 +122,8 @@ impl Round {
         self.draft = match &keys.record.current {
             None if all(&|offer| !offer.is_in_memory) => authkey.or_else(random),
             Some(key) if key.is_authkey => authkey.filter(|new| new.secret != key.secret),
+            // Nodes that have started with an old file would lock the running cluster out.
+            Some(_) if !view.is_quorate => None,
             Some(key) if key.is_exposed || !key.holders.is_subset(&entitled) => random(),
             None | Some(_) => None,
         };

@@ -162,6 +162,18 @@ fn a_change_waits_for_an_absent_node_and_a_dropped_host_can_be_added_again() {
 }
 
 #[test]
+fn nodes_that_start_with_an_old_file_and_have_no_quorum_keep_the_key() {
+    let (mut world, first) = keyed(&ALL, THREE);
+    world.crash(&ALL, false);
+    world.start(&[1, 2], File { nodes: 2, expected: Some(5), ..THREE });
+    world.wait(20);
+    assert!(world.has_ring(&[1, 2]) && !world.is_quorate(1) && world.status(1).is_changing);
+    world.crash(&[1, 2], false);
+    world.start(&ALL, THREE);
+    assert_eq!(world.agree(&ALL), first);
+}
+
+#[test]
 fn a_dropped_node_leaves_the_ring() {
     let (mut world, _) = keyed(&ALL, THREE);
     world.reconfigure(&[1, 2], TWO);
