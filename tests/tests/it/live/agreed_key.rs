@@ -161,6 +161,19 @@ fn cluster_replaces_and_removes_nodes_without_a_key_file() {
 
 #[test]
 #[ignore = "root"]
+fn cluster_replaces_a_refused_host_whose_daemon_runs() {
+    let mut lab = super::keys::start(3);
+    let first = common_key(&lab, &[0, 1, 2]);
+    reinstall(&mut lab, 2);
+    lab.start(2, &[]);
+    lab.logged(2, "this node lacks the key of the cluster");
+    let ran = cluster(&lab, "replace iscsi3", u32::MAX);
+    assert_eq!(ran.code, Some(0), "{ran:?}");
+    assert_ne!(common_key(&lab, &[0, 1, 2]), first);
+}
+
+#[test]
+#[ignore = "root"]
 fn a_key_file_is_reported_after_a_drop_and_changed_if_cluster_manages_it() {
     let mut lab = super::keys::start(3);
     assert_eq!(cluster(&lab, "key revoke", u32::MAX).code, Some(0));

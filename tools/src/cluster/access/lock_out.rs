@@ -224,8 +224,8 @@ struct LockOut {
     here: String,
     /// The command that changes the key of the ring, if the configuration has one.
     rotation: Option<String>,
-    /// Whether the daemons change the key by themselves.
-    has_agreed_key: bool,
+    /// The configured nodes, if their daemons change the key by themselves.
+    agreeing: Option<Vec<String>>,
     /// Names of the passwords of fence devices, and of the other ones in the configuration.
     passwords: [Vec<String>; 2],
 }
@@ -233,7 +233,7 @@ struct LockOut {
 impl LockOut {
     /// The steps for the former hosts of `nodes`.
     fn steps(self, state: State, nodes: Vec<String>) -> Vec<Step> {
-        let Self { remote, here, rotation, has_agreed_key, passwords } = self;
+        let Self { remote, here, rotation, agreeing, passwords } = self;
         let mut steps = Vec::new();
         if let Some(line) = rotation {
             steps.push(ring::revoke(&remote, &here, Vec::from_iter(state.members.iter().cloned())));
@@ -241,9 +241,9 @@ impl LockOut {
             let is_away = |it: &&String| !state.members.contains(*it) && !nodes.contains(it);
             let away = state.list.nodes.keys().filter(is_away);
             steps.extend(away.map(|it| Step::Warn(locked_out(it, true))));
-        } else if has_agreed_key {
-            let away = state.list.nodes.keys().filter(|it| !state.members.contains(*it));
-            steps.push(agreed::await_change(&remote, &here, &Vec::from_iter(away.cloned())));
+        } else if let Some(mut away) = agreeing {
+            away.retain(|it| !state.members.contains(it) && !nodes.contains(it));
+            steps.push(agreed::await_change(&remote, &here, &away));
         } else {
             let what = "its old host can still join the ring, because the cluster has no key";
             steps.push(Step::Warn(Finding::warning(&nodes, what, "cluster key revoke")));
@@ -285,7 +285,7 @@ impl Session<'_, '_, '_> {
             remote: remote.clone(),
             here: here.name.clone(),
             rotation: (!matches!(conf.cluster.ring.key, Key::Name(_))).then(|| self.rotation()),
-            has_agreed_key: here.has_agreed_key(),
+            agreeing: here.has_agreed_key().then(|| node_names(conf)),
             passwords: [true, false].map(|of_fencing| passwords(conf, of_fencing)),
         }
     }

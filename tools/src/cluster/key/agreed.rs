@@ -43,19 +43,22 @@ impl Session<'_, '_, '_> {
     }
 }
 
-/// The steps that let new hosts take the place of configured nodes. They precede a start of their
-/// daemons. A key of another cluster with this name would keep a host out.
-pub(in crate::cluster) fn readmission(member: &Host, hosts: &[&Host]) -> Stages {
+/// The steps before and after the start of their daemons that let new hosts take the place of
+/// configured nodes. The first erase any stored key, which may be that of a namesake cluster. A
+/// running daemon would use up an earlier admission, and then restart without its key.
+pub(in crate::cluster) fn readmission(member: &Host, hosts: &[&Host]) -> [Stages; 2] {
     let Some(conf) = member.conf().filter(|_| member.has_agreed_key()) else {
-        return Stages::new();
+        return [Stages::new(), Stages::new()];
     };
-    let absent = hosts.iter().filter(|host| !member.members().contains(&host.name));
-    let erase = |host: &&Host| HostTask::run(&host.name, format!("rm -f {FILES}"));
-    let configured = absent.clone().filter(|host| conf.cluster.node(&host.name).is_some());
-    let admit = |host: &&Host| {
-        HostTask::run(&member.name, format!("cluster key admit {}", shell_quote(&host.name)))
-    };
-    vec![absent.map(erase).chain(configured.map(admit)).collect()]
+    let (mut erase, mut admit) = (Vec::new(), Vec::new());
+    for host in hosts.iter().filter(|host| !member.members().contains(&host.name)) {
+        erase.push(HostTask::run(&host.name, format!("rm -f {FILES}")));
+        if conf.cluster.node(&host.name).is_some() || host.report.daemon.is_some() {
+            let line = format!("cluster key admit {}", shell_quote(&host.name));
+            admit.push(HostTask::run(&member.name, line));
+        }
+    }
+    [vec![erase], vec![admit]]
 }
 
 /// The step that waits for the change of the key after a host was dropped or replaced. The nodes

@@ -110,7 +110,11 @@ pub(in crate::cluster) fn stages(
         }
     }
     let mut stages = vec![files];
-    stages.extend(agreed::readmission(from, hosts));
+    // A daemon that keeps running keeps its key.
+    let starts = |host: &&Host| admission.restarts || host.report.daemon.is_none();
+    let starting: Vec<&Host> = hosts.iter().copied().filter(starts).collect();
+    let [erase, admit] = agreed::readmission(from, &starting);
+    stages.extend(erase);
     if let Some((witness, cluster)) = admission.witness {
         let certified = from.report.device == QdeviceState::Certified;
         let known = certified.then_some(from.name.as_str());
@@ -125,6 +129,7 @@ pub(in crate::cluster) fn stages(
         stages.push(restart(hosts, from));
     }
     stages.extend(start(hosts));
+    stages.extend(admit);
     if admission.witness.is_some() {
         stages.push(witness::start(hosts));
     }
