@@ -12,7 +12,6 @@
 //! fatal. Only [`LoadedConfig::running`] needs a daemon.
 
 pub(crate) mod defaults;
-pub(crate) mod exposure;
 mod host;
 mod networks;
 

@@ -60,9 +60,3 @@ pub(crate) fn run_tool(command: Command, environment: &Environment, line: &str) 
     let text = |bytes| String::from_utf8(bytes).expect("it is text");
     Output { out: text(out), err: text(err), code }
 }
-
-/// Removes the warning about a missing key, which CMAN does not print.
-pub(crate) fn without_exposure(output: Output) -> Output {
-    let is_kept = |line: &&str| !line.contains("has no key");
-    Output { err: output.err.split_inclusive('\n').filter(is_kept).collect(), ..output }
-}

@@ -27,7 +27,7 @@ use serde_json::json;
 use self::options::{Input, Options, Parsed};
 use self::temporary::{Temporary, TemporaryError};
 pub use crate::loader::Environment;
-use crate::loader::{LOADERS, LoadError, LoadedConfig, exposure, problem_line};
+use crate::loader::{LOADERS, LoadError, LoadedConfig, problem_line};
 
 const NAME: &str = "ccs_config_validate";
 
@@ -109,11 +109,10 @@ fn validate(
         (_, Some(loaders)) => LoadedConfig::load(path, loaders, environment),
         (_, None) => LoadedConfig::read(path),
     };
-    let mut source = match loaded {
+    let source = match loaded {
         Ok(source) => source,
         Err(unable) => return print_load_error(options, &unable, terminal),
     };
-    source.problems.extend(exposure::warnings(&source));
     let copied = matches!(options.from, Input::Copy(_)).then_some(path);
     if let Err(why) = store(&source, copied, &mut temporary) {
         terminal.print_error(why);

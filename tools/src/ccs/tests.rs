@@ -1,6 +1,6 @@
 use super::*;
 use crate::getopt::Grammar;
-use crate::scratch::{LISTING1, Output, Scratch, environment, run_tool, without_exposure};
+use crate::scratch::{LISTING1, Output, Scratch, environment, run_tool};
 use crate::validate;
 
 /// A recorded session of CMAN, with two differences: `create -2` writes both nodes, and comments
@@ -19,7 +19,7 @@ fn play(scratch: &Scratch, line: &str) -> Output {
     let (program, words) = line.split_once(' ').unwrap_or((line, ""));
     match program {
         "ccs_tool" => run_tool(run, &here, words),
-        "ccs_config_validate" => without_exposure(run_tool(validate::run, &here, words)),
+        "ccs_config_validate" => run_tool(validate::run, &here, words),
         "cat" => done(std::fs::read_to_string(scratch.conf()).expect("it is there")),
         "rm" => {
             std::fs::remove_file(scratch.conf()).expect("it is there");

@@ -2,7 +2,7 @@ use std::os::unix::fs::PermissionsExt;
 
 use super::*;
 use crate::cman::tests::fake::{FakeCluster, FakeDaemon};
-use crate::scratch::{LISTING1, Output, Scratch, environment, run_tool, without_exposure};
+use crate::scratch::{LISTING1, Output, Scratch, environment, run_tool};
 
 mod reference;
 
@@ -13,7 +13,7 @@ fn output(out: &str, err: &str, code: u8) -> Output {
 #[track_caller]
 fn validate_text(text: &str, line: &str) -> Output {
     let scratch = Scratch::with(text);
-    without_exposure(run_tool(run, &environment(&scratch), line))
+    run_tool(run, &environment(&scratch), line)
 }
 
 const VALID: &str = "Configuration validates\n";
@@ -177,7 +177,7 @@ fn running(text: Option<&str>, line: &str) -> Output {
     world.text = text.map(str::to_owned);
     let daemon = FakeDaemon::start(world);
     let environment = Environment { socket: daemon.socket().to_owned(), ..environment(&scratch) };
-    without_exposure(run_tool(run, &environment, line))
+    run_tool(run, &environment, line)
 }
 
 #[test]

@@ -6,8 +6,8 @@ use std::os::unix::net::UnixStream;
 
 use lab::{Lab, Setup};
 
+use super::THREE;
 use super::cman::{output, succeed};
-use super::{LISTING1, THREE};
 
 #[test]
 #[ignore = "root"]
@@ -55,14 +55,6 @@ fn the_tools_use_the_path_in_the_defaults_file() {
         lab.home(0).config().display()
     );
     assert!(output(&lab, 0, &format!("unshare -m sh -c '{script}'")).contains("iscsi3"));
-}
-
-#[test]
-#[ignore = "root"]
-fn validation_warns_of_a_missing_key() {
-    let lab = Lab::new(&Setup::new(LISTING1, 1));
-    let ran = lab.run(0, "ccs_config_validate -f \"$CLUSTER_CONF\"");
-    assert!(ran.code == Some(0) && ran.stderr.contains("can become root"), "{ran:?}");
 }
 
 #[test]
