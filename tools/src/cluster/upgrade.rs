@@ -16,6 +16,7 @@ use super::drain::{await_return, vacate};
 use super::execute::FailedStep;
 use super::finding::{Finding, list};
 use super::flags::AbsenceOptions;
+use super::key::agreed::upgrade_notice;
 use super::plan::HostTask;
 use super::remote::RemoteError;
 use super::steps::{StepResult, Steps};
@@ -58,6 +59,7 @@ impl Session<'_, '_, '_> {
                        the command again, which continues here";
         Ok(self.in_steps(&cluster, options.steps, recovery, |steps| {
             steps.all(warning.map(Step::Warn))?;
+            steps.all(upgrade_notice(&facts.picture.status, &members).map(Step::Warn))?;
             for (name, content) in &packages {
                 steps.write(&members, &format!("{FOLDER}/{name}"), content)?;
             }

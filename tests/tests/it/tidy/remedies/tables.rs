@@ -26,6 +26,7 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
         &[
             ("health/src/access.rs", "cluster key rotate"),
             ("diagnosis/files.rs", "create one: cluster key rotate"),
+            ("key/agreed.rs", "cluster key rotate"),
         ],
     ),
     (
