@@ -22,8 +22,11 @@ fn conf(lab: &Lab, host: usize, text: &str) {
 #[test]
 #[ignore = "root"]
 fn another_cluster_with_the_same_name_takes_no_members() {
-    let mut lab = Lab::new(&Setup::new(THREE, 5));
-    [3, 4].into_iter().for_each(|host| conf(&lab, host, NAMESAKE));
+    // Each cluster lacks a node. With an agreed key, it could not even read the other's packets.
+    let absent = r#"<clusternode name="iscsi6" nodeid="6" votes="0"/></clusternodes>"#;
+    let [own, namesake] = [THREE, NAMESAKE].map(|text| text.replace("</clusternodes>", absent));
+    let mut lab = Lab::new(&Setup::new(&own, 6));
+    [3, 4].into_iter().for_each(|host| conf(&lab, host, &namesake));
     [0, 1, 2].into_iter().for_each(|host| lab.start(host, &[]));
     lab.agree(&[0, 1, 2]);
     let mut watches: Vec<Connection> = Vec::new();
@@ -59,7 +62,9 @@ fn another_cluster_with_the_same_name_takes_no_members() {
 #[test]
 #[ignore = "root"]
 fn a_node_without_files_rejoins_after_its_clock_was_set_back() {
-    let mut lab = Lab::new(&Setup::new(THREE, 3));
+    // An agreed key would be lost with the files.
+    let text = THREE.replace("<cman/>", r#"<cman/><totem key="0123456789abcdef"/>"#);
+    let mut lab = Lab::new(&Setup::new(&text, 3));
     let files = lab.home(2).dir().join("lib");
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).expect("it is later");
     let ahead = (now + Duration::from_secs(3600)).as_nanos();
