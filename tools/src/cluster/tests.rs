@@ -68,7 +68,7 @@ impl World {
         if self.managers.is_empty() {
             self.state = Services::default();
         }
-        self.state.on_rules(4);
+        self.state.on_rules(5);
         self.state.on_view(self.managers.iter().map(|node| (*node, 1)));
     }
 
@@ -161,7 +161,7 @@ impl World {
             self.request(
                 node,
                 "",
-                if option == "-l" { Operation::Lock } else { Operation::Unlock },
+                if option.starts_with("-l") { Operation::Lock } else { Operation::Unlock },
             );
         }
     }
@@ -221,6 +221,10 @@ impl Backend for Model {
             return vec![FailedStep::because("", "interrupted")];
         }
         tasks.iter().for_each(|task| world.shell(id(&task.host), &task.action.to_string()));
+        let is_apart = world.view().is_ok_and(|it| it.caveat(&[], Operation::Lock).is_some());
+        if is_apart && tasks.iter().any(|task| task.action.to_string().ends_with("clusvcadm -l")) {
+            return vec![FailedStep::because("", "exit status 243")];
+        }
         if tasks.iter().any(|task| task.action.to_string().contains("systemctl stop rgmanager")) {
             world.settle();
         }

@@ -2,7 +2,7 @@
 
 use services::forecast::{Change, forecast};
 use services::machine::{Code, Command, Goal, Job, Operation, Outcome, Phase};
-use services::policy::{Claim, ClusterPolicy, Policy};
+use services::policy::{Claim, ClusterPolicy, NodePolicy, Policy};
 use services::{ChangeReport, Message};
 
 use crate::cluster::{Cluster, ENABLE, OTHER, SERVICE, busy};
@@ -45,7 +45,9 @@ fn a_renamed_service_starts_after_its_stop_whatever_its_resources_are() {
         assert!(cluster.seen().explain(OTHER).waits.starts_with(SERVICE));
         cluster.finish(1, SERVICE, Outcome::NotStopped(busy()));
         assert_eq!(cluster.gets_its_resources(OTHER), Some(false));
-        assert!(cluster.seen().explain(OTHER).next.starts_with("clusvcadm -d service:db"));
+        let explained = cluster.seen().explain(OTHER);
+        assert!(explained.next.starts_with("clusvcadm -d service:db"));
+        assert!(explained.waits.ends_with("makes sure that nothing of it runs on n1"));
         cluster.ask(SERVICE, Operation::Disable);
         cluster.work();
         assert_eq!(cluster.place(OTHER).0, Phase::Started);
@@ -169,4 +171,40 @@ fn the_state_has_no_new_fields_while_an_older_manager_is_a_member() {
     assert_eq!((new_fields(&upgraded), new_fields(&mixed)), ([true; 4], [false; 4]));
     upgraded.replica.on_rules(4);
     assert_eq!(new_fields(&upgraded), [false; 4]);
+}
+
+#[test]
+fn a_replica_ignores_the_request_that_an_older_manager_cannot_read() {
+    let mut cluster = Cluster::running(unit());
+    cluster.replica.on_rules(4);
+    let before = cluster.replica.clone();
+    cluster.now += 1;
+    cluster.ask(SERVICE, Operation::Clear);
+    assert_eq!(cluster.replica, before);
+}
+
+#[test]
+fn a_rename_and_a_move_are_handovers_and_an_addition_or_a_removal_is_none() {
+    let with = |services: &[(&str, Policy)]| ClusterPolicy {
+        services: services.iter().map(|it| (it.0.to_owned(), it.1.clone())).collect(),
+        ..ClusterPolicy::default()
+    };
+    let (one, two) = (with(&[(SERVICE, unit())]), with(&[(SERVICE, unit()), (OTHER, disk("a"))]));
+    let moved = with(&[(SERVICE, disk("b")), (OTHER, unit())]);
+    for next in [with(&[(OTHER, disk("a"))]), moved] {
+        assert_eq!(one.handover(&next), Some((SERVICE.to_owned(), OTHER.to_owned())));
+    }
+    assert_eq!((one.handover(&two), two.handover(&one)), (None, None));
+}
+
+#[test]
+fn a_change_names_the_absent_node_that_may_have_its_new_resource() {
+    let mut cluster = Cluster::running(Policy::default());
+    let node = NodePolicy { name: "n4".to_owned(), fenced: true, standby: false };
+    cluster.configure(|it| drop(it.nodes.insert(4, node)));
+    cluster.add(SERVICE, unit());
+    let report = ChangeReport { services: [SERVICE.to_owned()].into(), ..ChangeReport::default() };
+    cluster.replica.on_message(1, Message::Changes(report, 1));
+    let wait = cluster.wait_of_change(SERVICE, &[1, 2, 3]).unwrap();
+    assert!(wait.event.starts_with("proof that n4 has stopped"), "{wait}");
 }

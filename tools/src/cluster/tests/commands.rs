@@ -292,6 +292,25 @@ fn a_start_undoes_an_interrupted_stop_of_all_nodes() {
 }
 
 #[test]
+fn all_members_stop_although_a_lost_peer_could_undo_their_lock() {
+    let model = cluster();
+    for typed in [Typed::Service("service:only3", Verb::Disable), Typed::Standby("n3", true)] {
+        assert_eq!(model.command(typed, u32::MAX).0.status, 0);
+    }
+    let mut world = model.world();
+    world.settle();
+    let mut policies = world.state.policies().clone();
+    policies.contest = true;
+    world.state.on_command(HERE, Command::Configure(Box::new(policies), 0));
+    world.daemons.remove(&3);
+    world.managers.remove(&3);
+    world.change_view();
+    model.0.replace(world);
+    let (outcome, _) = model.command(Typed::StopAll, u32::MAX);
+    assert!(outcome.status == 0 && model.world().running.is_empty(), "{outcome:?}");
+}
+
+#[test]
 fn nothing_stops_while_the_state_of_the_services_is_unknown() {
     let model = cluster();
     let (refused, _) = model.command(Typed::Stop("n3"), 9);

@@ -238,6 +238,9 @@ fn the_rule_holds_beside_a_manager_of_the_last_release() {
         site.until_healthy(0);
         assert!(!site.actions().contains(&"promote iscsi2".to_owned()));
         site.ok(1, "cluster service move db iscsi2 && cluster service move db iscsi1");
+        let (file, edit) = (format!("{}/renamed", site.dir), r#"/<clone /s/name="db"/name="x"/"#);
+        site.ok(1, &format!("cluster config show --passwords | sed '{edit}' >{file}"));
+        site.ok(1, &format!("cluster apply {file} 2>&1 | grep 'older rgmanager does not wait'"));
         let _ = site.rack.crash(0);
         site.until_primary(1);
     });
