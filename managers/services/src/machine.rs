@@ -178,8 +178,9 @@ impl Services {
         self.touch_all();
     }
 
-    /// Whether all managers have the [`CLAIM_RULES`].
-    pub(crate) const fn has_claims(&self) -> bool {
+    /// Whether all managers have the rules that give each resource one owner.
+    #[must_use]
+    pub const fn has_claims(&self) -> bool {
         self.rules >= CLAIM_RULES
     }
 
@@ -224,6 +225,10 @@ impl Services {
 
     /// Applies a command from the manager of node `from`.
     pub fn on_command(&mut self, from: u32, command: Command) {
+        if command.needs_claims() && !self.has_claims() {
+            // An older manager cannot read it, and its replica has to stay equal to this one.
+            return;
+        }
         let changed = command.service().map(str::to_owned);
         self.apply(from, command);
         match changed {

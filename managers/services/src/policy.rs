@@ -124,6 +124,26 @@ impl ClusterPolicy {
         self.services.values_mut().chain(of_clones).for_each(|policy| policy.claims.clear());
     }
 
+    /// A service or clone whose resources the `next` version may pass on, and their next user.
+    #[must_use]
+    pub fn handover(&self, next: &Self) -> Option<(String, String)> {
+        let (before, after) = (self.claims(), next.claims());
+        let gains = surplus(&after, &before);
+        surplus(&before, &after).into_iter().find_map(|(old, lost)| {
+            let is_renamed = |new: &str| !after.contains_key(old) && !before.contains_key(new);
+            let (new, _) = gains.iter().find(|it| is_renamed(it.0) || !lost.is_disjoint(&it.1))?;
+            Some((old.to_owned(), (*new).to_owned()))
+        })
+    }
+
+    /// The claims of the services, the clones and their primaries.
+    fn claims(&self) -> ClaimsByName<'_> {
+        let instances = self.clones.iter().map(|(name, it)| (name, &it.instance));
+        let primaries = self.clones.values().filter_map(|it| it.primary.as_ref());
+        let all = self.services.iter().chain(instances).chain(primaries.map(|it| (&it.0, &it.1)));
+        all.map(|(name, it)| (name.as_str(), it.claims.iter().collect())).collect()
+    }
+
     /// Whether a node is in standby.
     #[must_use]
     pub fn is_standby(&self, node: u32) -> bool {
@@ -141,4 +161,19 @@ impl ClusterPolicy {
     pub fn name(&self, node: u32) -> String {
         self.nodes.get(&node).map_or_else(|| format!("node {node}"), |node| node.name.clone())
     }
+}
+
+type ClaimsByName<'p> = BTreeMap<&'p str, BTreeSet<&'p Claim>>;
+
+/// The services that only `one` has or that have more claims there, with these claims.
+fn surplus<'p>(
+    one: &ClaimsByName<'p>,
+    other: &ClaimsByName<'p>,
+) -> Vec<(&'p str, BTreeSet<&'p Claim>)> {
+    let all = one.iter().filter_map(|(name, claims)| match other.get(name) {
+        Some(known) if claims.is_subset(known) => None,
+        Some(known) => Some((*name, claims - known)),
+        None => Some((*name, claims.clone())),
+    });
+    all.collect()
 }

@@ -96,6 +96,11 @@ impl Command {
         self
     }
 
+    /// Whether only managers with claims can read the command.
+    pub(super) const fn needs_claims(&self) -> bool {
+        matches!(self, Self::Holds { .. } | Self::Ask(Request { wish: Operation::Clear, .. }))
+    }
+
     /// The only service that the command can change. `None` if it concerns nodes or the policy.
     pub(crate) fn service(&self) -> Option<&str> {
         match self {

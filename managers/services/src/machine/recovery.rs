@@ -167,9 +167,6 @@ impl Services {
 
     /// Forgets the failed starts and the restarts of a service, at the request of an operator.
     pub(super) fn clear(&mut self, name: &str) -> Code {
-        if !self.has_claims() {
-            return Code::Invalid;
-        }
         if let Some(health) = self.health.get_mut(name) {
             health.failed_starts.clear();
             health.restarts.clear();

@@ -33,6 +33,11 @@ impl Manager {
             ControlRequest::Do { .. } if self.standing() != Standing::Acting => {
                 refuse(Code::Quorum)
             }
+            ControlRequest::Do { wish: Operation::Clear, .. }
+                if !self.state.shared.has_claims() =>
+            {
+                refuse(Code::Again)
+            }
             ControlRequest::Do { service, wish } => return self.request(service, wish, answer),
         };
         // The client may have disconnected.

@@ -241,6 +241,8 @@ struct Proposal {
     /// The ids of the nodes that the version sets to standby.
     enter_standby: Vec<u32>,
     affects_services: bool,
+    /// A service whose resources may pass to another one, and that one.
+    handover: Option<(String, String)>,
 }
 
 impl Proposal {
@@ -256,8 +258,9 @@ impl Proposal {
         let was_active = |id: &u32| same.nodes.get(id).is_some_and(|it| !it.standby);
         let standby = next.nodes.iter().filter(|(id, it)| it.standby && was_active(id));
         let enter_standby = standby.map(|(id, _)| *id).collect();
+        let handover = same.handover(&next);
         let change = Change::Configure(Box::new(next));
-        Self { text, change, before, after, enter_standby, affects_services }
+        Self { text, change, before, after, enter_standby, affects_services, handover }
     }
 
     /// Lets the `testers` check new and changed services. Returns the effects and the objections.
@@ -270,11 +273,23 @@ impl Proposal {
     ) -> (Vec<Effect>, Vec<Finding>) {
         let mut unable = hosts::check(&cluster.remote, testers, &self.before, &self.text);
         unable.extend(self.staying(cluster, facts));
+        unable.extend(self.unguarded_handover(facts));
         let unable = accept(unable, force).into_iter();
         match super::check(cluster, facts, std::slice::from_ref(&self.change), force) {
             Ok(effects) => (effects, unable.collect()),
             Err(objections) => (Vec::new(), unable.chain(objections).collect()),
         }
+    }
+
+    /// Objects to a rename or a moved resource while a manager of the last release is a member.
+    fn unguarded_handover(&self, facts: &Facts) -> Option<Finding> {
+        let is_mixed =
+            facts.services.as_ref().is_ok_and(|it| it.acting && !it.services.has_claims());
+        let (old, new) = self.handover.as_ref().filter(|_| is_mixed)?;
+        let what = format!(
+            "{new} could start before {old} has stopped: an older rgmanager does not wait for that"
+        );
+        Some(Finding::problem([facts.here()], what, "upgrade all nodes first"))
     }
 
     /// Services that would keep running as they are, although the text changes or removes them, or
