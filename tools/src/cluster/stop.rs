@@ -93,7 +93,10 @@ fn stop_services(cluster: &dyn Inspect, facts: &Facts, force: bool) -> Checked<P
     // Clones stop last, because other services may need them.
     let (instances, others) = names.into_iter().partition(|name| split_instance(name).is_some());
     let request = if force { Step::Attempt } else { Step::Operate };
-    plan.steps.push(Step::run(&managers, "clusvcadm -l"));
+    // Status 243 means that a lost peer could undo the lock. That is harmless before a stop.
+    let is_apart = view.caveat(&[], Operation::Lock).is_some();
+    let lock = if is_apart { "clusvcadm -l || test $? = 243" } else { "clusvcadm -l" };
+    plan.steps.push(Step::run(&managers, lock));
     plan.steps.extend([others, instances].map(|names| request(names, Operation::Stop)));
     Ok(plan)
 }

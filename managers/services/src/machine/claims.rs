@@ -108,11 +108,22 @@ impl Services {
         is_clean || self.is_off(node) || !is_known && service.owner != Some(node)
     }
 
-    /// Whether every node has probed the service. A node reports its claims before its probes.
+    /// Whether a node is off, or has probed the service. It reports its claims before its probes.
+    fn has_probed(&self, name: &str, node: u32) -> bool {
+        self.services.get(name).is_some_and(|it| it.local_states.contains_key(&node))
+            || self.is_off(node)
+    }
+
     fn is_probed_everywhere(&self, name: &str) -> bool {
-        let Some(service) = self.services.get(name) else { return false };
-        let has_probed = |id: &u32| service.local_states.contains_key(id) || self.is_off(*id);
-        self.policies.nodes.keys().all(has_probed)
+        self.services.contains_key(name)
+            && self.policies.nodes.keys().all(|node| self.has_probed(name, *node))
+    }
+
+    /// An absent node that may still use the resources which a change adds to a running service.
+    pub(super) fn awaited_node(&self, name: &str) -> Option<u32> {
+        self.claims.gained.get(name).filter(|_| self.is_changing(name))?;
+        let mut nodes = self.policies.nodes.keys().copied();
+        nodes.find(|node| !self.present.contains_key(node) && !self.has_probed(name, *node))
     }
 
     /// Forgets the gained claims that nobody else has had, before another version retires some.

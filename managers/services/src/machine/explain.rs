@@ -289,7 +289,9 @@ impl Services {
     /// The event for which a running service waits before its resources change.
     #[must_use]
     pub fn wait_of_change(&self, name: &str, members: &[u32]) -> Option<Wait> {
-        self.awaited_holder(name).map(|holder| self.waits_for_holder(holder, members))
+        let for_node = |id: u32| self.waits_for(id, &self.policies.name(id), members);
+        let for_holder = self.awaited_holder(name).map(|it| self.waits_for_holder(it, members));
+        for_holder.or_else(|| self.awaited_node(name).map(for_node))
     }
 
     fn waits_for_holder(&self, holder: Holder<'_>, members: &[u32]) -> Wait {
@@ -303,7 +305,9 @@ impl Services {
         }
         let is_stuck = |it: &Service| it.frozen || it.phase == Phase::Failed;
         if self.services.get(service).is_some_and(is_stuck) {
-            return Wait { event, ..self.waits(service, None, members) };
+            // The remedy can confirm a stop, so it must not be shown without its condition.
+            let cause = self.waits(service, None, members);
+            return Wait { event: format!("{event}, and so for {}", cause.event), ..cause };
         }
         Wait::new(event, None)
     }

@@ -92,6 +92,10 @@ fn nodes(
     let absent = |name: &String| {
         state.picture()?.nodes.iter().find(|node| node.name == *name && !is_there(node))
     };
+    let has_failed = |name: &String| {
+        let mut failed = view.services.failed_starts(&service.name);
+        failed.any(|(id, _)| view.services.policies().name(id) == *name)
+    };
     html! {
         ul #candidates {
             @for (node, why) in view.explain(&service.name).nodes {
@@ -102,6 +106,7 @@ fn nodes(
                     @else if service.owner.as_ref() == Some(&node) { "has it now" }
                     @else if !why.is_empty() { (why) }
                     @else if !view.acting { "cannot run it without quorum" }
+                    @else if has_failed(&node) { "its last start there has failed" }
                     @else { "can run it" }
                 }
             }

@@ -402,7 +402,9 @@ fn await_resources(draft: &Draft, name: &str, generation: u64) -> Step {
         let record =
             view.services.services().get(&name).filter(|it| it.generation == generation)?;
         let node = view.services.policies().name(record.owner?);
-        let is_down = probe.send(&cluster.remote, &node) == Ok(Some(false));
+        // The next step names the service that keeps the resources.
+        let is_blocked = view.services.wait_of_change(&name, &view.members).is_some();
+        let is_down = !is_blocked && probe.send(&cluster.remote, &node) == Ok(Some(false));
         (is_down && live::is_due(&view, &name, record)).then(|| format!("they start on {node}"))
     };
     Step::Until(what, Box::new(missing))
