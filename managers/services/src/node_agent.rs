@@ -105,8 +105,8 @@ pub struct NodeAgent {
     /// Services that may be running on this node, even if the replicated state does not show it.
     local: BTreeSet<String>,
     claims: LocalClaims,
-    /// Local services that were frozen or in maintenance mode when this node last acted. A manager that
-    /// refuses an older one has dropped the replicated state.
+    /// Local services that were frozen or in maintenance mode when this node last acted. A manager
+    /// that refuses an older one has dropped the replicated state.
     held: BTreeSet<String>,
     /// Whether quorum was lost and this node has not rejoined the group since.
     lost: bool,

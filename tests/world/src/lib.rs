@@ -14,11 +14,11 @@
 //! managers at the end, as for an upgrade. All replicas stay alike. In some worlds, watchdogs are
 //! the only fence devices, and often fire late. In two of eleven worlds, services run together or
 //! apart. In some, the fence devices have `trust_status`, and answer late or lie (`power.rs`).
-//! Worlds of their own rename services and move resources (`resources.rs`), or have a promotable clone, and hosts that return with old data
-//! (`databases.rs`), some with a witness (`witness.rs`). Others leave a manager out whose state
-//! must not continue (`left_out.rs`), or follow a script that exposes a rare planted bug
-//! (`scripts.rs`). `locks.rs` simulates `cluster-lock` on the same group, and `pairs.rs` the fence
-//! race of two nodes, with slow and lying devices.
+//! Worlds of their own rename services and move resources (`resources.rs`), or have a promotable
+//! clone, and hosts that return with old data (`databases.rs`), some with a witness (`witness.rs`).
+//! Others leave a manager out whose state must not continue (`left_out.rs`), or follow a script
+//! that exposes a rare planted bug (`scripts.rs`). `locks.rs` simulates `cluster-lock` on the same
+//! group, and `pairs.rs` the fence race of two nodes, with slow and lying devices.
 //!
 //! `SEEDS=0..20000 cargo test -p world worlds` simulates more clusters, and
 //! `SEEDS=7` a single one.

@@ -223,7 +223,7 @@ impl Services {
         uuid.map_or(claim.resource(), String::as_str)
     }
 
-    fn is_same(&self, (one, here): (&Claim, u32), (other, there): (&Claim, u32)) -> bool {
+    fn is_same(&self, one: &Claim, here: u32, other: &Claim, there: u32) -> bool {
         one == other || self.identity(one, here) == self.identity(other, there)
     }
 
@@ -236,7 +236,7 @@ impl Services {
     ) -> impl Iterator<Item = Holder<'s>> {
         let rivals = self.rival_claims(name, node, wanted).filter_map(move |(service, claim)| {
             let owner = self.services.get(service)?.owner?;
-            let has_it = |it| self.is_same((claim, node), (it, owner));
+            let has_it = |it| self.is_same(claim, node, it, owner);
             let holder = Holder { service, node: owner, claim: Some(claim), is_retired: false };
             self.claims_of(service).iter().any(has_it).then_some(holder)
         });
@@ -270,7 +270,7 @@ impl Services {
         let nodes = self.claims.nodes.iter();
         let all = nodes.flat_map(|(at, it)| it.retired.iter().map(move |entry| (*at, entry)));
         all.filter(move |(_, (other, _))| *other != name).filter_map(move |(at, (other, held))| {
-            let is_held = |it: &&Claim| held.iter().any(|old| self.is_same((it, node), (old, at)));
+            let is_held = |it: &&Claim| held.iter().any(|old| self.is_same(it, node, old, at));
             let claim =
                 wanted.iter().filter(|it| it.is_exclusive() || gained.contains(it)).find(is_held);
             let holder = Holder { service: other, node: at, claim, is_retired: true };

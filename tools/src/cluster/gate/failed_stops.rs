@@ -28,8 +28,8 @@ pub(in crate::cluster) fn refuse_new_failures(view: &ServiceView, names: &[Strin
     })
 }
 
-/// The steps before a request to disable these services. Those that have failed must stop at another
-/// attempt, unless the operator confirms their stop with `force`.
+/// The steps before a request to disable these services. Those that have failed must stop at
+/// another attempt, unless the operator confirms their stop with `force`.
 pub(in crate::cluster) fn before_disable(
     view: &ServiceView,
     names: &[String],

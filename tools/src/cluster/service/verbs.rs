@@ -250,7 +250,8 @@ impl Session<'_, '_, '_> {
             lines.extend(describe(
                 service,
                 &duration(now - service.since(&assessment.times)),
-                (&nodes, &failed_starts),
+                &nodes,
+                &failed_starts,
                 [resources.map(|it| it.join(", ")), checks, restarts]
                     .map(Option::unwrap_or_default),
             ));
@@ -271,7 +272,8 @@ type FailedStarts = BTreeMap<String, String>;
 fn describe(
     service: &health::Service,
     lasts: &str,
-    (nodes, failed_starts): (&[(String, String)], &FailedStarts),
+    nodes: &[(String, String)],
+    failed_starts: &FailedStarts,
     [resources, checks, restarts]: [String; 3],
 ) -> Vec<String> {
     let place = service.owner.as_ref().map(|node| format!(" on {node}")).unwrap_or_default();

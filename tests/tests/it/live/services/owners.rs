@@ -19,9 +19,8 @@ fn with_cluster(test: impl FnOnce(&Lab, &str, &str, &str)) {
 /// The command that activates the configuration of the first host after an edit with `sed`.
 fn activate(lab: &Lab, edit: &str) -> String {
     let config = lab.home(0).config().display().to_string();
-    format!(
-        "sed -i 's,config_version=\"1\",config_version=\"2\",; {edit}' {config}; cman_tool version -r"
-    )
+    let raise = r#"s,config_version="1",config_version="2","#;
+    format!("sed -i '{raise}; {edit}' {config}; cman_tool version -r")
 }
 
 fn until(command: &str, text: &str) -> String {
