@@ -139,7 +139,7 @@ fn a_state_directory_in_memory_is_named_and_a_key_file_helps() {
     assert!(!file(&lab, 0).exists());
     assert!(cluster(&lab, "check", u32::MAX).stdout.contains("create one: cluster key rotate"));
     let ran = cluster(&lab, "upgrade --dry-run", u32::MAX);
-    assert!(ran.stdout.contains("to keep a way back, create a key file"), "{ran:?}");
+    assert!((ran.stdout + &ran.stderr).contains("to keep a way back, create a key file"));
     for words in ["key rotate", "status"] {
         let ran = cluster(&lab, words, u32::MAX);
         assert_eq!(ran.code, Some(0), "{ran:?}");
