@@ -292,7 +292,9 @@ fn remove(hosts: &Machines) {
     let _ = hosts.run_ok(0, "apt-get remove -qy clusterd");
     hosts.until(1, "cman_tool status | grep '^Nodes: 1'");
     let _ = hosts.run_ok(0, "! pidof clusterd && test -s /etc/cluster/key -a -s /etc/default/cman");
-    let _ = hosts.run_ok(0, "! stat -c %a /etc/default/cman /etc/default/cluster-* | grep -vx 640");
+    // The first host was upgraded, and dpkg keeps the modes of configuration files.
+    let modes = hosts.run_ok(1, "stat -c %a /etc/default/cman /etc/default/cluster-monitor");
+    assert_eq!(modes, "640\n640\n");
     let all = "clusterd cluster-files cluster-monitor cluster-witness fenced libcluster1";
     let _ = hosts.run_ok(0, &format!("apt-get purge -qy {all}"));
     let left = "find / -xdev -path /root -prune -o -path /proc -prune -o -name 'cluster*' -print \
