@@ -34,21 +34,21 @@ pub(crate) const ATTRIBUTES: &str = "\
     ipmitool_timeout ipport key key_file key_value kubeconfig lanplus limit load_on_activate \
     logfile login login_timeout managed method missing_as_off module_name modulename \
     mpathpersist_path msi multicast_address multicast_interface name namespace network_fencing \
-    network_mask never_paused no_login no_off no_on no_password no_port no_shared_storage no_status node \
-    node_name nodename notls on_target openrc openstack_path operation_timeout option page \
-    partition passwd passwd_script password password_script path ping_count ping_good_count \
-    ping_interval ping_maxfail ping_targets ping_timeout plug plug_separator plugzonemap port \
-    port_as_ip power_timeout power_wait powerman_path privlvl project project_domain \
-    project_domain_name project_name proxy proxyhost proxyport pve_node pve_node_auto quiet \
-    ram_role random_sleep_range read_retries read_timeout readonly record_only redfish_uri \
-    region region_name resourceGroup retries retry_on retrysleep ribcl ribcl_version runonfail \
-    runonwarn sbd_path secret_key secure self separator serial_device serial_params serial_port \
-    server serviceaccount session_url sg_persist_path sg_turs_path shell_timeout snmp \
+    network_mask never_paused no_login no_off no_on no_password no_port no_shared_storage \
+    no_status node node_name nodename notls on_target openrc openstack_path operation_timeout \
+    option page partition passwd passwd_script password password_script path ping_count \
+    ping_good_count ping_interval ping_maxfail ping_targets ping_timeout plug plug_separator \
+    plugzonemap port port_as_ip power_timeout power_wait powerman_path privlvl project \
+    project_domain project_domain_name project_name proxy proxyhost proxyport pve_node \
+    pve_node_auto quiet ram_role random_sleep_range read_retries read_timeout readonly record_only \
+    redfish_uri region region_name resourceGroup retries retry_on retrysleep ribcl ribcl_version \
+    runonfail runonwarn sbd_path secret_key secure self separator serial_device serial_params \
+    serial_port server serviceaccount session_url sg_persist_path sg_turs_path shell_timeout snmp \
     snmp_auth_prot snmp_priv_passwd snmp_priv_passwd_script snmp_priv_prot snmp_sec_level \
-    snmp_version snmpget_path snmpset_path snmpwalk_path ssh ssh_options ssh_path ssl \
-    ssl_insecure ssl_secure stackdriver_logging status_file stonith_status_sleep store_path \
-    suborg subscriptionId subsystem sudo sudo_path suppress_errors switch systems_uri target \
-    telnet telnet_path tenantId tenant_name test_only timeout tls1.0 tlscacert tlscert tlskey token \
+    snmp_version snmpget_path snmpset_path snmpwalk_path ssh ssh_options ssh_path ssl ssl_insecure \
+    ssl_secure stackdriver_logging status_file stonith_status_sleep store_path suborg \
+    subscriptionId subsystem sudo sudo_path suppress_errors switch systems_uri target telnet \
+    telnet_path tenantId tenant_name test_only timeout tls1.0 tlscacert tlscert tlskey token \
     token_file trust_status type uri use_cookies use_sudo use_uuid user_domain user_domain_name \
     userid username uuid vboxmanage_path verbose verbose_level version vgs_path vmid vmmonitor \
     vmtype vmware_datacenter vmware_type warntimeout web zone";

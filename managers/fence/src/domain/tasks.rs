@@ -101,8 +101,8 @@ impl Domain {
         Some(Order { shooting, wait })
     }
 
-    /// Whether `one` wins a fence race against `other`, unless a `delay` decides. The node with more to lose wins; with equal
-    /// weights, the node with the lower id.
+    /// Whether `one` wins a fence race against `other`, unless a `delay` decides. The node with
+    /// more to lose wins; with equal weights, the node with the lower id.
     #[must_use]
     pub fn wins(&self, one: u32, other: u32) -> bool {
         let rank = |id| {

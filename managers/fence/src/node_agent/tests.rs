@@ -335,7 +335,7 @@ fn services_that_start_or_stop_during_a_fence_race_do_not_change_the_winner() {
 
 #[test]
 fn a_crashed_daemon_of_a_pair_must_be_back_on_the_ring_within_the_token_timeout() {
-    for (services, returns, begins) in [(0, false, 20), (1, false, 23), (0, true, 30)] {
+    for (services, returns, begins) in [(0, false, 20), (1, false, 25), (0, true, 30)] {
         let (mut node_agent, mut domain) = two();
         domain.on_command(2, Command::Weigh { weight: services, known: true });
         domain.on_view([(1, 1)]);

@@ -156,9 +156,9 @@ fn a_service_recovers_from_process_and_host_failures() {
     let (there, at) = answers(&lab, &first);
     assert_eq!(there, other);
     figure("from the end of a host to the answer of the other", &[at - before]);
-    // The token timeout, a delay of three seconds for the node that does not have priority, and the
-    // time of the agents.
-    assert!((at - before).as_secs_f64() < 20.0, "{:?}", at - before);
+    // The token timeout, the head start of 13 s for the node with the service, and the time of the
+    // agents.
+    assert!((at - before).as_secs_f64() < 30.0, "{:?}", at - before);
 }
 
 /// Checks that the monitoring tools on all nodes show the owner of the service.

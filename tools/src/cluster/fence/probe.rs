@@ -13,7 +13,7 @@ use crate::cluster::elements::{find, value};
 use crate::cluster::finding::Finding;
 use crate::cluster::host_report::Host;
 use crate::cluster::plan::shell_quote;
-use crate::cluster::remote::{RemoteError, Testers, in_parallel};
+use crate::cluster::remote::{Remote, RemoteError, Testers, in_parallel};
 
 /// Seconds to find out whether a host runs, or has an agent.
 const LOOK_TIMEOUT: u32 = 30;

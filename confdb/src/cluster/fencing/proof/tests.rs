@@ -19,7 +19,8 @@ fn cluster(a: &str, b: &str) -> Tree {
         )
     };
     let text = format!(
-        "<cluster><clusternodes>{}{}</clusternodes><fencedevices>{DEVICES}</fencedevices></cluster>",
+        "<cluster><clusternodes>{}{}</clusternodes><fencedevices>{DEVICES}</fencedevices>\
+         </cluster>",
         node("a", a),
         node("b", b)
     );

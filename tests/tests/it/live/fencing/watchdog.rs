@@ -63,7 +63,8 @@ fn conf(dir: &Path, variant: Variant<'_>) -> String {
     let node = |host: usize| {
         format!(
             "<clusternode name=\"iscsi{0}\" nodeid=\"{0}\"><fence><method name=\"1\"><device \
-             name=\"watchdog\" path=\"{1}\" never_paused=\"1\" {2}/></method></fence></clusternode>",
+             name=\"watchdog\" path=\"{1}\" never_paused=\"1\" {2}/></method></fence>\
+             </clusternode>",
             host + 1,
             device(dir, host).display(),
             variant.device
