@@ -374,3 +374,39 @@ fn the_watchdog_of_a_guest_is_skipped_whatever_this_host_is() {
         assert!(done.iter().any(is_called), "{done:?}");
     }
 }
+
+/// The time at which node 1 begins to fence in a race from second 10, which it should lose. Node 2
+/// has these `methods`, and its `fenced` supports these `rules`.
+fn start_of_loser(methods: &str, rules: u32) -> Option<Duration> {
+    let text = format!(
+        "<cluster><clusternodes><clusternode name='node2' nodeid='2'><fence>{methods}</fence>\
+         </clusternode></clusternodes></cluster>"
+    );
+    let plan = Plan::read(&confdb::load::xml::load("cluster.conf", text.as_bytes()).tree);
+    let (mut node_agent, mut domain) = two();
+    node_agent.set_plan(DELAYS, plan);
+    domain.on_command(2, Command::Weigh { weight: 1, known: true });
+    domain.on_rules(rules);
+    at(5, &mut node_agent, &mut domain, Input::Nothing);
+    domain.on_rules(crate::domain::RULES);
+    domain.on_view([(1, 1)]);
+    at(10, &mut node_agent, &mut domain, Input::Seen(Report { contest: true, ..silent_loss() }));
+    at(10, &mut node_agent, &mut domain, Input::Nothing);
+    node_agent.deadline()
+}
+
+#[test]
+fn a_delay_shortens_the_head_start_only_if_every_device_has_it() {
+    let delayed = "<method><device name='d' delay='2'/></method>";
+    let start = |methods: &str| start_of_loser(methods, crate::domain::RULES);
+    assert_eq!(start(delayed), Some(Duration::from_secs(11)));
+    let both = format!("<method><device name='e'/></method>{delayed}");
+    assert_eq!(start(&both), Some(Duration::from_secs(13)));
+}
+
+#[test]
+fn the_head_start_of_release_0_5_follows_its_grace_after_a_refusal() {
+    assert_eq!(start_of_loser("", crate::domain::RULES), Some(Duration::from_secs(13)));
+    // The last contact was at second 0.
+    assert_eq!(start_of_loser("", 3), Some(Duration::from_secs(18)));
+}
