@@ -144,6 +144,8 @@ pub struct NodeAgent {
     ports: PortReports,
     /// Whether this host is a virtual machine; `None` until the shell has set it.
     is_guest: Option<bool>,
+    /// A daemon of release 0.5 was present when this one last had a peer.
+    had_old_peer: bool,
     /// Fencing records that the other nodes do not have.
     recalled: Vec<FenceRecord>,
     seen: Option<Report>,
@@ -183,6 +185,7 @@ impl NodeAgent {
             off: BTreeMap::new(),
             ports: PortReports::default(),
             is_guest: None,
+            had_old_peer: false,
             recalled: Vec::new(),
             seen: None,
             tasks: BTreeMap::new(),
@@ -310,6 +313,7 @@ impl NodeAgent {
             Input::Nothing => {}
         }
         self.ports.update(domain);
+        self.had_old_peer = domain.has_old_peer().unwrap_or(self.had_old_peer);
         if acting {
             let successes = self.manual.settle(now, self.me, domain);
             successes.into_iter().for_each(|claim| self.claims.add(claim, time));
@@ -505,7 +509,7 @@ impl NodeAgent {
         let Delays { post_fail, post_join, retry, agents, .. } = self.delays;
         let after = |grace: Duration| {
             let (alone, race) = (post_fail.max(grace), self.race(domain, wait, shooting));
-            race.map_or(alone, |race| race.pause(wait, alone, self.delays))
+            race.map_or(alone, |race| race.pause(wait, alone, self.delays, self.had_old_peer))
         };
         match wait {
             Wait::Failure | Wait::Contest => after(Duration::ZERO),

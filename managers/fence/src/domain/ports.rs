@@ -34,6 +34,11 @@ impl Domain {
         self.rules >= PORT_RULES
     }
 
+    /// Whether a daemon of release 0.5 is present. `None` with fewer than two daemons.
+    pub(crate) fn has_old_peer(&self) -> Option<bool> {
+        (self.present.len() > 1).then_some(self.rules == PORT_RULES - 1)
+    }
+
     /// Whether a node is a virtual machine. One that has not reported counts as `like_this_host`.
     #[must_use]
     pub fn is_guest(&self, id: u32, like_this_host: bool) -> bool {

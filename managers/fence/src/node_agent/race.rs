@@ -11,7 +11,7 @@ use runtime::planted;
 
 use super::Delays;
 use crate::domain::{CRASH_GRACE, Domain, FenceReason, Wait};
-use crate::plan::{NodePlan, Plan};
+use crate::plan::{Device, NodePlan, Plan};
 
 /// Head start without the measured time of the device: 10 s to cut the power, and 3 s by which the
 /// winner can notice the loss later, if packets are lost in one direction only.
@@ -30,15 +30,19 @@ impl Race<'_> {
     /// Whether this node should survive. The agents wait for the `delay` of a device before they
     /// switch, so a longer one decides.
     pub(crate) fn is_won(self) -> bool {
-        let order = self.delay(self.me).cmp(&self.delay(self.rival));
+        let ((_, own), (_, other)) = (self.delay(self.me), self.delay(self.rival));
+        let order = own.cmp(&other);
         if order.is_eq() { self.domain.wins(self.me, self.rival) } else { order.is_gt() }
     }
 
-    /// The longest `delay` of the devices that fence a node.
-    fn delay(self, node: u32) -> Duration {
-        let devices = self.plan.by_id(node).into_iter().flat_map(NodePlan::devices);
-        let delays = devices.flat_map(|it| &it.arguments).filter(|(name, _)| name == "delay");
-        delays.filter_map(|(_, value)| span(value)).max().unwrap_or_default()
+    /// The shortest and the longest `delay` of the devices that fence a node.
+    fn delay(self, node: u32) -> (Duration, Duration) {
+        let delay = |device: &Device| {
+            let found = device.arguments.iter().find(|(name, _)| name == "delay");
+            found.and_then(|(_, value)| span(value)).unwrap_or_default()
+        };
+        let all = || self.plan.by_id(node).into_iter().flat_map(NodePlan::devices).map(delay);
+        (all().min().unwrap_or_default(), all().max().unwrap_or_default())
     }
 
     /// Replaces the grace after a crash, while the rival may be alive behind a firewall.
@@ -49,8 +53,14 @@ impl Race<'_> {
     }
 
     /// Time from the loss of the rival until this node fences it. `alone` is that time without a
-    /// race.
-    pub(super) fn pause(self, wait: Wait, alone: Duration, delays: Delays) -> Duration {
+    /// race. `is_old` is whether the rival runs release 0.5.
+    pub(super) fn pause(
+        self,
+        wait: Wait,
+        alone: Duration,
+        delays: Delays,
+        is_old: bool,
+    ) -> Duration {
         let Delays { post_fail, contest, silence, .. } = delays;
         let nodes = self.domain.nodes();
         // A refusal is noticed at once, and silence only after its timeout.
@@ -65,8 +75,12 @@ impl Race<'_> {
         }
         let ports = nodes.get(&self.me).and_then(|node| node.ports.as_ref());
         let login = ports.filter(|_| !planted!(LoginIgnored)).map_or(0, |ports| ports.seconds);
-        let by_agent = self.delay(self.rival).saturating_sub(self.delay(self.me));
-        let head_start = (contest + Duration::from_secs(login.into())).saturating_sub(by_agent);
-        alone.max(winner_begins.saturating_add(head_start))
+        // Each node may use any of the methods.
+        let ((_, of_winner), (of_loser, _)) = (self.delay(self.me), self.delay(self.rival));
+        let head_start = (contest + Duration::from_secs(login.into())).saturating_add(of_winner);
+        // Release 0.5 gives the whole grace if it is refused.
+        let grace = if is_old { CRASH_GRACE } else { Duration::ZERO };
+        let grace = if is_early { grace } else { grace.saturating_sub(silence) };
+        alone.max(winner_begins.max(grace).saturating_add(head_start.saturating_sub(of_loser)))
     }
 }
