@@ -21,6 +21,9 @@ pub use self::agents::{Agents, MAX_ROUND, MAX_TIMEOUT, MIN_TIMEOUT};
 /// enforces it. A plan contains all that are configured, so that no power supply stays on.
 pub const MAX_DEVICES: usize = confdb::cluster::fencing::limits::MAX_DEVICES;
 
+/// Attributes with the address of a device.
+const ADDRESS: [&str; 3] = ["ip", "ipaddr", "ipport"];
+
 /// Fence configuration of all nodes.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Plan {
@@ -178,11 +181,15 @@ impl Device {
         }
     }
 
-    /// Identifies this device among those of its node. It contains no secret.
+    /// Identifies this device among those of its node, by its name, port and address. It contains
+    /// no secret.
     #[must_use]
     pub fn port_name(&self) -> String {
-        let name = &self.name;
-        proof::port(&self.arguments).map_or_else(|| name.clone(), |port| format!("{name}:{port}"))
+        let mut parts = vec![self.name.as_str()];
+        parts.extend(proof::port(&self.arguments));
+        let address = self.arguments.iter().filter(|(key, _)| ADDRESS.contains(&key.as_str()));
+        parts.extend(address.map(|(_, value)| value.trim()));
+        parts.join(":")
     }
 
     /// The remedy if this device does not control `node`.

@@ -109,7 +109,10 @@ impl Flaw {
             Cause::NeverOff(_) => "use a device that switches the node off".to_owned(),
             Cause::StaysOn => "add a device to the method that switches this port off".to_owned(),
             Cause::SharedPort(_) => change_of_target(device, node, true),
-            Cause::SharedDevice(_) => "give each node a device of its own".to_owned(),
+            Cause::SharedDevice(_) => format!(
+                "give each node a device with its own address, or a port: {}",
+                change_of_target(device, node, true)
+            ),
             Cause::Simulated => {
                 format!("use a real device; only in a test, give {device} {TEST_ONLY}=1")
             }

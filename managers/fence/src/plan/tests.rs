@@ -71,3 +71,10 @@ fn a_power_cycle_runs_as_onoff_and_own_attributes_are_not_passed() {
         assert!(input.contains(&format!("agent={agent}\nmethod={method}\nipaddr=")), "{input}");
     }
 }
+
+#[test]
+fn a_device_with_a_corrected_address_is_another_port() {
+    let name = |text: &str| plan(text).nodes[0].methods[0].devices[0].port_name();
+    assert_eq!(name(TWO), "nps:1:192.168.10.200");
+    assert_ne!(name(&TWO.replace(".200", ".201")), name(TWO));
+}
