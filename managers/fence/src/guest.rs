@@ -6,7 +6,8 @@ use std::path::Path;
 use std::sync::OnceLock;
 
 /// Beginnings of the manufacturers that hypervisors report. Only x86 has a processor flag.
-const VENDORS: [&str; 5] = ["QEMU", "VMware", "Xen", "Parallels", "OpenStack"];
+const VENDORS: [&str; 8] =
+    ["QEMU", "VMware", "Xen", "Parallels", "OpenStack", "Amazon EC2", "Google", "KubeVirt"];
 
 /// Whether this host is a virtual machine.
 #[must_use]
@@ -35,6 +36,7 @@ mod tests {
             ("proc/cpuinfo", "processor\t: 0\nflags\t\t: fpu hypervisor lahf_lm\n", true),
             ("proc/cpuinfo", "model name\t: no hypervisor\nflags\t\t: fpu vmx\n", false),
             ("sys/class/dmi/id/sys_vendor", "QEMU\n", true),
+            ("sys/class/dmi/id/sys_vendor", "Amazon EC2\n", true),
             ("sys/class/dmi/id/sys_vendor", "Dell Inc.\n", false),
             ("sys/class/dmi/id/product_name", "KVM Virtual Machine\n", true),
             ("proc/device-tree/hypervisor/compatible", "linux,kvm", true),
