@@ -108,3 +108,29 @@ fn a_link_on_the_old_ports_prevents_the_upgrade_until_the_configured_ones_are_op
     assert_eq!(lab.run(0, "nft delete table inet old").code, Some(0));
     (0..2).for_each(|host| assert_allowed(&lab, host));
 }
+
+#[test]
+#[ignore = "root"]
+fn a_node_that_would_lose_its_last_fence_method_prevents_the_upgrade() {
+    let method = |name: &str| format!("<method name=\"{name}\"><device name=\"{name}\"/></method>");
+    let node = |methods: String| format!("><fence>{methods}</fence></clusternode>");
+    let devices = "<fencedevices><fencedevice name=\"dummy\" agent=\"fence_dummy\"/>\
+                   <fencedevice name=\"own\" agent=\"fence_own\"/></fencedevices></cluster>";
+    let conf = CLUSTER_CONF
+        .replacen("/>", &node(method("dummy")), 1)
+        .replace("\"2\"/>", &format!("\"2\"{}", node(method("dummy") + &method("own"))))
+        .replace("</cluster>", devices);
+    let mut lab = hosts(&conf, [LAST; 2]);
+    start(&mut lab);
+    assert_allowed(&lab, 1);
+    let ran = guard(&lab, 0);
+    let remedy = "give dummy test_only=\"1\" with: cluster config edit --force";
+    assert!(ran.code == Some(3) && ran.stderr.contains(remedy), "{ran:?}");
+
+    let edit = lab.scratch().join("edit.sed");
+    std::fs::write(&edit, "s/agent=\"fence_dummy\"/& test_only=\"1\"/\n").expect("it is ours");
+    let line = format!("EDITOR='sed -i -f {}' cluster config edit --force", edit.display());
+    let ran = lab.run(0, &line);
+    assert_eq!(ran.code, Some(0), "{ran:?}");
+    assert_allowed(&lab, 0);
+}
