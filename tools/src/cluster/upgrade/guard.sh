@@ -33,6 +33,44 @@ check_links() {
     fi
 }
 
+query() {
+    ccs_tool query "$1" 2>/dev/null
+}
+
+# Succeeds if the device at this path gives a proof in release 0.6. Otherwise sets $override.
+proves() {
+    name=$(query "$1/@name")
+    common="/cluster/fencedevices/fencedevice[@name=\"$name\"]"
+    agent=$(query "$1/@agent" || query "$common/@agent" || echo "fenced_$name")
+    case ${agent##*/} in
+    fence_dummy) attribute=test_only condition='this is a test' ;;
+    fence_sbd | fenced_watchdog)
+        grep -q '^flags.* hypervisor' /proc/cpuinfo || systemd-detect-virt -q --vm 2>/dev/null || return 0
+        attribute=never_paused condition='this virtual machine is never paused, suspended or migrated'
+        ;;
+    *) return 0 ;;
+    esac
+    override="only if $condition, give $name $attribute=\"1\""
+    { query "$1/@$attribute" || query "$common/@$attribute"; } | grep -qixE '1|y|yes|on|true|enabled'
+}
+
+# Fails if this node has fence devices, and none of them would give a proof.
+check_fencing() {
+    node=$(timeout 20 cman_tool status 2>/dev/null | sed -n 's/^Node name: //p')
+    override=
+    for method in 1 2 3 4 5 6 7 8; do
+        for device in 1 2 3 4 5 6 7 8; do
+            path="/cluster/clusternodes/clusternode[@name=\"$node\"]/fence/method[$method]/device[$device]"
+            query "$path/@name" >/dev/null || break
+            if proves "$path"; then return 0; fi
+        done
+    done
+    [ -n "$override" ] || return 0
+    echo "no fence method of $node would give a proof, so its services would not fail over (docs/fencing.md)"
+    echo "add a device that switches it off; or, $override with: cluster config edit --force"
+    return 1
+}
+
 # Prints the obstacle and its remedy, if there is one, and fails if waiting cannot remove it. The running daemons
 # count: with Pacemaker, they can be older than their packages.
 check() {
@@ -50,7 +88,7 @@ check() {
         echo "the release of a running member cannot be read: ${unknown:-this node}"
         echo "if it is older than 0.5, upgrade it to 0.5 first; else try again, $or_stop"
     else
-        case $daemon in '"release":"0.5.'*) check_links ;; esac
+        case $daemon in '"release":"0.5.'*) check_fencing && check_links ;; esac
     fi
 }
 
