@@ -4,8 +4,8 @@
 //! supplies keeps running on one. For the same reason all devices are switched off before any is
 //! switched on again, also if the configured actions have another order.
 //!
-//! A method that gives no proof is skipped, because it may switch off another machine. A device that
-//! has reported the running node as off must report "on" before its method switches anything.
+//! A method that gives no proof is skipped, because it may switch off another machine. A device
+//! that has reported the running node as off must report "on" before its method switches anything.
 
 use std::collections::{BTreeSet, VecDeque};
 
