@@ -171,6 +171,22 @@ fn obstacles_refuse_the_whole_push() {
 mod long {
     use super::*;
 
+    #[test]
+    #[ignore = "root"]
+    fn a_manager_that_hangs_is_in_the_status_of_another_node() {
+        let hosts = Hosts::start();
+        hosts.until(0, "true", |_| {
+            let nodes = hosts.lab.connect(0).and_then(|mut it| it.faults()).unwrap_or_default();
+            nodes.iter().any(|it| it.node == 3 && it.programs.contains_key("files"))
+        });
+        let (status, text) = ("cluster status --full", "iscsi3 is in an unknown state");
+        hosts.signal(2, Signal::STOP);
+        hosts.until(0, status, |it| it.stdout.contains(text));
+        hosts.expect(2, status, 1, "cluster-files ");
+        hosts.signal(2, Signal::CONT);
+        hosts.until(0, status, |it| !it.stdout.contains(text));
+    }
+
     /// The included directory is below the mount point, or is the mount point and has a stray file.
     #[test]
     #[ignore = "root"]
