@@ -172,6 +172,19 @@ async fn open_journal(daemon: &Daemon, paths: &HostPaths) -> Result<Journal, Err
     Ok(journal)
 }
 
+/// Tells `fenced` that services may run on this node, and follows the state of its domain.
+async fn announce_and_follow(
+    paths: &HostPaths,
+) -> Result<watch::Receiver<fence::shell::control::View>, Error> {
+    let has_fenced = fence_client::announce(&paths.run_dir).await;
+    let mut fences = fence_client::follow(paths.run_dir.clone())?;
+    if has_fenced {
+        // Without the state of the domain, this node would seem to be outside of it.
+        let _ = tokio::time::timeout(DOMAIN_TIMEOUT, fences.changed()).await;
+    }
+    Ok(fences)
+}
+
 impl Manager {
     /// Connects to the cluster daemon and reads its configuration.
     ///
@@ -188,12 +201,7 @@ impl Manager {
         let first = service_marker::begin(&paths.run_dir, &boot)?;
         // Announce this before any service can start: if both daemons are killed at once, the fence
         // domain must have recorded that services may be running here.
-        let has_fenced = fence_client::announce(&paths.run_dir).await;
-        let mut fences = fence_client::follow(paths.run_dir.clone())?;
-        if has_fenced {
-            // Without the state of the domain, this node would seem to be outside of it.
-            let _ = tokio::time::timeout(DOMAIN_TIMEOUT, fences.changed()).await;
-        }
+        let fences = announce_and_follow(&paths).await?;
         let arrival = unix_millis();
         for text in if first { Vec::new() } else { old_configurations::load(&paths.run_dir) } {
             jobs.remember(Settings::read(Text::former(text, &status.me)).await.services);

@@ -219,7 +219,6 @@ impl Services {
     fn waits(&self, name: &str, free: Option<u32>, members: &[u32]) -> Wait {
         let Some(service) = self.services.get(name) else { return Wait::default() };
         let owner = service.owner.map(|owner| (owner, self.policies.name(owner)));
-        let plain = |text: &str| Wait::new(text, None);
         if service.frozen {
             return Wait::new("the operator who froze it", Some(Remedy::Unfreeze(name.to_owned())));
         }
@@ -238,6 +237,19 @@ impl Services {
         {
             return self.waits_for_holder(holder, members);
         }
+        self.waits_in_phase(name, service, free, members)
+    }
+
+    /// What a service waits for when no operator, lost owner or other service holds it back.
+    fn waits_in_phase(
+        &self,
+        name: &str,
+        service: &Service,
+        free: Option<u32>,
+        members: &[u32],
+    ) -> Wait {
+        let owner = service.owner.map(|owner| (owner, self.policies.name(owner)));
+        let plain = |text: &str| Wait::new(text, None);
         let agents = |verb: &str| match self.slow_action(name) {
             Some(action) => plain(&format!("the action {action}")),
             None => plain(&format!("its agents, which {verb} it")),

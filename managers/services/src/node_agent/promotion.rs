@@ -289,7 +289,8 @@ impl Promotions {
                     let before = report.record.is_tentative().then(|| record.settled().clone());
                     let is_in_sync = record.is_in_sync;
                     let claims = std::mem::take(&mut record.claims);
-                    *record = LastPrimary { claims, ..report.record.clone() };
+                    record.clone_from(&report.record);
+                    record.claims = claims;
                     (record.before, record.is_in_sync) = (before.map(Box::new), is_in_sync);
                 }
             }
