@@ -72,6 +72,14 @@ impl Hosts {
         self.ring(rest, &[id], &[id][..usize::from(remove)]);
     }
 
+    /// All `members` receive the announcement that these nodes leave with `remove`.
+    fn announce_removal(&mut self, ids: &[u32], members: &[u32]) {
+        self.each(ids, |quorum| crate::last_quorum::prepare_leave(quorum, true));
+        for &id in ids {
+            self.each(members, |quorum| crate::last_quorum::on_leave(quorum, node(id), true));
+        }
+    }
+
     fn awaited(&self, id: u32) -> NodeSet {
         crate::last_quorum::awaited(&self.counters[&id])
     }
@@ -95,6 +103,27 @@ fn a_removed_node_restores_a_quorum_that_no_other_node_can_have() {
     let mut hosts = Hosts::new(THREE, false);
     hosts.leave(3, true, &[1, 2]);
     assert!(hosts.start(&[2, 3], THREE, false));
+}
+
+#[test]
+fn a_split_during_two_removals_leaves_one_quorate_partition() {
+    let mut hosts = Hosts::new(&[1; 5], false);
+    hosts.announce_removal(&[3, 4], &[1, 2, 3, 4, 5]);
+    assert!(hosts.ring(&[1, 2], &[3, 4], &[3, 4]));
+    assert!(!hosts.ring(&[3, 4, 5], &[], &[]));
+    assert!(!hosts.ring(&[5], &[3, 4], &[3, 4]));
+    assert!(hosts.ring(&[1, 2, 5], &[], &[]));
+}
+
+#[test]
+fn a_removal_costs_no_quorum_that_the_lost_nodes_cannot_have() {
+    let mut hosts = Hosts::new(THREE, false);
+    hosts.announce_removal(&[2], &[1, 2, 3]);
+    assert!(hosts.ring(&[2, 3], &[], &[]));
+    let mut hosts = Hosts::new(&[1; 5], false);
+    hosts.announce_removal(&[1, 2, 3, 4], &[1, 2, 3, 4, 5]);
+    assert!(hosts.ring(&[3, 4, 5], &[1, 2], &[1, 2]));
+    assert!(hosts.ring(&[5], &[3, 4], &[3, 4]));
 }
 
 #[test]
@@ -142,6 +171,19 @@ fn a_node_of_a_pair_starts_alone_only_if_its_peer_has_stopped() {
     hosts.each(&[1], |quorum| crate::last_quorum::set_powered_off(quorum, &nodes(&[2])));
     hosts.ring(&[1], &[], &[]);
     assert!(hosts.start(&[1], PAIR, true));
+}
+
+#[test]
+fn a_node_that_has_never_met_its_peer_waits_after_a_crash_but_not_after_a_clean_stop() {
+    let mut hosts = Hosts { counters: BTreeMap::new(), disks: BTreeMap::new() };
+    assert!(hosts.start(&[1], PAIR, true));
+    hosts.each(&[1], |quorum| crate::last_quorum::prepare_leave(quorum, false));
+    assert!(hosts.start(&[1], PAIR, true));
+    assert!(!hosts.start(&[1], PAIR, true));
+    assert!(hosts.start(&[1, 2], PAIR, true));
+    assert!(hosts.ring(&[2], &[], &[]));
+    hosts.each(&[2], |quorum| crate::last_quorum::prepare_leave(quorum, false));
+    assert!(!hosts.start(&[2], PAIR, true));
 }
 
 #[test]
