@@ -14,6 +14,7 @@ pub mod last_quorum;
 pub mod losses;
 mod merge;
 mod refused;
+mod removal;
 mod requests;
 pub mod restart;
 pub mod safe_count;
@@ -329,6 +330,7 @@ impl Quorum {
         self.electorate.depart(&gone.all);
         self.memory.forget(&gone.left);
         self.void_witness_votes(&gone.witness_votes);
+        self.yield_to_lost(gone);
         self.note_recent_quorum();
         self.review_tie();
         let needed = self.floor;

@@ -163,6 +163,12 @@ impl Memory {
         self.voters.clear();
     }
 
+    /// The nodes whose leave with `remove` has been delivered on this ring.
+    pub(super) fn removing(&self, me: NodeId) -> NodeSet {
+        let others = self.leavers.iter().filter(|(_, remove)| **remove).map(|(&node, _)| node);
+        others.chain((self.has_left && self.leaves == Some(true)).then_some(me)).collect()
+    }
+
     /// Forgets nodes that have left cleanly: they return only by a start.
     pub(super) fn forget(&mut self, left: &NodeSet) {
         self.voters.retain(|node| !left.contains(node));
