@@ -33,6 +33,8 @@ use crate::votes::Votes;
 pub(super) struct Memory {
     /// `None` if this node keeps no record.
     own: Option<Stored>,
+    /// This node has started without a record, and has been alone since.
+    is_new: bool,
     /// Generation of the records that are made on this ring.
     generation: u64,
     /// Nodes that may be counting with `needed`, or have a device with `device` votes.
@@ -68,6 +70,7 @@ struct Demand {
 
 /// Makes this node keep a record, beginning with the one from its disk.
 pub fn restore(quorum: &mut Quorum, stored: Stored) {
+    quorum.memory.is_new = stored == Stored::Absent;
     quorum.memory.own = Some(stored);
 }
 
@@ -89,6 +92,11 @@ pub fn begin(quorum: &mut Quorum, ring: &BTreeMap<NodeId, Option<Stored>>) {
     let memory = &mut quorum.memory;
     memory.generation = highest.saturating_add(1);
     memory.voters = newest.iter().flat_map(|record| record.votes.keys().copied()).collect();
+    if newest.is_empty() && quorum.config.two_node {
+        // The peer may have started alone, too.
+        memory.voters.extend(quorum.config.votes.keys());
+    }
+    memory.is_new &= ring.len() == 1;
     memory.needed = newest.iter().map(|record| record.needed).max().unwrap_or(0);
     memory.device = newest.iter().map(|record| record.device).max().unwrap_or(Votes::ZERO);
     memory.leavers.clear();
@@ -125,7 +133,10 @@ pub fn take_change(quorum: &mut Quorum) -> Option<Stored> {
         return None;
     }
     let successor = quorum.after_own_leave().filter(|it| it.verdict.quorate);
-    let stored = Stored::Intact(successor.as_ref().unwrap_or(quorum).record());
+    // A clean stop is no fencing, so the next start of a new node is a first one again.
+    let stays_new = quorum.memory.is_new && quorum.memory.leaves.is_some() && quorum.mode.two_node;
+    let record = successor.as_ref().unwrap_or(quorum).record();
+    let stored = if stays_new { Stored::Absent } else { Stored::Intact(record) };
     let before = quorum.memory.own.replace(stored.clone());
     (before.as_ref() != Some(&stored)).then_some(stored)
 }
