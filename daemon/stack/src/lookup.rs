@@ -220,6 +220,10 @@ fn on_vote_effect(effect: VoteEffect, context: &mut RequestContext<'_>) {
             }
             context.reply(Reply::Map(Ok(Found::Done)));
         }
+        VoteEffect::Fenced { node, generation } => {
+            context.members.voting.on_fenced(node, generation, context.outbox);
+            context.reply(Reply::Map(Ok(Found::Done)));
+        }
         VoteEffect::DeviceWins(wins) => {
             let wins = VoteCommand::Device(DeviceCommand::Win(wins));
             context.members.vote(context.now, context.request, wins, context.outbox);

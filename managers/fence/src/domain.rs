@@ -85,6 +85,11 @@ impl Domain {
         &self.nodes
     }
 
+    /// Ring sequence number of the newest report.
+    pub(crate) const fn generation(&self) -> u64 {
+        self.generation
+    }
+
     /// Records of fencing attempts, oldest first.
     #[must_use]
     pub const fn history(&self) -> &VecDeque<FenceRecord> {

@@ -406,6 +406,7 @@ impl Fenced {
         self.answer_failed();
         self.publish();
         self.leave_alone();
+        self.report_fenced(&before.shared).await;
         if view || is_refusing {
             self.update_members().await?;
         }

@@ -11,8 +11,8 @@
 //!   partitions with different files could otherwise both satisfy the first condition.
 //!
 //! In two-node mode one vote is a quorum. So a node that starts waits for its peer, unless that has
-//! left cleanly or was reported as off. Losing the peer is not enough: the loser of a fence race
-//! has been alone, too.
+//! left cleanly, was fenced, or was reported as off. Losing the peer is not enough: the loser of a
+//! fence race has been alone, too.
 //!
 //! An operator who sets the expected votes replaces the record.
 
@@ -107,6 +107,13 @@ pub fn begin(quorum: &mut Quorum, ring: &BTreeMap<NodeId, Option<Stored>>) {
 /// Sets the lost nodes that their fence devices have reported as off. Call it before the departure.
 pub fn set_powered_off(quorum: &mut Quorum, nodes: &NodeSet) {
     quorum.memory.powered_off.clone_from(nodes);
+}
+
+/// Forgets an absent node that has been fenced: it returns only by a start.
+pub fn on_fenced(quorum: &mut Quorum, node: NodeId) {
+    if !quorum.electorate.voter(node).present {
+        quorum.memory.voters.remove(&node);
+    }
 }
 
 /// This node is about to announce its leave. From now on it records the count of those that stay,

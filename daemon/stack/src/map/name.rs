@@ -3,6 +3,7 @@
 //! can be changed instead. A few keys have side effects.
 
 use confdb::Value;
+use totem::NodeId;
 
 use crate::api::map::{KeyRefused, MAX_NAME, MIN_NAME};
 
@@ -16,6 +17,10 @@ const CANCEL_WAIT_FOR_ALL: &str = "quorum.cancel_wait_for_all";
 /// is quorate regardless of its size. The program of the quorum device sets it.
 pub(super) const DEVICE_WINS: &str = "runtime.votequorum.qdevice_master_wins";
 
+/// `fenced` sets this prefix and an id to the ring sequence number with which it has lost that
+/// node, once the node is proven to have stopped. The key is not stored.
+const FENCED: &str = "runtime.fenced.";
+
 /// Effect of a key on the vote counter.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum VoteEffect {
@@ -23,10 +28,15 @@ pub(crate) enum VoteEffect {
     Unblock(bool),
     /// The new value of `DEVICE_WINS`.
     DeviceWins(bool),
+    /// A key below `FENCED` was set.
+    Fenced { node: NodeId, generation: u64 },
 }
 
 /// The effect of setting `key` to `value` on the vote counter, if it has one.
 pub(crate) fn vote_effect(key: &str, value: &Value) -> Option<VoteEffect> {
+    if let (Some(id), &Value::U64(generation)) = (key.strip_prefix(FENCED), value) {
+        return Some(VoteEffect::Fenced { node: NodeId::new(id.parse().ok()?)?, generation });
+    }
     let Value::U8(number) = *value else { return None };
     match key {
         CANCEL_WAIT_FOR_ALL => Some(VoteEffect::Unblock(number > 0)),

@@ -59,6 +59,15 @@ impl Voting {
         last_quorum::set_powered_off(&mut self.quorum, nodes);
     }
 
+    /// See [`last_quorum::on_fenced`]. The node was lost on the ring with this sequence number, and
+    /// may have been back if another one has followed.
+    pub(crate) fn on_fenced(&mut self, node: NodeId, generation: u64, outbox: &mut Outbox) {
+        if self.ring.is_some_and(|ring| ring.seq.get() == generation) {
+            last_quorum::on_fenced(&mut self.quorum, node);
+            self.store_record(outbox);
+        }
+    }
+
     /// See [`last_quorum::prepare_leave`].
     pub(crate) fn prepare_leave(&mut self, remove: bool, outbox: &mut Outbox) {
         last_quorum::prepare_leave(&mut self.quorum, remove);

@@ -19,6 +19,9 @@ use crate::tools::check::{self, NodeCheck};
 /// Key under which the cluster's tools find warnings for the operator.
 const KEY: &str = "fenced.warning";
 
+/// Prefix of the keys that report a fenced node to the cluster daemon.
+const FENCED: &str = "runtime.fenced.";
+
 /// Some devices did not restore the access of this node.
 #[derive(Debug, thiserror::Error)]
 #[error("{node} could not be unfenced: {}", failed.join("; "))]
@@ -222,6 +225,20 @@ impl Fenced {
         for node in self.checks.compare(before, after, self.me) {
             let trouble = after.nodes().get(&node).map(|node| node.trouble.clone());
             part.node_agent.checked(node, trouble.unwrap_or_default());
+        }
+    }
+
+    /// Reports new proofs to the cluster daemon, which then does not wait for these nodes after a
+    /// restart.
+    pub(super) async fn report_fenced(&mut self, before: &Domain) {
+        let Some(after) = self.part.as_ref().map(|part| part.state.shared.clone()) else { return };
+        for (id, node) in after.nodes() {
+            let was_unproven = before.nodes().get(id).is_some_and(|it| !it.is_safe());
+            if was_unproven && node.is_safe() && !node.member {
+                let (key, ring) = (format!("{FENCED}{id}"), map::Value::U64(after.generation()));
+                // An error is ignored: without the report, the daemon only waits.
+                let _ = self.daemon.ask(move |it| it.map_set(map::Map::Keys, &key, ring)).await;
+            }
         }
     }
 

@@ -174,6 +174,18 @@ fn a_node_of_a_pair_starts_alone_only_if_its_peer_has_stopped() {
 }
 
 #[test]
+fn the_survivor_of_a_pair_starts_alone_after_it_has_fenced_its_peer() {
+    let mut hosts = Hosts::new(PAIR, true);
+    hosts.each(&[1], |quorum| crate::last_quorum::on_fenced(quorum, node(2)));
+    assert!(!hosts.start(&[1], PAIR, true), "the peer was a member");
+    assert!(hosts.start(&[1, 2], PAIR, true));
+    assert!(hosts.ring(&[1], &[], &[]));
+    hosts.each(&[1], |quorum| crate::last_quorum::on_fenced(quorum, node(2)));
+    assert!(hosts.start(&[1], PAIR, true));
+    assert!(!hosts.start(&[2], PAIR, true));
+}
+
+#[test]
 fn a_node_that_has_never_met_its_peer_waits_after_a_crash_but_not_after_a_clean_stop() {
     let mut hosts = Hosts { counters: BTreeMap::new(), disks: BTreeMap::new() };
     assert!(hosts.start(&[1], PAIR, true));

@@ -6,6 +6,7 @@
 mod alarms;
 mod broken_paths;
 mod devices;
+mod last_quorum;
 mod once;
 mod power_status;
 mod proofs;
