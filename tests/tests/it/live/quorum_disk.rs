@@ -129,10 +129,10 @@ fn the_last_of_two_hosts_is_quorate_with_the_disk() {
     pair.lab.start(failed, &[]);
     pair.until(failed, |status| status.members == 2 && status.quorum.device == 1);
 
-    // New votes apply without a restart of `qdiskd`.
-    pair.change(other, 2, [" votes=\"1\"", " votes=\"3\""]);
+    // New votes apply without a restart of `qdiskd`. They are unsafe unless they are expected.
+    pair.change(other, 2, ["expected_votes=\"3\"", "expected_votes=\"5\""]);
+    pair.change(other, 3, [" votes=\"1\"", " votes=\"3\""]);
     (0..2).for_each(|host| pair.until(host, |status| status.quorum.device == 3));
-    pair.change(other, 3, ["expected_votes=\"3\"", "expected_votes=\"5\""]);
     // They do not apply while they would cost the last node its quorum.
     pair.lab.kill(failed);
     pair.until(other, |status| status.members == 1 && status.quorum.present == 4);
