@@ -1,6 +1,7 @@
 //! `cluster upgrade`: upgrades the packages of the cluster, one node after the other. The services
 //! of a node move before, and the next node follows when this one is back in service.
 
+mod changes;
 mod packages;
 
 use std::fs;
@@ -16,7 +17,6 @@ use super::drain::{await_return, vacate};
 use super::execute::FailedStep;
 use super::finding::{Finding, list};
 use super::flags::AbsenceOptions;
-use super::key::agreed::upgrade_notice;
 use super::plan::HostTask;
 use super::remote::RemoteError;
 use super::steps::{StepResult, Steps};
@@ -49,6 +49,7 @@ impl Session<'_, '_, '_> {
         let ((cluster, facts), packages) = (self.connect()?, read(files)?);
         let mut members = live::members(&facts);
         require_upgradable(&cluster, &members)?;
+        let changes = changes::pending(&facts)?;
         // This host is the last one: by then the others have shown that the upgrade works.
         members.sort_by_key(|name| name == facts.here());
         let absent = facts.picture.nodes.iter().filter(|node| node.state != NodeState::Member);
@@ -58,8 +59,7 @@ impl Session<'_, '_, '_> {
         let recovery = "this node and those after it were not upgraded; fix the problem, then run \
                        the command again, which continues here";
         Ok(self.in_steps(&cluster, options.steps, recovery, |steps| {
-            steps.all(warning.map(Step::Warn))?;
-            steps.all(upgrade_notice(&facts.picture.status, &members).map(Step::Warn))?;
+            steps.all(changes.into_iter().chain(warning).map(Step::Warn))?;
             for (name, content) in &packages {
                 steps.write(&members, &format!("{FOLDER}/{name}"), content)?;
             }

@@ -61,16 +61,6 @@ pub(in crate::cluster) fn readmission(member: &Host, hosts: &[&Host]) -> [Stages
     [vec![erase], vec![admit]]
 }
 
-/// The warning before an upgrade after which the nodes agree on a key.
-pub(in crate::cluster) fn upgrade_notice(
-    status: &client::Status,
-    members: &[String],
-) -> Option<Finding> {
-    let what = "the nodes agree on a key when all are upgraded, and release 0.5 cannot use it";
-    let remedy = "to keep a way back, create a key file: cluster key rotate";
-    health::access::has_no_key(status).then(|| Finding::warning(members, what, remedy))
-}
-
 /// The step that waits for the change of the key after a host was dropped or replaced. The nodes
 /// that are `away` delay it.
 pub(in crate::cluster) fn await_change(remote: &Remote, here: &str, away: &[String]) -> Step {

@@ -71,6 +71,34 @@ check_fencing() {
     return 1
 }
 
+# Fails if the members are quorate only by a setting that release 0.6 ignores. The rule is that of
+# confdb/src/cluster/voting/expected.rs. The dump has one tag in each line.
+check_votes() {
+    { timeout 20 cman_tool status || true; timeout 20 ccs_config_dump -r || true; } 2>&1 | awk -v or_stop="$or_stop" '
+        function get(name, otherwise) {
+            return match($0, " " name "=\"[^\"]+") ? substr($0, RSTART + length(name) + 3, RLENGTH - length(name) - 3) : otherwise
+        }
+        function refuse(what, remedy) { print what; print remedy ", " or_stop; exit 1 }
+        /^Total votes:/ { total = $3 }
+        /^Quorum:/ { quorate = !/blocked/ }
+        /started without a configuration/ { unconfigured = 1 }
+        /^<\/cluster>/ { complete = 1 }
+        /^\t<cman / { two_node = tolower(get("two_node")) ~ /^(1|y|yes|on|true|enabled)$/; expected = get("expected_votes", 0) + 0 }
+        /^\t<quorumd/ { disk = get("votes", -1) + 0 }
+        /^\t\t<device/ { device = get("votes", 0) }
+        /^\t\t<clusternode / { nodes++; sum += get("votes", 1) }
+        END {
+            if (unconfigured) exit
+            if (!complete || total == "") refuse("the running configuration cannot be read", "find the cause with ccs_config_dump -r")
+            all = sum + device + (disk < 0 ? sum - 1 : disk)
+            is_unsafe = two_node ? nodes > 2 : int((expected ? expected : sum + device) / 2) < int(all / 2)
+            if (is_unsafe && quorate && 2 * total <= all)
+                refuse("the members have " total " of " all " votes, and would lose their quorum: release 0.6 " \
+                    "ignores two_node with more nodes, and an expected_votes that is too low",
+                    "start the absent nodes, or remove them from the configuration")
+        }'
+}
+
 # Prints the obstacle and its remedy, if there is one, and fails if waiting cannot remove it. The running daemons
 # count: with Pacemaker, they can be older than their packages.
 check() {
@@ -88,7 +116,7 @@ check() {
         echo "the release of a running member cannot be read: ${unknown:-this node}"
         echo "if it is older than 0.5, upgrade it to 0.5 first; else try again, $or_stop"
     else
-        case $daemon in '"release":"0.5.'*) check_fencing && check_links ;; esac
+        case $daemon in '"release":"0.5.'*) check_fencing && check_votes && check_links ;; esac
     fi
 }
 

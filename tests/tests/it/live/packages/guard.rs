@@ -83,6 +83,32 @@ fn an_old_member_prevents_the_upgrade_until_it_is_upgraded_or_stopped() {
 
 #[test]
 #[ignore = "root"]
+fn a_quorum_by_low_expected_votes_prevents_the_upgrade_until_a_majority_runs() {
+    let conf = CLUSTER_CONF.replace("<clusternodes>", "<cman expected_votes='1'/><clusternodes>");
+    let mut lab = hosts(&conf, [LAST; 2]);
+    lab.start(0, &[]);
+    lab.shows(&[0], "a quorum", |it| it.quorum.quorate);
+    assert_refused(&guard(&lab, 0), "the members have 1 of 2 votes, and would lose their quorum");
+    lab.start(1, &[]);
+    await_both(&lab);
+    assert_allowed(&lab, 0);
+}
+
+#[test]
+#[ignore = "root"]
+fn the_new_command_lists_the_changes_before_it_is_installed() {
+    let mut lab = hosts(CLUSTER_CONF, [LAST; 2]);
+    start(&mut lab);
+    // The command has no access to the other host.
+    stop(&mut lab, 1);
+    lab.shows(&[0], "one member", |it| it.synchronized && it.members == 1);
+    assert_allowed(&lab, 0);
+    let ran = lab.run(0, &format!("'{}/cluster' upgrade --dry-run", programs().display()));
+    assert!(ran.stderr.contains("after the upgrade, the nodes agree on a key"), "{ran:?}");
+}
+
+#[test]
+#[ignore = "root"]
 fn a_daemon_that_cannot_be_queried_prevents_the_upgrade() {
     let mut lab = hosts(CLUSTER_CONF, [LAST; 2]);
     start(&mut lab);
