@@ -1,5 +1,5 @@
 //! Lists the settings of the running configuration whose meaning changes with the upgrade from the
-//! last release. `guard.sh` refuses the changes that would cost the quorum or the fencing of a node.
+//! last release. `guard.sh` refuses the changes that would cost a quorum or a last fence method.
 
 use confdb::cluster::fencing::proof::{self, Cause};
 use confdb::cluster::ring::Key;
@@ -30,10 +30,10 @@ fn changes(conf: &Configuration) -> Vec<Finding> {
     let mut found = Vec::new();
     let mut add = |what: String, page: &str| {
         let remedy = format!("see /usr/share/doc/clusterd/docs/{page}");
-        found.push(Finding::warning(&nodes, format!("after the upgrade, {what}"), remedy));
+        let what = format!("after the upgrade, {}", printable(&what));
+        found.push(Finding::warning(&nodes, what, remedy));
     };
     for hazard in conf.hazards() {
-        let hazard = printable(&hazard.to_string());
         add(format!("this setting has a safe meaning: {hazard}"), "configuration.md");
     }
     if voting.literal.is_some() && voting.expected_votes_configured.is_none() {
@@ -46,7 +46,7 @@ fn changes(conf: &Configuration) -> Vec<Finding> {
     for (node, flaw) in proof::of_methods(&conf.tree, true) {
         if let Some(flaw) = flaw.filter(|it| it.cause == Cause::PausedGuest) {
             let what = format!("{} gives no proof if {node} is a virtual machine", flaw.device);
-            add(printable(&what), "fencing.md");
+            add(what, "fencing.md");
         }
     }
     if matches!(conf.cluster.ring.key, Key::Name(_)) {
@@ -73,15 +73,15 @@ mod tests {
 
     #[test]
     fn only_the_changes_that_concern_a_file_are_listed() {
-        let key = "<cman keyfile='/k'/>";
-        assert_eq!(listed(key, ""), [""; 0]);
+        let safe = "<cman keyfile='/k' expected_votes='3'/><quorumd label='q'/>";
+        assert_eq!(listed(safe, ""), [""; 0]);
         let watchdog = "<fence><method name='m'><device name='watchdog'/></method></fence>";
         for (sections, first, change) in [
             ("", "", "agree on a key"),
             ("<cman keyfile='/k' expected_votes='1'/>", "", "so all 2 votes are expected"),
             ("<cman keyfile='/k'/><quorumd label='q' votes='2'/>", "", "all 4 votes are expected"),
             ("<cman keyfile='/k' two_node='1' expected_votes='1'/>", "", "starts alone only if"),
-            (key, watchdog, "watchdog gives no proof if a is a virtual machine"),
+            (safe, watchdog, "watchdog gives no proof if a is a virtual machine"),
         ] {
             let found = listed(sections, first);
             assert!(matches!(&found[..], [only] if only.contains(change)), "{found:?}");
