@@ -21,7 +21,24 @@ pub fn config(
     nodes: &[NodeEntry],
     overrides: &Overrides,
 ) -> Result<quorum::Config, SettingsError> {
-    let config = |counting| counted_by(counting, cluster, details, me, nodes, overrides);
+    if let Some(votes) = overrides.votes.filter(|votes| *votes > MAX_VOTES) {
+        return Err(SettingsError::Votes(votes));
+    }
+    let config = |Counting { two_node, expected_votes, wait_for_all }| {
+        let votes = nodes.iter().map(|node| (node.id, Votes::new(node.votes))).collect();
+        let asked = if overrides.two_node { Some(1) } else { overrides.expected_votes };
+        let expected = asked.or(expected_votes).map(Votes::new);
+        let two_node = two_node || overrides.two_node;
+        let own = quorum::Rules { wait_for_all, ..rules(&cluster.voting.rules) };
+        let config = match details.map(|details| rules(&details.written_rules)) {
+            Some(written) => quorum::Config::new(me, votes, expected, false)?
+                .with_corosync_rules(two_node, own, &written),
+            None => quorum::Config::new(me, votes, expected, two_node)?.with_rules(own)?,
+        };
+        let config = config.with_expected_in_file(details.and(expected_votes).map(Votes::new));
+        let config = if overrides.unlisted { config.without_node_list() } else { config };
+        Ok::<_, SettingsError>(with_device(config, cluster))
+    };
     let safe = config(cluster.voting.counting())?;
     Ok(match cluster.voting.literal {
         Some(literal) => safe.with_literal(&config(literal)?),
@@ -29,31 +46,8 @@ pub fn config(
     })
 }
 
-fn counted_by(
-    Counting { two_node, expected_votes, wait_for_all }: Counting,
-    cluster: &Cluster,
-    details: Option<&Details>,
-    me: NodeId,
-    nodes: &[NodeEntry],
-    overrides: &Overrides,
-) -> Result<quorum::Config, SettingsError> {
-    let too_many = |votes: &u32| *votes > MAX_VOTES;
-    if let Some(votes) = overrides.votes.filter(too_many) {
-        return Err(SettingsError::Votes(votes));
-    }
-    let votes = nodes.iter().map(|node| (node.id, Votes::new(node.votes))).collect();
-    let asked = if overrides.two_node { Some(1) } else { overrides.expected_votes };
-    let expected = asked.or(expected_votes).map(Votes::new);
-    let two_node = two_node || overrides.two_node;
-    let own = quorum::Rules { wait_for_all, ..rules(&cluster.voting.rules) };
-    let config = match details.map(|details| rules(&details.written_rules)) {
-        Some(written) => quorum::Config::new(me, votes, expected, false)?
-            .with_corosync_rules(two_node, own, &written),
-        None => quorum::Config::new(me, votes, expected, two_node)?.with_rules(own)?,
-    };
-    let in_file = details.and(expected_votes).map(Votes::new);
-    let config = config.with_expected_in_file(in_file);
-    let config = if overrides.unlisted { config.without_node_list() } else { config };
+/// Adds the votes and timeouts of the quorum device.
+fn with_device(config: quorum::Config, cluster: &Cluster) -> quorum::Config {
     let config = match cluster.voting.device_votes {
         Some(device) => config.with_device(Votes::new(device)),
         None => config,
@@ -61,7 +55,7 @@ fn counted_by(
     let timeout = cluster.voting.device_timeout.unwrap_or(cluster.ring.timers.token);
     let config = config.with_device_timeout(timeout);
     let sync_timeout = cluster.voting.sync_timeout;
-    Ok(sync_timeout.map_or(config.clone(), |timeout| config.with_sync_timeout(timeout)))
+    sync_timeout.map_or(config.clone(), |timeout| config.with_sync_timeout(timeout))
 }
 
 fn rules(rules: &Rules) -> quorum::Rules {

@@ -335,13 +335,7 @@ fn prepare(options: &Options, logging: &mut Option<Logging>) -> Result<Prepared,
     if let Some(why) = &unkept {
         warn!(target: "confdb", "cannot cache the configuration: {why}");
     }
-    if let Some(why) = ConfigFile::of(options).closed().filter(|_| !is_corosync("", &text)) {
-        warn!(target: "confdb", "{why}");
-    } else if let Err(why) = ConfigFile::of(options).separate() {
-        warn!(target: "confdb", "the element files stays in cluster.conf: {why}");
-    }
-    ConfigFile::of(options).protect();
-    super::directory::protect_variables(options);
+    prepare_files(options, &text);
     for path in keys::exposed(&settings) {
         let path = path.display();
         warn!(target: "MAIN", "key file {path} can be read by others than its owner");
@@ -376,6 +370,17 @@ fn prepare(options: &Options, logging: &mut Option<Logging>) -> Result<Prepared,
         lock: Some(lock),
         program: None,
     })
+}
+
+/// Brings the files of the configuration into their present layout, and hides their secrets.
+fn prepare_files(options: &Options, text: &[u8]) {
+    if let Some(why) = ConfigFile::of(options).closed().filter(|_| !is_corosync("", text)) {
+        warn!(target: "confdb", "{why}");
+    } else if let Err(why) = ConfigFile::of(options).separate() {
+        warn!(target: "confdb", "the element files stays in cluster.conf: {why}");
+    }
+    ConfigFile::of(options).protect();
+    super::directory::protect_variables(options);
 }
 
 /// Opens the log, or applies this configuration to the log that is already open.
@@ -454,9 +459,8 @@ fn open(
 ) -> Result<impl FnOnce(Readiness) -> Shell + use<>, StartError> {
     let Prepared { settings, addresses, further, keys, boot, held, origins, program, .. } =
         prepared;
-    let me = settings.me;
     let system = |what| move |why: std::io::Error| StartError::System(what, why.to_string());
-    let seal = keys.seal(settings.cluster.id.into(), me, boot)?;
+    let seal = keys.seal(settings.cluster.id.into(), settings.me, boot)?;
     let mut net = Net::open(addresses, settings.network.transport, seal, settings.limits.packet)?;
     net.set_cluster(&settings.cluster.name, settings.cluster.id, options.no_config);
     net.set_embedded(program.is_some());
@@ -464,7 +468,7 @@ fn open(
     net.set_priorities(settings.link_priorities);
     let (text, corosync) = (Arc::clone(&held.text), Corosync::new(options, &settings, &held.text));
     let config = settings
-        .stack(boot, boot ^ u64::from(me.get()).rotate_left(48), prepared.last, held)
+        .stack(boot, boot ^ u64::from(settings.me.get()).rotate_left(48), prepared.last, held)
         .map_err(|why| StartError::System("configure the ring", why.to_string()))?;
     let (names, mut clock) = (lookup(&settings, prepared.names, &net), Clock::new());
     let (context, embedded) = (reply_context(&settings, origins), program.is_some());

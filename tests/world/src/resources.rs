@@ -184,7 +184,7 @@ impl World {
             Vec::from_iter(due.filter_map(|name| Some((name.clone(), host.definition(name)?))));
         let mut applied = BTreeSet::new();
         for (name, wanted) in due {
-            if self.change(id, &name, wanted) {
+            if self.change(id, &name, &wanted) {
                 applied.insert(name);
             }
         }
@@ -197,18 +197,18 @@ impl World {
     }
 
     /// Advances the change of a service. Returns whether it uses exactly the `wanted` resources.
-    fn change(&mut self, id: u32, service: &str, wanted: BTreeSet<Claim>) -> bool {
+    fn change(&mut self, id: u32, service: &str, wanted: &BTreeSet<Claim>) -> bool {
         let host = self.hosts.get_mut(&id).expect("it exists");
         let runs = host.running.contains_key(service);
         let Some(usage) = host.usage.get_mut(service).filter(|_| runs) else { return true };
         if let Some((_, kept)) = usage.change.take_if(|(end, _)| *end <= self.now) {
             usage.resources.retain(|it| kept.contains(it));
         }
-        if usage.change.is_some() || usage.resources == wanted {
+        if usage.change.is_some() || usage.resources == *wanted {
             return usage.change.is_none();
         }
         usage.change = Some((self.now + self.rng.u64(20..8000), wanted.clone()));
-        let added = &wanted - &usage.resources;
+        let added = wanted - &usage.resources;
         self.log(format_args!("host {id}: {service} changes to {wanted:?}"));
         self.use_resources(id, service, added);
         false

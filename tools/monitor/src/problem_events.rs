@@ -76,10 +76,10 @@ impl OpenProblems {
         let is_starting = |name: &String| {
             problems.iter().any(|it| it.code == Code::ServiceChanging && it.names.contains(name))
         };
-        self.0.extend(
-            before
-                .extract_if(.., |(code, name), _| *code == Code::ServiceDown && is_starting(name)),
-        );
+        let (open, before): (Vec<_>, Vec<_>) = before
+            .into_iter()
+            .partition(|((code, name), _)| *code == Code::ServiceDown && is_starting(name));
+        self.0.extend(open);
         let ended = before.into_iter().filter_map(|((code, _), it)| Some((code, it.reported?)));
         let mut ended: BTreeSet<(Code, String)> = ended.collect();
         // One event has reported several names. Its problem ends with the last of them.

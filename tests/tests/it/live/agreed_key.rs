@@ -242,7 +242,8 @@ fn a_corosync_conf_without_encryption_uses_and_follows_the_authkey_of_all_nodes(
     );
     let second = distribute(&lab, 2);
     // This sends the same request as the tool of Corosync.
-    lab.run(0, "cman_tool version -r");
+    let ran = lab.run(0, "cman_tool version -r");
+    assert_eq!(ran.code, Some(0), "{ran:?}");
     assert_eq!(common_key(&lab, &[0, 1]), second);
 }
 

@@ -53,13 +53,13 @@ fn a_version_that_another_node_cannot_store_is_a_warning_until_it_can() {
     lab.start_all();
     // No file can replace a directory.
     let file = lab.home(1).config();
-    fs::remove_file(&file).and_then(|()| fs::create_dir(&file)).expect("the lab owns it");
+    fs::remove_file(file).and_then(|()| fs::create_dir(file)).expect("the lab owns it");
     let newer = THREE.replace("config_version=\"", "config_version=\"1");
     fs::write(lab.home(0).config(), newer).expect("the lab owns it");
     let ran = lab.run(0, "cman_tool version -r");
     assert_eq!(ran.code, Some(0), "{ran:?}");
     until_shown(&lab, 2, "^WARNING iscsi2 could not store the configuration");
-    fs::remove_dir(&file).expect("the lab owns it");
+    fs::remove_dir(file).expect("the lab owns it");
     let repaired = "while cluster status --full | grep 'could not store'; do sleep .1; done";
     assert_eq!(lab.run(2, repaired).code, Some(0), "{}", lab.log(1));
 }

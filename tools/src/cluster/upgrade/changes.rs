@@ -1,5 +1,6 @@
 //! Lists the settings of the running configuration whose meaning changes with the upgrade from the
-//! last release. `guard.sh` refuses the changes that would cost a quorum or a last fence method.
+//! last release, and refuses the loss of a last fence method. `guard.sh` has the checks that need
+//! the node itself.
 
 use confdb::cluster::fencing::proof::{self, Cause};
 use confdb::cluster::ring::Key;
@@ -22,7 +23,19 @@ pub(super) fn pending(facts: &Facts) -> Result<Vec<Finding>, Finding> {
         |why: client::Error| Finding::problem([facts.here()], why.to_string(), "run this as root");
     let running = source::running().map_err(unknown)?;
     // A daemon that was started without a configuration has no settings.
-    Ok(configuration(CONF, &running.text).map_or_else(|_| Vec::new(), |conf| changes(&conf)))
+    let Ok(conf) = configuration(CONF, &running.text) else { return Ok(Vec::new()) };
+    last_method_lost(&conf).map_or_else(|| Ok(changes(&conf)), Err)
+}
+
+/// A node whose fence methods have counted so far, and would all be skipped.
+fn last_method_lost(conf: &Configuration) -> Option<Finding> {
+    proof::of_methods(&conf.tree, false).into_iter().find_map(|(node, flaw)| {
+        let flaw = flaw.filter(|it| !matches!(it.cause, Cause::NeverOff(_)))?;
+        let what = format!("no fence method would give a proof: {}: {}", flaw.device, flaw.cause);
+        let remedy = "add or correct a method: see /usr/share/doc/clusterd/docs/fencing.md";
+        let is_lost = !proof::can_prove(&conf.tree, &node, false);
+        is_lost.then(|| Finding::problem([&node], printable(&what).to_string(), remedy))
+    })
 }
 
 fn changes(conf: &Configuration) -> Vec<Finding> {
@@ -50,7 +63,7 @@ fn changes(conf: &Configuration) -> Vec<Finding> {
         }
     }
     if matches!(conf.cluster.ring.key, Key::Name(_)) {
-        let what = "the nodes agree on a key, and a reinstalled one has to be admitted";
+        let what = "the nodes agree on a key, which release 0.5 cannot use";
         add(what.to_owned(), "security.md");
     }
     found
@@ -58,7 +71,7 @@ fn changes(conf: &Configuration) -> Vec<Finding> {
 
 #[cfg(test)]
 mod tests {
-    use super::{CONF, changes, configuration};
+    use super::{CONF, changes, configuration, last_method_lost};
 
     /// The changes for a pair with these sections, and this content of its first node.
     fn listed(sections: &str, first: &str) -> Vec<String> {
@@ -69,6 +82,25 @@ mod tests {
         );
         let conf = configuration(CONF, text.as_bytes()).unwrap();
         changes(&conf).into_iter().map(|it| it.what).collect()
+    }
+
+    #[test]
+    fn a_shared_port_is_refused_unless_the_nodes_have_other_methods() {
+        let method =
+            |port| format!("<method name='m{port}'><device name='d' port='{port}'/></method>");
+        let lost = |a: &str, b: &str| {
+            let text = format!(
+                "<cluster name='c' config_version='1'><clusternodes>\
+                 <clusternode name='a' nodeid='1'><fence>{a}</fence></clusternode>\
+                 <clusternode name='b' nodeid='2'><fence>{b}</fence></clusternode></clusternodes>\
+                 <fencedevices><fencedevice name='d' agent='fence_apc' ip='x'/></fencedevices>\
+                 </cluster>"
+            );
+            last_method_lost(&configuration(CONF, text.as_bytes()).unwrap()).is_some()
+        };
+        assert!(lost(&method(1), &method(1)));
+        assert!(!lost(&(method(1) + &method(2)), &(method(1) + &method(3))));
+        assert!(!lost("", ""));
     }
 
     #[test]

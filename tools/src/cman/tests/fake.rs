@@ -373,6 +373,11 @@ impl<'a> Session<'a> {
             | request::What::Subsystems(_) => panic!("no tool asks {what:?}"),
         };
         drop(world);
+        self.reply(id, what, change);
+    }
+
+    /// Sends a reply, and then the notice of the change that it has caused.
+    fn reply(&mut self, id: u64, what: reply::What, change: Option<proto::Quorum>) {
         self.send(from_daemon::What::Reply(proto::Reply { id, what: Some(what) }));
         if let Some(quorum) = change {
             let what = Some(notice::What::Quorum(quorum));
