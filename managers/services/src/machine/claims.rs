@@ -278,6 +278,17 @@ impl Services {
         })
     }
 
+    /// Whether a service has retired claims, or wants those of another one. Then it depends on
+    /// services that no constraint names.
+    pub(super) fn shares_claims(&self, name: &str) -> bool {
+        let claims = self.claims_of(name);
+        self.claims.has_retired(name)
+            || self.policies.nodes.keys().any(|node| {
+                self.former_users(name, *node, claims).next().is_some()
+                    || self.rival_claims(name, *node, claims).next().is_some()
+            })
+    }
+
     /// A service that keeps this one from starting on `node`.
     pub(super) fn holder<'s>(&'s self, name: &'s str, node: u32) -> Option<Holder<'s>> {
         self.holders(name, node, self.claims_of(name)).next()

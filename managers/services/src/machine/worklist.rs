@@ -7,7 +7,7 @@
 //!
 //! - when a command changes it, a node or the policy;
 //! - when a service changes that it needs, or one starts that cannot share a node with it;
-//! - in every pass, while it competes with other services for a node.
+//! - in every pass, while it competes with other services for a node or a resource.
 
 use std::collections::BTreeSet;
 use std::ops::Bound::{Excluded, Unbounded};
@@ -99,6 +99,9 @@ impl Services {
     /// Whether a waiting service may advance after a change of any other service.
     fn competes(&self, name: &str) -> bool {
         let Some(service) = self.services.get(name).filter(|it| !it.frozen) else { return false };
+        if self.shares_claims(name) {
+            return true;
+        }
         let maintenance = self.policies.maintenance;
         match service.phase {
             Phase::Idle if service.goal == Goal::Run => {
