@@ -234,8 +234,15 @@ impl<C: Cipher> Opener<C> {
     /// As for [`Opener::open`].
     pub fn open_at(&mut self, packet: BytesMut, arrival: Arrival) -> Result<Opened, SealError> {
         let opened = self.try_open(packet, arrival);
-        if let Err(error) = &opened {
-            self.refused.count(error);
+        match &opened {
+            // A packet of a member may still be on its way when the old key is deleted.
+            Err(SealError::UnknownKey { sender, .. })
+                if NodeId::new(*sender).is_some_and(|it| self.id_owners.members.contains(&it)) =>
+            {
+                self.refused.stale = self.refused.stale.saturating_add(1);
+            }
+            Err(error) => self.refused.count(error),
+            Ok(_) => {}
         }
         opened
     }

@@ -222,8 +222,8 @@ impl<C: Cipher> Seal<C> {
         Ok(())
     }
 
-    /// Uses these keys, whichever the node has had. After a switch to the next key, the old one stays
-    /// until [`Seal::retire`] removes it, or until a further key needs its place.
+    /// Uses these keys, whichever the node has had. After a switch to the next key, the old one
+    /// stays until [`Seal::retire`] removes it, or until a further key needs its place.
     pub fn set_keys(&mut self, current: &ClusterKey, next: Option<&ClusterKey>) {
         if self.keys().next() == Some(current) {
             self.activate();

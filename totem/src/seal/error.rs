@@ -151,7 +151,7 @@ pub struct Refusals {
     pub redundant: u64,
     /// [`SealError::OldBoot`].
     pub old_boot: u64,
-    /// [`SealError::StaleSender`] and [`SealError::Challenge`].
+    /// [`SealError::StaleSender`], [`SealError::Challenge`], and unknown keys of members.
     pub stale: u64,
     /// [`SealError::IdTaken`].
     pub id_taken: u64,
