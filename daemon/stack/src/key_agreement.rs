@@ -117,15 +117,15 @@ impl Service for KeyAgreement {
         Ok(())
     }
 
-    /// Invites the new host of a node that this version adds again, or renames. A node that catches
-    /// up does not, because that host may have joined in the meantime.
+    /// Invites the host of a node that this version adds or renames. A node that catches up does
+    /// not, because that host may have joined in the meantime.
     fn on_reconfigured(&mut self, new: &Reconfiguration, context: &mut Context<'_>) {
         let before = std::mem::replace(&mut self.names, names(&new.nodes));
         let nodes = &context.members.nodes;
         for NodeEntry { id, name, .. } in &new.nodes {
             let is_same =
                 before.get(id).is_some_and(|old| old == name || changes_address(old, name));
-            if !is_same && nodes.is_admitted(nodes.me()) && self.is_holder(*id) {
+            if !is_same && nodes.is_admitted(nodes.me()) {
                 self.invite(*id);
             }
         }
@@ -210,7 +210,8 @@ impl KeyAgreement {
         self.round.as_ref().is_some_and(|round| round.nodes.contains(&node.get()))
     }
 
-    /// Lets another host take the place of an absent node. A random key changes after it has joined.
+    /// Lets another host take the place of an absent node. A random key changes after it has
+    /// joined.
     fn invite(&mut self, node: NodeId) {
         if self.is_on_ring(node) {
             return;

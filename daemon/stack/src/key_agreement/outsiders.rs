@@ -55,6 +55,15 @@ pub(super) struct Refusal {
     pub(super) is_invited: bool,
 }
 
+/// The time and the sender of a datagram.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Arrival {
+    pub(super) now: Instant,
+    pub(super) from: NodeId,
+    /// Whether the sender may get the key.
+    pub(super) is_invited: bool,
+}
+
 /// Rate limit for the replies to a node.
 fn is_due(times: &mut BTreeMap<NodeId, Instant>, node: NodeId, now: Instant) -> bool {
     times.retain(|_, last| now.since(*last) < MIN_REPLY_INTERVAL);
@@ -82,10 +91,10 @@ impl Outsiders {
         }
     }
 
-    /// Handles a datagram, and returns the reply. `is_invited` applies to its sender.
+    /// Handles a datagram, and returns the reply.
     pub(super) fn on_datagram(
         &mut self,
-        (now, from, is_invited): (Instant, NodeId, bool),
+        Arrival { now, from, is_invited }: Arrival,
         datagram: Datagram,
         keys: &mut Keys,
         outbox: &mut Outbox,

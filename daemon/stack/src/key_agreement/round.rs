@@ -151,7 +151,15 @@ impl Round {
                 let mut new =
                     Proposal { leader: from, nodes, served, stored, step: Step::Observing };
                 match local {
-                    Some(local) => new.step = self.first_step(&new, base, local, outbox),
+                    Some((keys, view)) => {
+                        let draft = self.draft.take_if(|_| from.get() == view.me);
+                        if self.takes_part(&new, base, keys, view) {
+                            new.step = match draft {
+                                Some(key) => store(key, &new.nodes, keys),
+                                None => self.request(keys, outbox),
+                            };
+                        }
+                    }
                     None => self.draft = None,
                 }
                 self.proposal = Some(new);
@@ -175,30 +183,22 @@ impl Round {
         }
     }
 
-    fn first_step(
-        &mut self,
-        proposal: &Proposal,
-        base: u64,
-        (keys, view): (&mut Keys, &View),
-        outbox: &mut Outbox,
-    ) -> Step {
-        let draft = self.draft.take_if(|_| proposal.leader.get() == view.me);
+    /// Whether this node takes part in a proposal that replaces the key with the mark `base`.
+    fn takes_part(&mut self, proposal: &Proposal, base: u64, keys: &Keys, view: &View) -> bool {
         if base != mark(keys.secret()) || keys.configured_next.is_some() {
-            return Step::Observing;
+            return false;
         }
         if !proposal.nodes.contains(&view.me) {
             self.dropped_by = Some(proposal.leader);
-            return Step::Observing;
+            return false;
         }
         // A node with another version of the configuration is a guest, and has no say.
-        if view.members.contains(&view.me)
-            && !keys.required(&view.configured).is_subset(&proposal.nodes)
-        {
-            return Step::Observing;
-        }
-        if let Some(key) = draft {
-            return store(key, &proposal.nodes, keys);
-        }
+        !view.members.contains(&view.me)
+            || keys.required(&view.configured).is_subset(&proposal.nodes)
+    }
+
+    /// Asks the leader for the proposed key.
+    fn request(&self, keys: &mut Keys, outbox: &mut Outbox) -> Step {
         keys.crypto.new_recipient().map_or(Step::Observing, |recipient| {
             let public_key = Bytes::copy_from_slice(recipient.public_key());
             self.send(&Message::Request { proposal: self.count, public_key }, outbox);

@@ -7,7 +7,7 @@ use totem::{Instant, NodeId};
 
 use super::keys::{Keys, mark, proof};
 use super::message::Datagram;
-use super::outsiders::Outsiders;
+use super::outsiders::{Arrival, Outsiders};
 use super::{KeyDatagram, View};
 use crate::Stack;
 use crate::api::keys::{KeyJob, KeySetup, KeyStatus};
@@ -85,9 +85,9 @@ impl Stack {
             return;
         }
         let service = &mut self.services.key;
-        let sender = (now, from, service.is_invited(from, &self.members));
+        let arrival = Arrival { now, from, is_invited: service.is_invited(from, &self.members) };
         let Some(keys) = &mut service.keys else { return };
-        let reply = service.outsiders.on_datagram(sender, content, keys, &mut self.outbox);
+        let reply = service.outsiders.on_datagram(arrival, content, keys, &mut self.outbox);
         self.reply_to_outsider(from, reply);
         self.on_key_news(now);
     }

@@ -27,7 +27,8 @@ enum Fault {
 /// with each fault on each subset of them. They must agree afterwards, and pass `check`.
 fn interrupt_each_step(
     begin: impl Fn() -> World,
-    (ids, file): (&[u32], File),
+    ids: &[u32],
+    file: File,
     check: impl Fn(&mut World, Secret),
 ) {
     let (mut world, mut steps) = (begin(), 0);
@@ -74,19 +75,19 @@ fn no_fault_during_the_first_meeting_locks_a_node_out() {
         world.until("a ring", |world| world.has_ring(&ALL));
         world
     };
-    interrupt_each_step(begin, (&ALL, THREE), |_, key| assert_ne!(key, secret(b"name")));
+    interrupt_each_step(begin, &ALL, THREE, |_, key| assert_ne!(key, secret(b"name")));
 }
 
 #[test]
 fn no_fault_during_a_change_locks_a_node_out_or_lets_the_dropped_one_in() {
     let begin = || {
-        let (mut world, _) = keyed(&ALL, THREE);
-        world.reconfigure(&[1, 2], TWO);
+        let (mut world, _) = keyed(&[1, 2, 3, 4], FOUR);
+        world.reconfigure(&ALL, THREE);
         world
     };
-    // The dropped node is still on the ring. The version stays, so that it needs no other text.
-    interrupt_each_step(begin, (&[1, 2], TWO), |world, key| {
-        let KeyRecord { current, next, .. } = &world.host(3).disk;
+    // The dropped node is still on the ring. Both files have one text, so a restarted node joins.
+    interrupt_each_step(begin, &ALL, THREE, |world, key| {
+        let KeyRecord { current, next, .. } = &world.host(4).disk;
         assert!(current.iter().chain(next).all(|it| it.secret != key));
     });
 }
@@ -102,7 +103,7 @@ fn no_fault_during_its_first_start_locks_an_added_node_out() {
         world
     };
     let (_, first) = keyed(&[1, 2], TWO);
-    interrupt_each_step(begin, (&ALL, THREE), |_, key| assert_eq!(key, first));
+    interrupt_each_step(begin, &ALL, THREE, |_, key| assert_eq!(key, first));
 }
 
 #[test]
@@ -174,11 +175,24 @@ fn nodes_that_start_with_an_old_file_and_have_no_quorum_keep_the_key() {
 }
 
 #[test]
+fn a_node_that_a_version_adds_gets_the_key_from_a_member_without_quorum() {
+    let (mut world, key) = keyed(&[1, 2], TWO);
+    world.crash(&[2], false);
+    world.until("the loss", |world| world.has_ring(&[1]));
+    world.reconfigure(&[1], THREE);
+    assert!(!world.is_quorate(1));
+    world.start(&[3], THREE);
+    world.until("the key", |world| {
+        world.host(3).disk.current.as_ref().is_some_and(|it| it.secret == key)
+    });
+}
+
+#[test]
 fn a_dropped_node_leaves_the_ring() {
     let (mut world, _) = keyed(&ALL, THREE);
     world.reconfigure(&[1, 2], TWO);
     world.agree(&[1, 2]);
-    assert!(!world.runs(3));
+    world.until("the end of the dropped node", |world| !world.runs(3));
 }
 
 #[test]
