@@ -189,6 +189,8 @@ pub(super) struct Daemon {
     pub(super) has_agreed_key: bool,
     /// Whether a former host may have the key in use.
     pub(super) has_exposed_key: bool,
+    /// Whether the members refuse this node, because it lacks their key.
+    pub(super) lacks_key: bool,
     /// Conditions that the daemon waits for, as text.
     pub(super) waits: Vec<String>,
     /// Paths to the other nodes.

@@ -51,7 +51,9 @@ pub(in crate::cluster) fn from_probe(
 pub(in crate::cluster) fn from_daemons(hosts: &[Host], spec: NetworkSpec) -> Reachability {
     let path = |at: &str, to: &str| -> Option<&PeerPath> {
         let host = hosts.iter().find(|host| host.name == at)?;
-        host.report.daemon.as_ref()?.paths.iter().find(|path| path.node == to)
+        // A daemon cannot tell a packet with another key from a lost one.
+        let daemon = host.report.daemon.as_ref().filter(|it| !it.lacks_key)?;
+        daemon.paths.iter().find(|path| path.node == to)
     };
     let mut table = Reachability::new();
     for from in hosts.iter().map(|host| &host.name) {
