@@ -97,7 +97,7 @@ fn external_recursive_and_element_entities_are_refused() {
                 <!ENTITY x SYSTEM \"file:///etc/passwd\">]>\n<a x=\"&x;\" y=\"&r;\">\n&n;</a>";
     let lines = lines(text.as_bytes());
     assert_eq!(lines[0], "f:3: Entity 'x' is in another file, which is not supported");
-    assert!(lines[1].starts_with("f:3: value \"&r;\" of y: "), "{lines:?}");
+    assert_eq!(lines[1], "f:3: value \"&r;\" of y nests more than 16 entities");
     assert_eq!(lines[2..], ["f:4: Entity 'n' contains elements".to_owned()]);
 }
 

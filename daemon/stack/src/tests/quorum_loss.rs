@@ -96,10 +96,11 @@ fn a_witness_is_not_dropped_while_an_absent_node_could_be_quorate_with_it() {
     let of = |file| config(1, 1, RingSeq::default(), file).voting;
     let witnessed = |url: &str| of(File { nodes: 2, ..THREE }).with_witness(url.to_owned(), None);
     for members in [&[1][..], &[1, 2]] {
-        let mut quorum = with_members(&witnessed("old"), members);
+        let mut quorum = with_members(&witnessed("http://old/c"), members);
+        quorum.register_device("http://old/c", Votes::ONE).expect("it is the witness");
         let vote = quorum::Message::WitnessStatus { votes: Votes::ONE, losses: 0 };
         quorum.on_message(node(1), &vote).expect("a vote is never refused");
-        assert!(quorum.verdict().quorate);
+        assert!(quorum.verdict().quorate, "{members:?}: {:?}", quorum.verdict());
         let result = check(&quorum, &of(TWO), false, &NodeSet::new());
         assert_eq!(matches!(result, Err(SplitsQuorum(_))), members.len() == 1, "{result:?}");
     }

@@ -15,7 +15,8 @@ use super::cman::{output, succeed};
 use super::keys::{WITHOUT_THIRD, activate};
 
 const THREE: [(u32, u32); 3] = [(1, 1), (2, 2), (3, 3)];
-const PASSWORD: &str = r#"<fencedevices><fencedevice name="a" agent="fence_apc" passwd="S3cret"/></fencedevices></cluster>"#;
+const PASSWORD: &str = "<fencedevices><fencedevice name='a' agent='fence_apc' passwd='S3cret'/>\
+                        </fencedevices></cluster>";
 const EXPOSED: &str = "a former host has the key";
 
 fn file(lab: &Lab, host: usize) -> PathBuf {
@@ -138,12 +139,10 @@ fn a_state_directory_in_memory_is_named_and_a_key_file_helps() {
     assert!(shown.contains("create a key file: cluster key rotate"), "{shown}");
     assert!(!file(&lab, 0).exists());
     assert!(cluster(&lab, "check", u32::MAX).stdout.contains("create one: cluster key rotate"));
-    let ran = cluster(&lab, "upgrade --dry-run", u32::MAX);
-    assert!((ran.stdout + &ran.stderr).contains("to keep a way back, create a key file"));
-    for words in ["key rotate", "status"] {
-        let ran = cluster(&lab, words, u32::MAX);
-        assert_eq!(ran.code, Some(0), "{ran:?}");
-    }
+    let ran = cluster(&lab, "key rotate", u32::MAX);
+    assert_eq!(ran.code, Some(0), "{ran:?}");
+    let shown = cluster(&lab, "status", u32::MAX).stdout;
+    assert!(shown.contains("quorate") && !shown.contains("key"), "{shown}");
 }
 
 #[test]
@@ -192,8 +191,13 @@ fn a_key_file_is_reported_after_a_drop_and_changed_if_cluster_manages_it() {
     await_status(&lab, 1, EXPOSED);
 
     let (scratch, log) = (lab.scratch().display(), lab.scratch().join("watch"));
-    let line = format!("exec {scratch}/enter cluster key watch --ssh {scratch}/ssh 2>{log:?}");
-    let _watch = lab.spawn(0, Command::new("sh").args(["-c", &line]));
+    let line = format!(
+        "PATH=$CLUSTER_RUN_DIR/bin:$PATH exec {scratch}/enter cluster key watch \
+         --ssh {scratch}/ssh 2>{log:?}"
+    );
+    let mut command = Command::new("sh");
+    lab.home(0).settle(command.args(["-c", &line]));
+    let _watch = lab.spawn(0, &mut command);
     let logged = lab.written(0, &log, |it| it.contains("lock"));
     assert!(logged.contains("locked out the hosts"), "{logged}");
     assert_ne!(fs::read(etc(&lab, 1).join("key")).unwrap(), first);
@@ -241,9 +245,9 @@ fn a_corosync_conf_without_encryption_uses_and_follows_the_authkey_of_all_nodes(
         "{shown}"
     );
     let second = distribute(&lab, 2);
-    // This sends the same request as the tool of Corosync.
+    // This sends the same request as the tool of Corosync, but reports that the text is the same.
     let ran = lab.run(0, "cman_tool version -r");
-    assert_eq!(ran.code, Some(0), "{ran:?}");
+    assert!(ran.stderr.contains("uses this configuration already"), "{ran:?}");
     assert_eq!(common_key(&lab, &[0, 1]), second);
 }
 

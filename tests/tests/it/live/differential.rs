@@ -91,8 +91,8 @@ fn quorum_options_combine_as_in_corosync() {
 #[test]
 #[ignore = "root"]
 fn a_device_that_does_not_vote_raises_too_few_expected_votes() {
-    let quorum = "expected_votes: 2\ndevice {\nmodel: net\nvotes: 1\n}";
-    assert_same_files(&[file("", quorum, 1, &format!("{LINK0}\nquorum_votes: 2"))]);
+    let quorum = "expected_votes: 4\ndevice {\nmodel: net\nvotes: 1\n}";
+    assert_same_files(&[file("", quorum, 1, &format!("{LINK0}\nquorum_votes: 4"))]);
 }
 
 #[test]

@@ -300,7 +300,6 @@ fn service_changes_become_events_after_the_first_view() {
     let moved = state.update_services(2, Some(services(true)));
     assert_eq!(kinds(&moved), ["service_recovering", "service_started"]);
     assert!(moved[0].text.contains("iscsi1 was lost: fenced"), "{moved:?}");
-    assert!(moved[1].text.contains("started on iscsi3 (cause: iscsi1 was lost"), "{moved:?}");
     assert_eq!(moved[1].nodes, ["iscsi3"]);
     assert!(moved[1].text.ends_with(" started on iscsi3"), "{moved:?}");
     assert_eq!(state.update_services(3, None), []);

@@ -425,7 +425,8 @@ fn revoke_locks_out_a_host_of_which_no_record_is_left() {
     locks_out(&format!(
         "systemctl stop cluster-access && {BY_HAND} && \
          ssh -i /etc/cluster/ssh_key node2 '{forget}' && {forget} && \
-         cluster key revoke && systemctl start cluster-access && ! grep '<dropped' /etc/cluster/cluster.conf"
+         cluster key revoke && systemctl start cluster-access && \
+         ! grep '<dropped' /etc/cluster/cluster.conf"
     ));
 }
 

@@ -25,8 +25,9 @@ const SYSTEM: &str = "\
 /// The declarations of the system's policy that our module refers to.
 const POLICY: &str = "\
     (class process2 (nnp_transition)) (type init_t) (type initrc_t) (type cluster_t)
-    (class file (read)) (classorder (file process2)) (sid kernel) (sidorder (kernel)) (user system_u)
-    (role object_r) (type cluster_exec_t) (type cluster_unit_file_t) (type cluster_var_run_t)
+    (class file (read)) (classorder (file process2)) (sid kernel) (sidorder (kernel))
+    (user system_u) (role object_r)
+    (type cluster_exec_t) (type cluster_unit_file_t) (type cluster_var_run_t)
     (type cluster_var_log_t) (typeattribute any) (typeattributeset any (all))
     (roletype object_r any) (userrole system_u object_r) (sensitivity s0) (sensitivityorder (s0))
     (userlevel system_u (s0)) (userrange system_u ((s0) (s0))) (allow any self (file (read)))

@@ -15,7 +15,10 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
     ),
     (
         "added_votes_give_no_quorum_to_a_node_that_is_cut_off",
-        &[("shell/last_quorum.rs", "corosync-quorumtool -e")],
+        &[
+            ("shell/last_quorum.rs", "corosync-quorumtool -e"),
+            ("adopt/differences.rs", "corosync-quorumtool -e"),
+        ],
     ),
     (
         "the_key_is_created_and_changed_whatever_step_is_interrupted",
@@ -26,7 +29,6 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
         &[
             ("health/src/access.rs", "cluster key rotate"),
             ("diagnosis/files.rs", "create one: cluster key rotate"),
-            ("key/agreed.rs", "cluster key rotate"),
         ],
     ),
     (

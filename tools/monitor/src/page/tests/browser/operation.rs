@@ -142,7 +142,7 @@ impl Desk {
         let _ = self.browser.run(&format!("document.querySelector({RESTART_WWW:?}).focus()"));
         // The first change alters a text, and the second one replaces the list of tiles.
         move_to(&mut self.watcher.state(), WWW, 2);
-        self.browser.wait_for("Last change");
+        self.browser.wait_until(r"/\bwww\s+\S+ started\s+on iscsi2/.test(document.body.innerText)");
         *self.watcher.state() = with_clone();
         self.browser.wait_for("2 of 3 run");
         let enter = ["keyDown", "keyUp"].map(|kind| json!({ "type": kind, "value": "\u{e007}" }));
