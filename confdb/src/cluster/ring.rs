@@ -94,7 +94,8 @@ pub struct Limits {
 /// Encryption key of all packets.
 #[derive(Clone, PartialEq, Eq)]
 pub enum Key {
-    /// Derived from the name of the cluster. It only lets the nodes meet, and agree on a secret one.
+    /// Derived from the name of the cluster. It only lets the nodes meet, and agree on a secret
+    /// one.
     Name(Vec<u8>),
     /// Configured as text, at most [`MAX_KEY_LEN`] bytes.
     Configured(Vec<u8>),

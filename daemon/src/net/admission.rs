@@ -146,8 +146,8 @@ impl Net {
         self.admission.public_key.as_ref().is_some_and(|(_, public)| held.any(|key| key == public))
     }
 
-    /// Conditions of the keys that apply now, with their meanings. `is_unsaved` tells that a restart
-    /// would bring the public key back.
+    /// Conditions of the keys that apply now, with their meanings. `is_unsaved` tells that a
+    /// restart would bring the public key back.
     pub(crate) fn key_flags(&self, is_unsaved: bool) -> Vec<(&'static str, &'static str)> {
         let no_key = ("no_key", "Present while the cluster has no secret key");
         let old_key = ("old_key", "Present while the previous key is still accepted");

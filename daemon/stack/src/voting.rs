@@ -123,8 +123,8 @@ impl Voting {
         self.publish(outbox);
     }
 
-    /// Pieces of the state for the exchange on a new ring. A peer that misses either piece counts by
-    /// other rules.
+    /// Pieces of the state for the exchange on a new ring. A peer that misses either piece counts
+    /// by other rules.
     pub(crate) fn release_state(&self) -> Vec<Vec<u8>> {
         let rules = self.quorum.rules();
         let lowers = rules.last_man_standing.is_some() || rules.allow_downscale;

@@ -167,7 +167,8 @@ codes! {
     FilesUnknown, "files_unknown", Waiting, Warning, "`cluster-files` does not answer on this node";
     NoKey, "no_key", Waiting, Warning, "the cluster has no key";
     KeyExposed, "key_exposed", Waiting, Warning, "a former host has the key of the cluster";
-    KeyInMemory, "key_in_memory", Waiting, Warning, "a node cannot keep an agreed key over a reboot";
+    KeyInMemory, "key_in_memory", Waiting, Warning,
+        "a node cannot keep an agreed key over a reboot";
     PacemakerUnchecked, "pacemaker_unchecked", Waiting, Note,
         "Pacemaker runs beside `rgmanager`, and its resources are not checked";
     ServiceRestarted, "service_restarted", Waiting, Note,

@@ -1,8 +1,8 @@
 //! Name lookups that outlive their request.
 //!
-//! glibc waits 5 s for a silent name server before it tries the next one, which is the time limit of
-//! a whole request. So a lookup runs in a task of its own, the next request uses its result, and the
-//! last addresses serve while the name servers are slow or fail.
+//! glibc waits 5 s for a silent name server before it tries the next one, which is the time limit
+//! of a whole request. So a lookup runs in a task of its own, the next request uses its result, and
+//! the last addresses serve while the name servers are slow or fail.
 
 use std::collections::BTreeMap;
 use std::io;

@@ -32,7 +32,8 @@ pub(in crate::cluster) fn settle(
         voting.expected_votes = all;
         if voting.expected_votes_configured.is_some() {
             let what = format!(
-                "\"{expected}\" would let two partitions be quorate, so all {all} votes are expected"
+                "\"{expected}\" would let two partitions be quorate, so all {all} votes are \
+                 expected"
             );
             let fault = Fault::new(what).expected(format!("{all}, or no expected_votes"));
             reader.hazard(Hazard::LowExpectedVotes, cman, KEY, fault);

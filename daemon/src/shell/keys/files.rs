@@ -63,7 +63,8 @@ impl KeyFiles {
 
     pub(super) fn ask(&self, job: Job) {
         if self.jobs.try_send(job).is_err() {
-            error!(target: "MAIN", "the state directory does not respond: a change of the key is lost");
+            let text = "the state directory does not respond: a change of the key is lost";
+            error!(target: "MAIN", "{text}");
         }
     }
 

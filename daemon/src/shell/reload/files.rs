@@ -15,7 +15,7 @@
 //! Staged and earlier versions are complete. Only the text in use can be in two files, and
 //! [`ConfigFile::separate`] makes them from a complete one, which is valid all the time.
 //!
-//! A text with a secret or a command line has no permissions for others, whoever has written it.
+//! A text with a secret or a command line has no permissions for others, from any source.
 //!
 //! If the configuration comes from an LDAP directory, the file is this node's copy of it. The copy
 //! is kept with the other persistent state of the node, and only its owner can read it. The
@@ -396,7 +396,8 @@ pub(in crate::shell) fn protect(path: &Path) {
 /// Like [`protect`], for files whose text does not show that it is secret.
 pub(in crate::shell) fn protect_if(path: &Path, has_secret: impl Fn(&Path) -> bool) {
     if let Err(why) = protect_with_copies(path, has_secret) {
-        warn!(target: "confdb", "every user can read the passwords in a file: cannot change the mode of {why}");
+        let danger = "every user can read the passwords in a file";
+        warn!(target: "confdb", "{danger}: cannot change the mode of {why}");
     }
 }
 

@@ -199,7 +199,8 @@ impl Database {
     }
 
     /// Rejects a configuration if this side has no quorum, if it adds unsafe settings, or if the
-    /// given nodes would have to restart to use it. Every proposal passes here, whatever its source.
+    /// given nodes would have to restart to use it. Every proposal passes here, whatever its
+    /// source.
     fn check_change(
         &self,
         running: Option<&Configuration>,

@@ -150,18 +150,12 @@ async fn execute(
     let result = match (node, task) {
         (None, _) => Outcome::Undefined,
         (Some(node), Task::Fence) => {
-            // Devices with unfencing only revoke access: the node keeps running, and remains a
-            // member.
-            let stops = agent_metadata::unfencing(node, &reporter.agents).is_empty();
-            let turn =
-                if stops { Exclusion::ask(paths, node.id) } else { Exclusion::Own(None, None) };
-            let member = Member::find(paths, node.id).filter(|_| stops);
             let (domain, mut wrong) =
                 (super::domain_state(paths), WrongPorts::load(&paths.lib_dir));
             wrong.learn(&domain);
             let (id, is_guest) = (node.id, domain.is_guest(node.id, crate::is_guest()));
             let fencing = Fencing::new(&plan, id, &reporter.agents, is_guest, &wrong.of(id));
-            stop(paths, (node, fencing), turn, member, &mut reporter).await?
+            stop(paths, node, fencing, &mut reporter).await?
         }
         (Some(node), Task::Unfence) => unfence(node, &mut reporter).await?,
         (Some(node), Task::Status) => status_of(node, &mut reporter).await?,
@@ -191,11 +185,14 @@ async fn execute(
 /// Fences a node, unless fencing is already in progress.
 async fn stop(
     paths: &HostPaths,
-    (node, fencing): (&NodePlan, Fencing),
-    turn: Exclusion,
-    member: Option<Member>,
+    node: &NodePlan,
+    fencing: Fencing,
     reporter: &mut Reporter<'_, impl Write>,
 ) -> io::Result<Outcome> {
+    // Devices with unfencing only revoke access: the node keeps running, and remains a member.
+    let stops = agent_metadata::unfencing(node, &reporter.agents).is_empty();
+    let turn = if stops { Exclusion::ask(paths, node.id) } else { Exclusion::Own(None, None) };
+    let member = Member::find(paths, node.id).filter(|_| stops);
     let (_announced, mut note) = match turn {
         Exclusion::Own(announced, note) => (announced, note),
         Exclusion::Other(other) => {

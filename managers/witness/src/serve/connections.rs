@@ -106,8 +106,9 @@ async fn serve(
     });
     let mut builder = http1::Builder::new();
     builder.header_read_timeout(None).max_buf_size(MAX_HEADERS);
+    let stream = TokioIo::new(HeaderLimit::new(stream, MAX_HEADERS));
     tokio::select! {
-        _ = builder.serve_connection(TokioIo::new(HeaderLimit::new(stream, MAX_HEADERS)), service) => {}
+        _ = builder.serve_connection(stream, service) => {}
         () = async { while timeout(MAX_IDLE, uses.changed()).await.is_ok() {} } => {}
     }
 }

@@ -224,7 +224,7 @@ fn counts_only_voters(now: &Situation, [theirs, ours]: [&Views; 2]) -> bool {
 }
 
 /// Whether only Corosync is quorate, although the votes suffice and `wait_for_all` does not apply.
-fn awaits_last_quorum((theirs, ours): (&Observed, &Observed)) -> bool {
+fn awaits_last_quorum(theirs: &Observed, ours: &Observed) -> bool {
     theirs.is_quorate()
         && !ours.is_quorate()
         && ours.number("Total votes") >= ours.number("Quorum")
@@ -284,7 +284,9 @@ fn intended(
         Some(Step::Expected(..)) if differing().all(wins_tie) => "tie-is-only-kept",
         _ if merges && now.has_runtime_votes && differing().all(expects_other) => "one-count",
         Some(Step::Resume(_)) if differing().all(waits) => "stale-quorum",
-        _ if merges && differing().all(awaits_last_quorum) => "last-quorum",
+        _ if merges && differing().all(|(theirs, ours)| awaits_last_quorum(theirs, ours)) => {
+            "last-quorum"
+        }
         _ if differing().all(|(theirs, ours)| theirs.is_quorate() || !ours.is_quorate()) => {
             let text = now.conf.text(0, 0);
             let is_unsafe = |name: &&str| applies(name, text.as_bytes());

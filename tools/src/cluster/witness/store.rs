@@ -178,8 +178,8 @@ impl Store {
         let line = why.cause().trim_start_matches("cluster-witness: ");
         let (what, remedy) = line.rsplit_once("; ").unwrap_or((line, "correct that first"));
         // The test has read the file of this host from its standard input.
-        if matches!(why, RemoteError::Failed(status, _) if *status == i32::from(EXIT_INVALID_CREDENTIALS))
-        {
+        let invalid = i32::from(EXIT_INVALID_CREDENTIALS);
+        if matches!(why, RemoteError::Failed(status, _) if *status == invalid) {
             let what = format!("cannot read the credentials in {}: {what}", self.file.display());
             return Finding::problem([here], what, remedy);
         }
