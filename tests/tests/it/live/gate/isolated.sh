@@ -237,7 +237,7 @@ fetch /act -d @form
 until_shown ' done<\| FAILED<'
 section operator
 has 'service:www runs on iscsi1' operator
-gives 0 '1 action' echo "$(grep -o ', by ' page | wc -l) action"
+gives 0 '1 action' echo "$(grep -o ', by <bdi>' page | wc -l) action"
 
 # A question is open while the service runs on the second node.
 log_in

@@ -393,16 +393,24 @@ fn config_restore_locks_out_the_node_that_it_drops() {
 
 #[test]
 #[ignore = "root"]
-fn a_node_that_another_tool_has_dropped_is_locked_out() {
+fn a_node_that_another_tool_has_dropped_is_reported_and_locked_out() {
     let next = r#"sed -i 's/config_version="[0-9]*"/config_version="9"/' /run/two"#;
     locks_out(&format!(
-        "{next} && cp /run/two /etc/cluster/cluster.conf && cman_tool version -r && {LOCKED_OUT}"
+        "{next} && cp /run/two /etc/cluster/cluster.conf && cman_tool version -r && \
+         cluster check | grep 'PROBLEM node3: its old host is not locked out' && \
+         cluster remove node3"
     ));
 }
 
-/// Waits until `cluster-access.service` has completed a lock-out.
-const LOCKED_OUT: &str =
-    "until journalctl -u cluster-access | grep -q 'locked out the hosts'; do sleep 1; done";
+#[test]
+#[ignore = "root"]
+fn the_service_for_access_locks_out_a_node_that_another_tool_has_dropped() {
+    locks_out(&format!(
+        "{BY_HAND} && {{ cluster key watch >/run/watch 2>&1 & }} && \
+         until grep 'lock' /run/watch; do sleep 0.2; done && kill $! && \
+         grep 'locked out the hosts' /run/watch"
+    ));
+}
 
 /// Deletes `node3` and its entry in the access list, as another tool would.
 const BY_HAND: &str = r#"sed -i -e /node3/d -e 's/config_version="[0-9]*"/config_version="9"/' \
@@ -412,9 +420,8 @@ const BY_HAND: &str = r#"sed -i -e /node3/d -e 's/config_version="[0-9]*"/config
 #[ignore = "root"]
 fn a_node_that_is_deleted_with_its_access_entry_is_reported_and_locked_out() {
     locks_out(&format!(
-        "systemctl stop cluster-access && {BY_HAND} && \
-         cluster check | grep 'PROBLEM node3: its old host is not locked out' && \
-         cluster remove node3 && systemctl start cluster-access"
+        "{BY_HAND} && cluster check | grep 'PROBLEM node3: its old host is not locked out' && \
+         cluster remove node3"
     ));
 }
 
@@ -423,10 +430,8 @@ fn a_node_that_is_deleted_with_its_access_entry_is_reported_and_locked_out() {
 fn revoke_locks_out_a_host_of_which_no_record_is_left() {
     let forget = "rm /etc/cluster/ssh_list /etc/cluster/cluster.conf.[1-8]";
     locks_out(&format!(
-        "systemctl stop cluster-access && {BY_HAND} && \
-         ssh -i /etc/cluster/ssh_key node2 '{forget}' && {forget} && \
-         cluster key revoke && systemctl start cluster-access && \
-         ! grep '<dropped' /etc/cluster/cluster.conf"
+        "{BY_HAND} && ssh -i /etc/cluster/ssh_key node2 '{forget}' && {forget} && \
+         cluster key revoke && ! grep '<dropped' /etc/cluster/cluster.conf"
     ));
 }
 

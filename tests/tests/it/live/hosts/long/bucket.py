@@ -15,6 +15,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
     def reply(self, status: int, content: bytes | None = None) -> None:
         body = content if content and self.command == "GET" else b""
+        if status == 404:
+            body = b"<Error><Code>NoSuchKey</Code></Error>"
         self.send_response(status)
         if content:
             self.send_header("ETag", tag(content))
