@@ -49,6 +49,8 @@ pub(crate) struct Local {
     pub(crate) pauses: Pauses,
     /// Total duration of pauses of this process, as far as its clock shows them.
     pub(crate) paused: Duration,
+    /// See [`crate::Gauges::outage`].
+    pub(crate) outage: Duration,
     /// Time of the last input.
     pub(crate) last_active: Instant,
     /// Nodes that are proven gone since the last ring was installed.
@@ -136,6 +138,7 @@ impl Local {
             old_nodes: OldNodes::default(),
             pauses: Pauses::default(),
             paused: Duration::ZERO,
+            outage: Duration::ZERO,
             last_active: Instant::ORIGIN,
             departures: BTreeMap::new(),
             transition: None,

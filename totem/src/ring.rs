@@ -487,6 +487,7 @@ impl Ring {
             consensus: config.timing.consensus,
             hold: config.timing.hold,
             round,
+            outage: self.local.outage,
             window: config.limits.window,
             per_turn: config.limits.per_turn,
             backlog: backlog.cost(),

@@ -53,6 +53,8 @@ pub struct Gauges {
     /// Minimum rotation time of a busy ring. Only the representative sets it; zero on other
     /// members.
     pub round: Duration,
+    /// Time from the last token to the new ring, at the last loss of a member.
+    pub outage: Duration,
     /// Frames that all members together may send in one rotation.
     pub window: u32,
     /// Frames that one member may send in one token visit.

@@ -195,6 +195,7 @@ const fn pace() -> totem::Gauges {
         consensus: Duration::from_secs(2),
         hold: Duration::from_millis(50),
         round: Duration::from_micros(100),
+        outage: Duration::ZERO,
         window: 320,
         per_turn: 80,
         backlog: 0,

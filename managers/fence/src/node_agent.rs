@@ -25,7 +25,7 @@ pub use self::manual::{ManualRuns, Outcome};
 pub use self::ports::PortAnswers;
 use self::ports::PortReports;
 pub use self::race::HEAD_START;
-use self::race::Race;
+use self::race::{LastContact, Race};
 use self::round::{AgentCall, Round};
 use crate::domain::{
     CRASH_GRACE, Call, Command, Domain, Duty, FenceAttempt, FenceRecord, Host, Node, Order, Report,
@@ -144,8 +144,7 @@ pub struct NodeAgent {
     ports: PortReports,
     /// Whether this host is a virtual machine; `None` until the shell has set it.
     is_guest: Option<bool>,
-    /// A daemon of release 0.5 was present when this one last had a peer.
-    had_old_peer: bool,
+    contact: LastContact,
     /// Fencing records that the other nodes do not have.
     recalled: Vec<FenceRecord>,
     seen: Option<Report>,
@@ -185,7 +184,7 @@ impl NodeAgent {
             off: BTreeMap::new(),
             ports: PortReports::default(),
             is_guest: None,
-            had_old_peer: false,
+            contact: LastContact::default(),
             recalled: Vec::new(),
             seen: None,
             tasks: BTreeMap::new(),
@@ -259,6 +258,11 @@ impl NodeAgent {
         self.is_guest = Some(is_guest);
     }
 
+    /// Sets the time that the ring took to notice its last loss of a member.
+    pub const fn set_outage(&mut self, outage: Duration) {
+        self.contact.outage = outage;
+    }
+
     /// Records that a silent node was removed because its fence device reported it as off. It is
     /// still fenced, but gets a shorter head start in a fence race. It needs one, because a device
     /// that is shared may report both nodes as off.
@@ -313,7 +317,7 @@ impl NodeAgent {
             Input::Nothing => {}
         }
         self.ports.update(domain);
-        self.had_old_peer = domain.has_old_peer().unwrap_or(self.had_old_peer);
+        self.contact.is_old = domain.has_old_peer().unwrap_or(self.contact.is_old);
         if acting {
             let successes = self.manual.settle(now, self.me, domain);
             successes.into_iter().for_each(|claim| self.claims.add(claim, time));
@@ -509,7 +513,7 @@ impl NodeAgent {
         let Delays { post_fail, post_join, retry, agents, .. } = self.delays;
         let after = |grace: Duration| {
             let (alone, race) = (post_fail.max(grace), self.race(domain, wait, shooting));
-            race.map_or(alone, |race| race.pause(wait, alone, self.delays, self.had_old_peer))
+            race.map_or(alone, |race| race.pause(wait, alone, self.delays, self.contact))
         };
         match wait {
             Wait::Failure | Wait::Contest => after(Duration::ZERO),

@@ -54,6 +54,9 @@ use crate::watchdog::{self, Watchdog};
 /// Name of the process group, as in the original `fenced`.
 const GROUP: &[u8] = b"fenced:default\0";
 
+/// Gauge of the ring for [`NodeAgent::set_outage`].
+const OUTAGE: &str = "outage_nanos";
+
 /// What stays the same when `fenced` starts again after a crash of the cluster daemon.
 #[derive(Clone)]
 pub(crate) struct Setup {
@@ -383,6 +386,10 @@ impl Fenced {
             gone && (known || joined(node.id).is_some_and(|node| node.is_safe()))
         };
         self.alone = nodes.iter().all(|node| node.id == me || harmless(node));
+        let outage = status.counters.iter().find(|(name, _)| name == OUTAGE);
+        if let Some((part, (_, nanos))) = self.part.as_mut().zip(outage) {
+            part.node_agent.set_outage(Duration::from_nanos(*nanos));
+        }
         self.step(Input::Seen(report));
         self.leave_alone();
         Ok(())

@@ -20,7 +20,7 @@ use runtime::replica::Shared;
 /// Step of the clock, time of the fault, and end of a run, in milliseconds.
 const STEP: u64 = 100;
 const FAULT: u64 = 1000;
-const END: u64 = 120_000;
+const END: u64 = 150_000;
 
 /// The device of the first method, which may lie, and that of the second one.
 const FIRST: &str = "first";
@@ -104,6 +104,8 @@ fn start(index: usize, draws: [Draw; 2], delays: Delays) -> NodeAgent {
 impl Draw {
     fn new(rng: &mut fastrand::Rng, token: u64) -> Self {
         let is_refused = rng.u32(0..3) == 0;
+        // Each packet that still arrives ends the suspicion after a refusal.
+        let latest = if rng.bool() { 500 } else { token };
         Self {
             services: rng.u32(0..3),
             delay: if rng.u32(0..6) == 0 { rng.u64(1..20) } else { 0 },
@@ -112,7 +114,7 @@ impl Draw {
             login: if rng.bool() { rng.u64(0..500) } else { rng.u64(500..8000) },
             switching: if rng.bool() { 10_000 } else { rng.u64(100..10_000) },
             // A node that still receives packets waits for the consensus timeout as well.
-            notices: if is_refused { rng.u64(0..500) } else { token + rng.u64(0..=1500) },
+            notices: if is_refused { rng.u64(0..latest) } else { token + rng.u64(0..=1500) },
             is_refused,
         }
     }
@@ -226,6 +228,7 @@ impl Pair {
             if restarts {
                 self.restart(index);
             }
+            self.nodes[index].agent.set_outage(Duration::from_millis(now - FAULT));
             self.nodes[index].domain.on_view([(id(index), 1)]);
             self.step(index, Input::Seen(report([index == 0, index == 1], !is_refused)));
         }

@@ -319,6 +319,9 @@ impl Recovery {
         planted!(local.config.plant, DataLaneOpenEarly => local.backlog.open_data());
         local.stats.rings += 1;
         let lost = !self.old.members.is_subset(&self.state.members);
+        if lost {
+            local.outage = now.since(self.old.last_alive);
+        }
         local.extend_reserve(ring.seq, lost);
         let phase = Operational::enter(local, now, self.state, held);
         Phase::Operational(Box::new(phase))

@@ -134,10 +134,10 @@ const fn signals(stats: &Stats) -> [Number; 9] {
 }
 
 /// Current timeouts and limits.
-fn gauges(pace: &Gauges) -> [Number; 10] {
+fn gauges(pace: &Gauges) -> [Number; 11] {
     let nanos = |span: Duration| u64::try_from(span.as_nanos()).unwrap_or(u64::MAX);
     let bytes = |size: usize| u64::try_from(size).unwrap_or(u64::MAX);
-    let Gauges { rotation, retransmit, token, consensus, hold, round, .. } = *pace;
+    let Gauges { rotation, retransmit, token, consensus, hold, round, outage, .. } = *pace;
     let Gauges { window, per_turn, backlog, max_backlog, .. } = *pace;
     [
         number("rotation_nanos", nanos(rotation), "Rotation time of the token"),
@@ -149,6 +149,11 @@ fn gauges(pace: &Gauges) -> [Number; 10] {
             "round_nanos",
             nanos(round),
             "Minimum rotation time under load; 0 except at the node that enforces it",
+        ),
+        number(
+            "outage_nanos",
+            nanos(outage),
+            "Time from the last token to the new ring, at the last loss of a member",
         ),
         number(
             "window_frames",

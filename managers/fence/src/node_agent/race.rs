@@ -3,6 +3,10 @@
 //! Both nodes count from their last contact. The winner begins when the ring would give up a silent
 //! node, at the latest. The loser adds a head start to that time, within which the winner's device
 //! has cut its power.
+//!
+//! A refusal can be noticed at any time within the token timeout, because each packet of the rival
+//! ends the suspicion. So the winner subtracts the time that the ring has measured. The loser does
+//! not: a later start is always safe.
 
 use std::time::Duration;
 
@@ -16,6 +20,15 @@ use crate::plan::{Device, NodePlan, Plan};
 /// Head start without the measured time of the device: 10 s to cut the power, and 3 s by which the
 /// winner can notice the loss later, if packets are lost in one direction only.
 pub const HEAD_START: Duration = Duration::from_secs(13);
+
+/// The last contact with a rival.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct LastContact {
+    /// Time from then until this node noticed the loss.
+    pub(super) outage: Duration,
+    /// Whether the rival ran release 0.5.
+    pub(super) is_old: bool,
+}
 
 /// A race as one of its nodes sees it.
 #[derive(Clone, Copy)]
@@ -53,17 +66,17 @@ impl Race<'_> {
     }
 
     /// Time from the loss of the rival until this node fences it. `alone` is that time without a
-    /// race. `is_old` is whether the rival runs release 0.5.
+    /// race.
     pub(super) fn pause(
         self,
         wait: Wait,
         alone: Duration,
         delays: Delays,
-        is_old: bool,
+        contact: LastContact,
     ) -> Duration {
         let Delays { post_fail, contest, silence, .. } = delays;
         let nodes = self.domain.nodes();
-        // A refusal is noticed at once, and silence only after its timeout.
+        // A refusal can be noticed at once, and silence only after its timeout.
         let victim = nodes.get(&self.rival).and_then(|node| node.victim.as_ref());
         let is_early = victim.is_some_and(|it| it.why == FenceReason::Died);
         let is_early = is_early && !planted!(RaceFromRefusal);
@@ -71,16 +84,16 @@ impl Race<'_> {
             post_fail.saturating_add(if is_early { silence } else { Duration::ZERO });
         if self.is_won() {
             let is_cut = wait == Wait::Refusal && !planted!(WinnerGivesGrace);
-            return if is_cut { alone.min(winner_begins) } else { alone };
+            let rest = winner_begins.saturating_sub(contact.outage.min(silence));
+            return if is_cut { alone.min(rest) } else { alone };
         }
         let ports = nodes.get(&self.me).and_then(|node| node.ports.as_ref());
         let login = ports.filter(|_| !planted!(LoginIgnored)).map_or(0, |ports| ports.seconds);
         // Each node may use any of the methods.
         let ((_, of_winner), (of_loser, _)) = (self.delay(self.me), self.delay(self.rival));
         let head_start = (contest + Duration::from_secs(login.into())).saturating_add(of_winner);
-        // Release 0.5 gives the whole grace if it is refused.
-        let grace = if is_old { CRASH_GRACE } else { Duration::ZERO };
-        let grace = if is_early { grace } else { grace.saturating_sub(silence) };
+        // Release 0.5 gives the whole grace after a refusal, however late it notices that.
+        let grace = if contact.is_old { CRASH_GRACE } else { Duration::ZERO };
         alone.max(winner_begins.max(grace).saturating_add(head_start.saturating_sub(of_loser)))
     }
 }

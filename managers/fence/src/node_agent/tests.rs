@@ -407,6 +407,19 @@ fn a_delay_shortens_the_head_start_only_if_every_device_has_it() {
 #[test]
 fn the_head_start_of_release_0_5_follows_its_grace_after_a_refusal() {
     assert_eq!(start_of_loser("", crate::domain::RULES), Some(Duration::from_secs(13)));
-    // The last contact was at second 0.
-    assert_eq!(start_of_loser("", 3), Some(Duration::from_secs(18)));
+    // The winner may have noticed a refusal just now.
+    assert_eq!(start_of_loser("", 3), Some(Duration::from_secs(28)));
+}
+
+#[test]
+fn only_the_winner_subtracts_the_time_until_it_noticed_a_refusal() {
+    for (services, begins) in [(0, 14), (1, 25)] {
+        let (mut node_agent, mut domain) = two();
+        domain.on_command(2, Command::Weigh { weight: services, known: true });
+        domain.on_view([(1, 1)]);
+        node_agent.set_outage(Duration::from_secs(6));
+        at(10, &mut node_agent, &mut domain, Input::Seen(Report { contest: true, ..report(&[1]) }));
+        at(10, &mut node_agent, &mut domain, Input::Nothing);
+        assert_eq!(node_agent.deadline(), Some(Duration::from_secs(begins)), "{services}");
+    }
 }

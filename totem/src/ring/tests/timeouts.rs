@@ -72,6 +72,17 @@ fn pause_grace_does_not_delay_the_removal_of_a_dead_daemon() {
 }
 
 #[test]
+fn the_outage_counts_from_the_last_token() {
+    let mut net = graceful(&[1, 2, 3]);
+    assert_eq!(net.rings[&node(1)].gauges().outage, milliseconds(0));
+    net.isolate(3);
+    net.left.insert(node(3));
+    net.until_one_ring(milliseconds(3_600));
+    let outage = net.rings[&node(1)].gauges().outage;
+    assert!((milliseconds(2_900)..milliseconds(3_800)).contains(&outage), "{outage:?}");
+}
+
+#[test]
 fn a_silent_member_keeps_its_token_timeout_if_another_one_dies() {
     let mut net = Net::with(&[1, 2, 3, 4]);
     net.refusals = true;
