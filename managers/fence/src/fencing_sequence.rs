@@ -13,6 +13,7 @@ use confdb::cluster::fencing::power_off;
 use runtime::planted;
 
 use crate::plan::{Agents, Device, Method, Plan};
+use crate::wrong_ports::ANY_PORT;
 
 /// The methods of one node, and the order of their calls.
 #[derive(Debug)]
@@ -22,6 +23,8 @@ pub(crate) struct Fencing {
     pub(crate) sequence: FencingSequence,
     /// The reason and the remedy for each method that is skipped.
     pub(crate) skipped: Vec<String>,
+    /// The record of the wrong ports was damaged.
+    is_record_lost: bool,
 }
 
 impl Fencing {
@@ -45,9 +48,13 @@ impl Fencing {
         }
         let devices = methods.iter().map(|method| method.devices.as_slice());
         let mut sequence = FencingSequence::new(devices, &flawed, |it| agents.reboots(&it.agent));
-        let is_wrong = |it: &Device| wrong.contains(&it.port_name()) && !planted!(WrongOffIsProof);
+        let is_record_lost = wrong.contains(ANY_PORT);
+        let is_wrong = |it: &Device| {
+            let may_be = is_record_lost && agents.offers(&it.agent, "status") != Some(false);
+            (may_be || wrong.contains(&it.port_name())) && !planted!(WrongOffIsProof)
+        };
         sequence.verify(&methods, is_wrong);
-        Self { name, methods, sequence, skipped }
+        Self { name, methods, sequence, skipped, is_record_lost }
     }
 
     /// The device of a call.
@@ -57,6 +64,11 @@ impl Fencing {
 
     /// The reason and the remedy if a wrong port has not reported "on".
     pub(crate) fn still_wrong(&self, device: &Device) -> String {
+        if self.is_record_lost {
+            let why = "the record of the wrong ports was damaged, so it gives no proof until it \
+                       reports \"on\"";
+            return explain(&device.name, why, "");
+        }
         let why = "it has reported \"off\" while the node ran, and gives no proof until it reports \
                    \"on\"";
         explain(&device.name, why, &device.correction(&self.name))

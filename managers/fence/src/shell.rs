@@ -209,7 +209,7 @@ impl Fenced {
         Ok(Self {
             daemon,
             events: EventLog::open(paths.lib_dir.join(FENCING_LOG)),
-            wrong_ports: PortStore::open(paths.lib_dir.clone())?,
+            wrong_ports: PortStore::open(paths.lib_dir.clone(), &settings.plan)?,
             paths,
             options,
             settings,

@@ -7,6 +7,7 @@ use std::{io, thread};
 
 use tracing::warn;
 
+use crate::plan::Plan;
 use crate::wrong_ports::WrongPorts;
 
 pub(super) struct PortStore {
@@ -15,8 +16,9 @@ pub(super) struct PortStore {
 }
 
 impl PortStore {
-    pub(super) fn open(dir: PathBuf) -> io::Result<Self> {
-        let (newest, (writes, queue)) = (WrongPorts::load(&dir), mpsc::channel::<WrongPorts>());
+    pub(super) fn open(dir: PathBuf, plan: &Plan) -> io::Result<Self> {
+        let newest = WrongPorts::load(&dir, plan);
+        let (writes, queue) = mpsc::channel::<WrongPorts>();
         thread::Builder::new().name("ports".to_owned()).spawn(move || {
             for why in queue.iter().filter_map(|ports| ports.store(&dir).err()) {
                 warn!(error = %why, "cannot store the wrong fence ports: {why}");

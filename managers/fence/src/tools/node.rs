@@ -151,7 +151,7 @@ async fn execute(
         (None, _) => Outcome::Undefined,
         (Some(node), Task::Fence) => {
             let (domain, mut wrong) =
-                (super::domain_state(paths), WrongPorts::load(&paths.lib_dir));
+                (super::domain_state(paths), WrongPorts::load(&paths.lib_dir, &plan));
             wrong.learn(&domain);
             let (id, is_guest) = (node.id, domain.is_guest(node.id, crate::is_guest()));
             let fencing = Fencing::new(&plan, id, &reporter.agents, is_guest, &wrong.of(id));
