@@ -200,6 +200,7 @@ impl<'t> Loader<'t> {
         tag: &BytesStart<'t>,
         position: Position,
     ) -> Result<(), Stop> {
+        let mut is_broken = false;
         for (count, attribute) in tag.attributes().enumerate() {
             // Invalid attributes count too, because the search for duplicates needs quadratic time.
             if count > MAX_KEYS {
@@ -210,7 +211,12 @@ impl<'t> Loader<'t> {
             }
             match attribute {
                 Ok(attribute) => self.attribute(object, &attribute, position)?,
-                Err(error) => self.error(position, attribute_fault(tag, &error)),
+                // After an error, a value may look like a name.
+                Err(_) if is_broken => {}
+                Err(error) => {
+                    is_broken = true;
+                    self.error(position, attribute_fault(tag, &error));
+                }
             }
         }
         Ok(())
@@ -345,9 +351,13 @@ impl<'t> Loader<'t> {
     }
 }
 
-/// Quotes broken markup up to its first value, which may be a password: the log is public.
+/// Broken markup up to its first value, which may be a password: the log is public.
+fn before_value(markup: &str) -> &str {
+    markup.split(['=', '"', '\'']).next().unwrap_or_default()
+}
+
 fn excerpt(markup: &str) -> String {
-    quoted(markup.split('=').next().unwrap_or_default())
+    quoted(before_value(markup))
 }
 
 fn extra_content(content: &str) -> Fault {
@@ -363,7 +373,7 @@ fn attribute_fault(tag: &BytesStart<'_>, error: &AttrError) -> Fault {
         AttrError::Duplicated(offset, _) => (*offset, "occurs twice"),
     };
     let element = display_name(tag.name().into_inner());
-    let word = |text: &str| text.split(['=', ' ', '\t', '\n', '\r']).next().map(str::to_owned);
+    let word = |text: &str| before_value(text).split_whitespace().next().map(str::to_owned);
     match error {
         AttrError::Duplicated(..) => {
             let key = tag.get(offset..).and_then(word).unwrap_or_default();

@@ -3,6 +3,8 @@
 //! A line is `name {`, `key: value`, `}` or a comment that begins with `#`. Corosync silently
 //! ignores other lines; here they cause a warning. The last value of a duplicate key is used.
 //! Sections with the same name are merged, except those in [`REPEATED`].
+//!
+//! A message has the number of a broken line, and never its text: that may be the key.
 
 use super::keys::SECTIONS;
 use crate::error::{Fault, Location, Problems, Severity, TreeError, quoted};
@@ -104,15 +106,12 @@ impl Reader<'_> {
         };
         if !is_name(name) {
             self.well_formed = false;
-            let what = format!(
-                "{} is not the name of a section: write a line such as totem {{",
-                quoted(name)
-            );
+            let what = "this is not the name of a section: write a line such as totem {";
             self.error(position, Fault::new(what));
             return Ok(());
         }
         if !rest.is_empty() && !rest.starts_with('#') {
-            let what = format!("{} is ignored: it has to be on the next line", quoted(rest));
+            let what = "the text behind '{' is ignored: it has to be on the next line";
             self.warning(position, Fault::new(what));
         }
         let is_monitor =
@@ -142,6 +141,10 @@ impl Reader<'_> {
     }
 
     fn key(&mut self, position: Position, name: &str, value: &str) -> Result<(), Full> {
+        if !is_name(name) {
+            self.ignored(position);
+            return Ok(());
+        }
         // Corosync admits the users and groups of all lines.
         let is_taken = |it: &Open| it.name == "uidgid" && self.tree.key(it.object, name).is_some();
         if self.open.last().is_some_and(is_taken) {
@@ -159,9 +162,8 @@ impl Reader<'_> {
             self.error(position, Fault::new(what));
             return Ok(());
         }
-        if let Some(comment) = value.find(" #").and_then(|start| value.get(start + 1..)) {
-            let comment = quoted(comment);
-            let what = format!("{comment} is part of the value: comments need a line of their own");
+        if value.contains(" #") {
+            let what = "'#' is part of the value: comments need a line of their own";
             self.warning(position, Fault::new(what));
         }
         let key = Key { name: name.to_owned(), value: value.into(), position: Some(position) };
@@ -195,13 +197,14 @@ impl Reader<'_> {
 
     /// Reports a line that is not followed by an opening brace, so it is not the name of a section.
     fn stray(&mut self) {
-        if let Some((position, line)) = self.word.take() {
-            let what = format!(
-                "{} is ignored: write key: value, or '{{' behind the name of a section",
-                quoted(&line)
-            );
-            self.warning(position, Fault::new(what));
+        if let Some((position, _)) = self.word.take() {
+            self.ignored(position);
         }
+    }
+
+    fn ignored(&mut self, position: Position) {
+        let what = "this line is ignored: write key: value, or '{' behind the name of a section";
+        self.warning(position, Fault::new(what));
     }
 
     fn full(&mut self, position: Position, refused: &TreeError) -> Full {

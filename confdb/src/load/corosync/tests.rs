@@ -206,7 +206,7 @@ fn unknown_keys_are_reported_and_ignored() {
         "1: warning: \"outside\" is in no section and has no effect",
         "4: warning: totem.tokne: unknown key without effect; did you mean token?",
         "5: warning: totem.foo: unknown key without effect",
-        &format!("6: warning: \"nonsense\" is ignored: {ignored}"),
+        &format!("6: warning: this line is ignored: {ignored}"),
         "39: warning: qb: this section has no effect",
         "42: warning: qourum: unknown section without effect; did you mean quorum?",
     ];
@@ -279,9 +279,28 @@ fn a_comment_after_a_value_is_reported() {
     let problems = refusal(&with(PCS_THREE, "token: 5000", "token: 5000 # ms"));
     let expected = [
         "totem.token: \"5000 # ms\" is not a number from 0 to 4294967295",
-        "warning: \"# ms\" is part of the value: comments need a line of their own",
+        "warning: '#' is part of the value: comments need a line of their own",
     ];
     assert_eq!(problems, expected.map(|line| format!("corosync.conf:5: {line}")));
+}
+
+#[test]
+fn no_problem_quotes_a_broken_key() {
+    for broken in [
+        "key S3cret",
+        "key=S3cret:a",
+        "key:\nS3cret",
+        "key: a #S3cret",
+        "key S3cret{",
+        "a { key: S3cret",
+    ] {
+        let text = with(PCS_TWO, "version: 2", &format!("version: 2\n{broken}"));
+        let problems = match configuration("corosync.conf", text.as_bytes()) {
+            Ok(read) => lines(&read.warnings).concat(),
+            Err(problems) => lines(&problems).concat(),
+        };
+        assert!(!problems.is_empty() && !problems.contains("S3cret"), "{broken}: {problems}");
+    }
 }
 
 #[test]
