@@ -18,7 +18,7 @@ use tracing::error;
 
 use self::notifications::Notifications;
 use super::realtime;
-use super::reload::files::{protect, protect_if};
+use super::reload::files::{protect, protect_secret};
 use crate::directory::child::{Child, FetchError};
 use crate::directory::program;
 use crate::options::{Loader, Options};
@@ -192,8 +192,6 @@ pub(super) fn protect_variables(options: &Options) {
     if options.loader() == Loader::Directory {
         VARIABLE_FILES.iter().for_each(|file| protect(Path::new(file)));
         let named = std::env::var("COROSYNC_LDAP_BINDPWD_FILE").unwrap_or_default();
-        if let Ok(password) = Path::new(confdb::boolean::unquote(&named)).canonicalize() {
-            protect_if(&password, |file| file == password.as_path());
-        }
+        protect_secret(Path::new(confdb::boolean::unquote(&named)));
     }
 }

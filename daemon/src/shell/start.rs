@@ -51,7 +51,7 @@ use super::logging::{self, Logging, Plan, SYSLOG};
 use super::lookup::Lookup;
 use super::ready::Readiness;
 use super::reload::Reload;
-use super::reload::files::ConfigFile;
+use super::reload::files::{ConfigFile, protect_secret};
 use super::report::Reporter;
 use super::signals::{self, Signals};
 use super::sources::{Sources, WatchdogTimer};
@@ -335,7 +335,7 @@ fn prepare(options: &Options, logging: &mut Option<Logging>) -> Result<Prepared,
     if let Some(why) = &unkept {
         warn!(target: "confdb", "cannot cache the configuration: {why}");
     }
-    prepare_files(options, &text);
+    prepare_files(options, &settings, &text);
     for path in keys::exposed(&settings) {
         let path = path.display();
         warn!(target: "MAIN", "key file {path} can be read by others than its owner");
@@ -373,7 +373,7 @@ fn prepare(options: &Options, logging: &mut Option<Logging>) -> Result<Prepared,
 }
 
 /// Brings the files of the configuration into their present layout, and hides their secrets.
-fn prepare_files(options: &Options, text: &[u8]) {
+fn prepare_files(options: &Options, settings: &Settings, text: &[u8]) {
     if let Some(why) = ConfigFile::of(options).closed().filter(|_| !is_corosync("", text)) {
         warn!(target: "confdb", "{why}");
     } else if let Err(why) = ConfigFile::of(options).separate() {
@@ -381,6 +381,10 @@ fn prepare_files(options: &Options, text: &[u8]) {
     }
     ConfigFile::of(options).protect();
     super::directory::protect_variables(options);
+    keys::exposed(settings).iter().for_each(|key| protect_secret(key));
+    protect_secret(&options.config.with_file_name("witness.credentials"));
+    // The witness of a `corosync.conf` has them here.
+    protect_secret(std::path::Path::new("/etc/cluster/witness.credentials"));
 }
 
 /// Opens the log, or applies this configuration to the log that is already open.

@@ -393,8 +393,14 @@ pub(in crate::shell) fn protect(path: &Path) {
     protect_if(path, |file| bounded(file).is_ok_and(|text| is_confidential(&text)));
 }
 
-/// Like [`protect`], for files whose text does not show that it is secret.
-pub(in crate::shell) fn protect_if(path: &Path, has_secret: impl Fn(&Path) -> bool) {
+/// Like [`protect`], for a single file whose text does not show that it is secret.
+pub(in crate::shell) fn protect_secret(path: &Path) {
+    if let Ok(path) = path.canonicalize() {
+        protect_if(&path, |file| file == path.as_path());
+    }
+}
+
+fn protect_if(path: &Path, has_secret: impl Fn(&Path) -> bool) {
     if let Err(why) = protect_with_copies(path, has_secret) {
         let danger = "every user can read the passwords in a file";
         warn!(target: "confdb", "{danger}: cannot change the mode of {why}");

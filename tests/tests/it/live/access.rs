@@ -84,6 +84,10 @@ fn other_users_and_reports_get_no_password_from_a_file_that_an_editor_has_create
     lab.kill(1);
     let _ = lab.run(1, "cp \"$CLUSTER_CONF\" \"$CLUSTER_CONF.4\"; chmod 644 \"$CLUSTER_CONF\"*");
     assert_eq!(lab.run(1, public).stdout.lines().count(), 2);
+    let credentials = lab.home(1).config().with_file_name("witness.credentials");
+    fs::write(&credentials, "").unwrap();
+    fs::set_permissions(&credentials, Permissions::from_mode(0o644)).unwrap();
     lab.start(1, &[]);
     assert_eq!(lab.run(1, public).stdout, "");
+    assert_eq!(credentials.metadata().unwrap().permissions().mode() & 0o777, 0o640);
 }
