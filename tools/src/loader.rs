@@ -29,7 +29,7 @@ use confdb::load::text::MAX_TEXT_LEN;
 use confdb::replica::version;
 use confdb::{Cluster, Handle, Problem, Severity, Tree};
 
-pub(crate) use self::defaults::Defaults;
+pub(crate) use self::defaults::{Defaults, FILES as DEFAULTS_FILES};
 pub(crate) use self::host::{HostFacts, interfaces};
 
 pub(crate) const DEFAULT_FILE: &str = "/etc/cluster/cluster.conf";

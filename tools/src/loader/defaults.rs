@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::str::Chars;
 
 /// The files that the units read. A later value overrides an earlier one.
-const FILES: [&str; 2] = ["/etc/sysconfig/cman", "/etc/default/cman"];
+pub(crate) const FILES: [&str; 2] = ["/etc/sysconfig/cman", "/etc/default/cman"];
 
 /// Maximum size of one file in bytes.
 const MAX_FILE_SIZE: usize = 1 << 20;

@@ -1,15 +1,20 @@
 //! Lists the settings of the running configuration whose meaning changes with the upgrade from the
 //! last release, and refuses the loss of a last fence method. `guard.sh` has the checks that need
-//! the node itself.
+//! the node itself. Variables and modes are those of this host.
+
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
 
 use confdb::cluster::fencing::proof::{self, Cause};
 use confdb::cluster::ring::Key;
 use confdb::load::{Configuration, configuration};
+use confdb::secrets::is_confidential;
 use control::Facts;
 use text::printable;
 
 use crate::cluster::finding::Finding;
 use crate::cluster::{CONF, node_names, source};
+use crate::loader::{DEFAULTS_FILES, Defaults, Environment, read_file};
 
 /// The beginning of the numbers of the last release.
 const LAST_RELEASE: &str = "0.5.";
@@ -24,7 +29,51 @@ pub(super) fn pending(facts: &Facts) -> Result<Vec<Finding>, Finding> {
     let running = source::running().map_err(unknown)?;
     // A daemon that was started without a configuration has no settings.
     let Ok(conf) = configuration(CONF, &running.text) else { return Ok(Vec::new()) };
-    last_method_lost(&conf).map_or_else(|| Ok(changes(&conf)), Err)
+    last_method_lost(&conf).map_or(Ok(()), Err)?;
+    let (environment, variables) = (Environment::from_env(), Defaults::read());
+    let (mut found, here) = (changes(&conf), [facts.here().to_owned()]);
+    if environment.uses_directory() && may_lose_directory(&variables) {
+        let what = "the LDAP password goes to another host only with TLS and a trusted \
+                    certificate; without them, a node stays with its last good copy";
+        found.push(change(&here, what, "ldap.md"));
+    }
+    for file in exposed_secrets(&conf, environment.file(), &variables) {
+        let what = format!("other users cannot read {}, on any node", file.display());
+        found.push(change(&here, &what, "security.md"));
+    }
+    Ok(found)
+}
+
+fn change(nodes: &[String], what: &str, page: &str) -> Finding {
+    let remedy = format!("see /usr/share/doc/clusterd/docs/{page}");
+    Finding::warning(nodes, format!("after the upgrade, {}", printable(what)), remedy)
+}
+
+/// Whether the last release sends a password to `ldap://` in clear text, without being told to.
+fn may_lose_directory(variables: &Defaults) -> bool {
+    let urls = variables.get("COROSYNC_LDAP_URL").unwrap_or_default().to_ascii_lowercase();
+    let mut servers = urls.split_whitespace().filter_map(|it| it.strip_prefix("ldap://"));
+    let is_local =
+        |it: &str| matches!(it.split([':', '/']).next(), Some("localhost" | "127.0.0.1"));
+    variables.get("COROSYNC_LDAP_BINDDN").is_some()
+        && variables.get("COROSYNC_LDAP_STARTTLS").is_none()
+        && servers.any(|it| !is_local(it))
+}
+
+/// The files of this host that lose the permissions of others. `file` is its `cluster.conf`.
+fn exposed_secrets(conf: &Configuration, file: &Path, variables: &Defaults) -> Vec<PathBuf> {
+    let has_secret = |it: &&Path| read_file(it).is_ok_and(|text| is_confidential(&text));
+    let has_password =
+        variables.all().iter().any(|it| it.0.ends_with("BINDPWD") && !it.1.is_empty());
+    let defaults = DEFAULTS_FILES.iter().filter(|_| has_password).map(Path::new);
+    let mut files = Vec::from_iter(defaults.chain([file]).filter(has_secret).map(Path::to_owned));
+    files.push(file.with_file_name("witness.credentials"));
+    files.extend(variables.get("COROSYNC_LDAP_BINDPWD_FILE").map(PathBuf::from));
+    if let Key::File(key) = &conf.cluster.ring.key {
+        files.push(key.into());
+    }
+    files.retain(|it| it.metadata().is_ok_and(|it| it.mode() & os::file::OTHERS != 0));
+    files
 }
 
 /// A node whose fence methods have counted so far, and would all be skipped.
@@ -41,11 +90,7 @@ fn last_method_lost(conf: &Configuration) -> Option<Finding> {
 fn changes(conf: &Configuration) -> Vec<Finding> {
     let (nodes, voting) = (node_names(conf), &conf.cluster.voting);
     let mut found = Vec::new();
-    let mut add = |what: String, page: &str| {
-        let remedy = format!("see /usr/share/doc/clusterd/docs/{page}");
-        let what = format!("after the upgrade, {}", printable(&what));
-        found.push(Finding::warning(&nodes, what, remedy));
-    };
+    let mut add = |what: String, page: &str| found.push(change(&nodes, &what, page));
     for hazard in conf.hazards() {
         add(format!("this setting has a safe meaning: {hazard}"), "configuration.md");
     }
@@ -71,7 +116,48 @@ fn changes(conf: &Configuration) -> Vec<Finding> {
 
 #[cfg(test)]
 mod tests {
-    use super::{CONF, changes, configuration, last_method_lost};
+    use std::fs::{self, Permissions};
+    use std::os::unix::fs::PermissionsExt;
+
+    use super::{
+        CONF, Defaults, changes, configuration, exposed_secrets, last_method_lost,
+        may_lose_directory,
+    };
+
+    #[test]
+    fn an_ldap_password_is_listed_if_it_went_to_another_host_in_clear_text() {
+        for (variables, is_listed) in [
+            ("URL=ldaps://a ldap://b\nBINDDN=c", true),
+            ("URL=ldaps://a ldap://localhost:389\nBINDDN=c", false),
+            ("URL=ldap://b\nBINDDN=c\nSTARTTLS=false", false),
+            ("URL=ldap://b", false),
+        ] {
+            let text = format!("\n{variables}").replace('\n', "\nCOROSYNC_LDAP_");
+            assert_eq!(may_lose_directory(&Defaults::parse(&text)), is_listed, "{text}");
+        }
+    }
+
+    #[test]
+    fn files_with_secrets_are_listed_if_others_can_read_them() {
+        let dir = tempfile::tempdir().unwrap();
+        let [file, key] = ["cluster.conf", "key"].map(|name| dir.path().join(name));
+        let text = format!(
+            "<cluster name='c' config_version='1'><cman keyfile='{}'/><clusternodes>\
+             <clusternode name='a' nodeid='1'/></clusternodes></cluster>",
+            key.display()
+        );
+        let conf = configuration(CONF, text.as_bytes()).unwrap();
+        let exposed = |content: &str, mode| {
+            for path in [&file, &key] {
+                fs::write(path, content).unwrap();
+                fs::set_permissions(path, Permissions::from_mode(mode)).unwrap();
+            }
+            exposed_secrets(&conf, &file, &Defaults::default())
+        };
+        assert_eq!(exposed("<a passwd='b'/>", 0o644), [file.as_path(), key.as_path()]);
+        assert_eq!(exposed("<a/>", 0o644), [key.as_path()]);
+        assert!(exposed("<a passwd='b'/>", 0o640).is_empty());
+    }
 
     /// The changes for a pair with these sections, and this content of its first node.
     fn listed(sections: &str, first: &str) -> Vec<String> {
