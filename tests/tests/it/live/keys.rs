@@ -58,7 +58,8 @@ fn the_key_is_created_and_changed_whatever_step_is_interrupted() {
     assert!(succeed(&lab, "key rotate --dry-run").contains("next_keyfile"));
     succeed(&lab, "key rotate");
     let first = common_key(&lab, &[0, 1]);
-    assert!(!succeed(&lab, "status").contains("no key"));
+    let shown = cluster(&lab, "status", u32::MAX).stdout;
+    assert!(shown.contains("quorate") && !shown.contains("no key"), "{shown}");
     assert_eq!(ring(&lab), before, "the membership has changed");
 
     // Each run continues from the state that the previous one has left, and gets one step further.
