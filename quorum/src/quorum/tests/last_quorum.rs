@@ -116,6 +116,17 @@ fn a_split_during_two_removals_leaves_one_quorate_partition() {
 }
 
 #[test]
+fn a_removal_that_ends_after_a_split_lowers_the_votes_only_as_its_node_has_recorded() {
+    let mut hosts = Hosts::new(&[1; 5], false);
+    hosts.announce_removal(&[3], &[1, 2, 3, 4, 5]);
+    assert!(!hosts.ring(&[1, 2], &[3], &[3]));
+    assert!(hosts.ring(&[3, 4, 5], &[], &[]));
+    assert!(!hosts.ring(&[4, 5], &[3], &[3]));
+    assert!(!hosts.start(&[3], &[1; 5], false));
+    assert!(hosts.ring(&[1, 2, 3], &[], &[]));
+}
+
+#[test]
 fn a_removal_costs_no_quorum_that_the_lost_nodes_cannot_have() {
     let mut hosts = Hosts::new(THREE, false);
     hosts.announce_removal(&[2], &[1, 2, 3]);

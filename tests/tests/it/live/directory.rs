@@ -445,6 +445,19 @@ fn a_new_version_in_the_directory_is_distributed_once() {
 
 #[test]
 #[ignore = "root"]
+fn a_version_in_the_directory_cannot_add_an_unsafe_setting() {
+    let text = conf(3, "expected_votes=\"3\" ldap_watch=\"yes\" ldap_watch_interval=\"1\"");
+    let server = server("unsafe", &text);
+    let mut lab = lab(&server, "", 3);
+    lab.start_all();
+    server.set("cn=cman,name=cluster", "rhcsExpected-votes", "1");
+    server.set(TOP, "rhcsConfig-version", "6");
+    lab.logged(0, "version 6 of the directory was not activated: this version adds unsafe");
+    assert_eq!(version(&lab, 0), "6.2.0 config 5\n");
+}
+
+#[test]
+#[ignore = "root"]
 fn a_reverted_version_restores_quorum_without_a_command() {
     let two = "two_node=\"1\" expected_votes=\"1\" ldap_watch=\"yes\" ldap_watch_interval=\"1\"";
     let server = server("revert", &conf(2, two));

@@ -1,6 +1,6 @@
-//! Votes that a rolling restart adds count only after a quorate partition has admitted them.
+//! Nodes with a `corosync.conf` obey the record of their last quorum.
 
-use super::{Cluster, PCS_THREE};
+use super::{Cluster, PCS_THREE, PCS_TWO};
 use crate::live::last_quorum::remedy;
 
 #[test]
@@ -36,4 +36,26 @@ fn added_votes_give_no_quorum_to_a_node_that_is_cut_off() {
     let command = remedy(&cluster.lab, 3);
     let ran = cluster.tool(3, &format!("{command}; cman_tool wait -q -t 5"));
     assert_eq!(ran.code, Some(0), "{command}: {ran:?}");
+}
+
+#[test]
+#[ignore = "root"]
+fn a_node_of_a_pair_starts_without_its_peer_only_if_the_file_turns_the_wait_off() {
+    let with = |line: &str| PCS_TWO.replace("two_node: 1", &format!("two_node: 1\n{line}"));
+    let no_provider = PCS_TWO.replace("provider: corosync_votequorum", "");
+    for (text, waits) in [
+        (no_provider.replace("two_node: 1", ""), true),
+        (with("expected_votes: 1"), true),
+        (with("wait_for_all: 0"), false),
+    ] {
+        let mut cluster = Cluster::start(&text, 2);
+        cluster.lab.terminate(1);
+        cluster.lab.ended(1);
+        cluster.lab.kill(0);
+        cluster.lab.start(1, &[]);
+        cluster.lab.agree(&[1]);
+        let command = if waits { remedy(&cluster.lab, 1) } else { ":".to_owned() };
+        let ran = cluster.tool(1, &format!("{command}; cman_tool wait -q -t 5"));
+        assert_eq!(ran.code, Some(0), "{text}{command}: {ran:?}");
+    }
 }
