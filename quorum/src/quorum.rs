@@ -103,6 +103,8 @@ pub struct Quorum {
     losses: u32,
     /// Nodes that have failed since the last exchange of states, counted or not.
     lost: NodeSet,
+    /// Nodes that have departed since a member announced its leave with `remove`.
+    lost_during_removal: NodeSet,
     /// End of the `last_man_standing` window. A membership change restarts it.
     last_man_deadline: Option<Instant>,
     /// An operator cancelled `wait_for_all` on this node, but the votes present do not suffice yet.
@@ -145,6 +147,7 @@ impl Quorum {
             announced: (Votes::ZERO, false),
             losses: 0,
             lost: NodeSet::new(),
+            lost_during_removal: NodeSet::new(),
             last_man_deadline: None,
             cancels_wait: false,
             lost_by_reconfiguration: false,
@@ -363,7 +366,7 @@ impl Quorum {
         let before = self.electorate.expected().to_u64();
         let theirs = Votes::sum(left.iter().map(|&node| self.electorate.voter(node).votes));
         self.electorate.depart(&unexpected);
-        let remaining = self.electorate.count().total;
+        let remaining = self.votes_after_removal();
         let min =
             if self.follows_corosync() { before.min(self.config.expected.to_u64()) } else { 0 };
         let others = if removed.is_empty() { before.saturating_sub(theirs).max(min) } else { 0 };
