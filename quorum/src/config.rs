@@ -43,6 +43,8 @@ pub struct Config {
     pub(crate) device_timeout: Duration,
     pub(crate) sync_timeout: Duration,
     pub(crate) no_node_list: bool,
+    /// See [`Config::with_never_waits`].
+    pub(crate) never_waits: bool,
     /// The settings that are not in force: the literal ones, or the safe ones if `is_literal`.
     other_meaning: Option<Meaning>,
     /// A member has no safe meaning for unsafe files: see [`crate::safe_count`].
@@ -162,6 +164,7 @@ impl Config {
             device_timeout: DEVICE_TIMEOUT,
             sync_timeout: SYNC_TIMEOUT,
             no_node_list: false,
+            never_waits: false,
             other_meaning: None,
             is_literal: false,
             #[cfg(feature = "planted")]
@@ -182,6 +185,14 @@ impl Config {
     #[must_use]
     pub fn with_corosync_rules(self, two_node: bool, rules: Rules, written: &Rules) -> Self {
         Self { two_node, rules, corosync_digest: Some(written.digest()), ..self }
+    }
+
+    /// Sets whether a `corosync.conf` has `wait_for_all: 0`. Only that lets a node of a pair start
+    /// alone although its record lists the other one.
+    #[must_use]
+    pub const fn with_never_waits(mut self, never_waits: bool) -> Self {
+        self.never_waits = never_waits;
+        self
     }
 
     /// Adds the count of the last release for an unsafe file: see [`crate::safe_count`]. Call this

@@ -36,6 +36,7 @@ pub fn config(
             None => quorum::Config::new(me, votes, expected, two_node)?.with_rules(own)?,
         };
         let config = config.with_expected_in_file(details.and(expected_votes).map(Votes::new));
+        let config = config.with_never_waits(details.is_some_and(|it| it.never_waits));
         let config = if overrides.unlisted { config.without_node_list() } else { config };
         Ok::<_, SettingsError>(with_device(config, cluster))
     };

@@ -199,9 +199,12 @@ impl Quorum {
         let votes = voting(self.electorate.vote_table());
         let expects_all = self.expects_all(&votes);
         let needed = self.fewest_votes(majority(self.electorate.expected().to_u64(), 0));
+        // A pair with a `corosync.conf` needs no record if it waits for all votes anyway.
+        let waits = self.config.rules.wait_for_all
+            && self.electorate.expected().to_u64() >= Votes::sum(votes.values().copied());
+        let is_exempt = self.config.never_waits || self.follows_corosync() && waits;
         let is_implied = |record: &Record| {
-            // In a `corosync.conf`, `wait_for_all` decides whether one node of a pair starts alone.
-            let is_pair = self.follows_corosync() && self.mode.two_node && record.needed == 1;
+            let is_pair = is_exempt && self.mode.two_node && record.needed == 1;
             is_pair || expects_all && record.votes == votes && record.needed == needed
         };
         let file = digest_of(&votes);

@@ -23,6 +23,8 @@ pub struct Details {
     pub consensus: Duration,
     /// The quorum rules before Corosync resolves their conflicts. Nodes compare their digest.
     pub written_rules: Rules,
+    /// The file explicitly turns `wait_for_all` off.
+    pub never_waits: bool,
 }
 
 /// Selects among the addresses of a host name (`ip_version`).
@@ -65,7 +67,9 @@ impl Details {
     /// The settings of a valid configuration; `None` for a `cluster.conf`.
     #[must_use]
     pub fn of(tree: &Tree, cluster: &Cluster) -> Option<Self> {
-        tree.original()?;
+        let file = tree.original()?;
+        let quorum = file.children_named(Handle::ROOT, "quorum").next();
+        let wait = quorum.and_then(|quorum| file.key(quorum, "wait_for_all"));
         let root = tree.children_named(Handle::ROOT, "cluster").next()?;
         let cman = tree.children_named(root, "cman").next()?;
         let text = |name: &str| tree.key(cman, name).map(|key| key.value.to_string());
@@ -95,6 +99,7 @@ impl Details {
                 tie_breaker: written_tie_breaker,
                 ..cluster.voting.rules.clone()
             },
+            never_waits: wait.is_some() && !cluster.voting.rules.wait_for_all,
         })
     }
 }

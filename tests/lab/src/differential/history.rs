@@ -223,12 +223,13 @@ fn counts_only_voters(now: &Situation, [theirs, ours]: [&Views; 2]) -> bool {
     now.conf.options.contains("two_node: 1") && differing.all(is_explained)
 }
 
-/// Whether only Corosync is quorate, although the votes suffice and `wait_for_all` does not apply.
+/// Whether only Corosync is quorate, although the votes suffice, also for `wait_for_all`.
 fn awaits_last_quorum(theirs: &Observed, ours: &Observed) -> bool {
     theirs.is_quorate()
         && !ours.is_quorate()
         && ours.number("Total votes") >= ours.number("Quorum")
-        && !ours.get("Flags").contains("WaitForAll")
+        && (!ours.get("Flags").contains("WaitForAll")
+            || ours.number("Total votes") >= ours.number("Expected votes"))
 }
 
 /// The entry of the table that explains a difference.
