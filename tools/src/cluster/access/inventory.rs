@@ -101,7 +101,8 @@ const REVOKED: &str = "revoked";
 const COPIES: &str = "\"${CLUSTER_LIB_DIR:-/var/lib/cluster}\"/files/hosts";
 
 /// No secret, but a new cluster of the same name would wait for the nodes in it.
-const LAST_QUORUM: &str = "\"${CLUSTER_LIB_DIR:-/var/lib/cluster}\"/last_quorum_*";
+pub(in crate::cluster) const LAST_QUORUM: &str =
+    "\"${CLUSTER_LIB_DIR:-/var/lib/cluster}\"/last_quorum_*";
 
 impl Location {
     /// A shell command that erases the secret, except for the configuration in use.

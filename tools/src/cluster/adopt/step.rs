@@ -3,7 +3,9 @@
 use text::quote_for_script as quote;
 
 use super::journal::Journal;
+use crate::cluster::access::inventory::LAST_QUORUM;
 use crate::cluster::engine::{Engine, JOURNAL, stop_line};
+use crate::cluster::key::agreed;
 
 /// Held by each step. A step outlives a lost connection, and the next run has to wait for it.
 const LOCK: &str = "/run/cluster-adopt-step.lock";
@@ -28,6 +30,8 @@ pub(super) enum Step {
     AwaitIdle,
     WriteJournal(Journal),
     RemoveJournal,
+    /// Erases the last quorum and the agreed key of an earlier run of `clusterd`.
+    EraseState,
     QueryMaintenance,
     /// Sets Pacemaker's `maintenance-mode`, or deletes it.
     SetMaintenance(Option<String>),
@@ -61,6 +65,9 @@ impl Step {
                 self.input().len()
             ),
             Self::RemoveJournal => format!("rm -f {JOURNAL} && sync $(dirname {JOURNAL})"),
+            Self::EraseState => {
+                format!("rm -f {LAST_QUORUM} {} && sync $(dirname {JOURNAL})", agreed::FILES)
+            }
             Self::QueryMaintenance => format!("{MAINTENANCE} --query --quiet --default {UNSET}"),
             Self::SetMaintenance(Some(value)) => format!("{MAINTENANCE} --update {}", quote(value)),
             Self::SetMaintenance(None) => format!("{MAINTENANCE} --delete"),

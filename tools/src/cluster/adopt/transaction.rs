@@ -4,6 +4,7 @@
 //! | phase | why here |
 //! |---|---|
 //! | write the journal | nothing has changed yet |
+//! | erase the state of an earlier `clusterd` | nodes may have changed under Corosync |
 //! | disarm Proxmox VE, begin Pacemaker's maintenance | guests and resources keep running |
 //! | stop Pacemaker and the other users | sbd resets a host whose Pacemaker loses quorum |
 //! | stop the engines, select and start the new ones | two engines never run at the same time |
@@ -152,7 +153,11 @@ impl Transaction<'_> {
     fn switch(&mut self, reports: &Reports, votes: &[(String, u32)]) -> Result<(), Failure> {
         let (nodes, journal) = (self.nodes.clone(), self.journal.clone());
         self.hosts.on_each(&nodes, &|_| Some(Step::WriteJournal(journal.clone())))?;
-        if !reports.iter().all(|(_, report)| runs(report, journal.to)) {
+        let all_run = |engine: Engine| reports.iter().all(|(_, report)| runs(report, engine));
+        if journal.to == Engine::Clusterd && all_run(Engine::Corosync) {
+            self.hosts.on_each(&nodes, &|_| Some(Step::EraseState))?;
+        }
+        if !all_run(journal.to) {
             journal.proxmox.map_or(Ok(()), |it| it.disarm(self.hosts, &nodes))?;
             pacemaker::begin_maintenance(self.hosts)?;
             self.for_units(&nodes, is_user, Step::Stop)?;

@@ -53,6 +53,8 @@ pub(super) struct Model {
     pub(super) has_broken_node: bool,
     /// The witness does not vote for nodes with `clusterd`.
     pub(super) has_broken_witness: bool,
+    /// Nodes whose stored quorum lists nodes that no longer exist.
+    pub(super) outdated: BTreeSet<usize>,
 }
 
 fn name(index: usize) -> String {
@@ -80,6 +82,7 @@ impl Model {
             unreachable: BTreeSet::new(),
             has_broken_node: false,
             has_broken_witness: false,
+            outdated: BTreeSet::new(),
         }
     }
 
@@ -150,7 +153,9 @@ impl Model {
     }
 
     fn is_quorate(&self, index: usize) -> bool {
-        self.votes(index) >= if matches!(self.stack, Stack::Pacemaker(_)) { 3 } else { 2 }
+        let needed = if matches!(self.stack, Stack::Pacemaker(_)) { 3 } else { 2 };
+        let obeys_records = self.nodes[index].running == Some(Engine::Clusterd);
+        self.votes(index) >= needed && (!obeys_records || self.outdated.is_empty())
     }
 
     /// Whether a watchdog resets a node that loses its quorum.
@@ -177,6 +182,10 @@ impl Model {
             Step::AwaitIdle | Step::Settle => {}
             Step::WriteJournal(_) => node.journal = String::from_utf8(step.input()).ok(),
             Step::RemoveJournal => node.journal = None,
+            Step::EraseState => {
+                assert_eq!(node.running, Some(Engine::Corosync), "the state is in use");
+                self.outdated.remove(&index);
+            }
             Step::QueryMaintenance => return Ok(node.cib.1.clone().unwrap_or(UNSET.to_owned())),
             Step::SetMaintenance(value) => {
                 let ends = node.cib.1.as_deref() == Some("true") && *value != node.cib.1;

@@ -115,6 +115,13 @@ fn a_node_that_does_not_start_or_a_silent_witness_returns_all_to_corosync() {
 }
 
 #[test]
+fn the_state_of_an_earlier_adoption_does_not_prevent_the_next_one() {
+    let mut model = Model::new(Stack::Pacemaker(None), Engine::Corosync);
+    model.outdated.extend(0..NODES);
+    assert_eq!(run(&mut model, Engine::Clusterd, None), Outcome::Done);
+}
+
+#[test]
 fn a_damaged_journal_is_not_taken_for_a_missing_one() {
     let mut model = Model::new(Stack::Pacemaker(None), Engine::Clusterd);
     let (mut reports, _) = model.inspect();
