@@ -163,7 +163,7 @@ pub const ALL: &[Difference] = &[
     },
     Difference {
         name: "last-quorum",
-        subject: "one of a pair starts alone, or nodes start with other votes than at their last quorum",
+        subject: "one of a pair starts alone, or nodes start with other votes than they last had",
         corosync: "counts only by the file",
         clusterd: "also obeys [the stored quorum](votes.md#when-nodes-start)",
         reason: "the other nodes may still be quorate",
