@@ -30,6 +30,8 @@ fn each_fault_of_another_node_is_one_problem() {
         (fault(FaultKind::CachedCopy), Code::OldConfiguration),
         (fault(FaultKind::Unused), Code::FileUnused),
         (fault(FaultKind::Unstored), Code::ConfigurationUnstored),
+        (fault(FaultKind::ExposedFile), Code::PasswordsExposed),
+        (fault(FaultKind::NeedsFiles), Code::ProgramMissing),
         (fault(FaultKind::LinkDown), Code::LinkDown),
         (fault(FaultKind::NoDeviceVote), Code::VotesMissing),
         (fault(FaultKind::OldManager), Code::OldManager),
@@ -73,6 +75,14 @@ fn a_fault_does_not_end_when_its_program_hangs() {
     assert_eq!(only.remedy, "on iscsi2: cluster status");
     assert_eq!(with_old_report(1, "files"), [], "this node queries its own programs");
     assert_eq!(with_old_report(2, "cluster-witness"), [], "it has a code of its own");
+}
+
+#[test]
+fn a_member_of_a_group_of_files_is_good_only_with_a_report_of_their_program() {
+    let mut faults = reports(2, DAEMON, &[Fault::new(FaultKind::NeedsFiles, "")]);
+    assert_eq!(judged(&picture(|_, _| {}), &faults).len(), 1);
+    faults[1].programs.insert(client::faults::FILES.to_owned(), Some(Vec::new()));
+    assert_eq!(judged(&picture(|_, _| {}), &faults), []);
 }
 
 #[test]

@@ -5,8 +5,8 @@ use runtime::now::Now;
 use runtime::replica::OldManager;
 
 use super::{Action, Input, NodeAgent, START_BACKOFF, Standing};
-use crate::machine::{CheckReport, Job, Outcome, Services};
-use crate::policy::{ClusterPolicy, NodePolicy, Policy, Recovery};
+use crate::machine::{CheckReport, Command, Done, Job, Outcome, RULES, Services};
+use crate::policy::{Claim, ClusterPolicy, NodePolicy, Policy, Recovery};
 
 const WWW: &str = "service:www";
 
@@ -99,6 +99,25 @@ fn a_manager_that_has_dropped_its_state_stops_nothing_in_maintenance_mode() {
         assert_eq!(node.step(Standing::Lost, Input::Nothing), stops);
         assert_eq!(node.node_agent.is_done(&node.services, Standing::Lost), maintenance);
     }
+}
+
+#[test]
+fn a_start_waits_until_the_state_has_a_disk_that_was_attached_since() {
+    let claims = [Claim::Exclusive("vdb1".to_owned())].into();
+    let mut node = probing(Policy { claims, ..Policy::default() });
+    node.services.on_rules(RULES);
+    assert_eq!(node.step(Standing::Acting, Input::Nothing), []);
+    let (service, generation) = (WWW.to_owned(), node.services.services()[WWW].generation);
+    let probed = Done { service, generation, result: Outcome::Absent, at: 0 };
+    node.services.on_command(1, Command::Done(probed));
+    node.node_agent.identify_disks(|_| [("vdb1".to_owned(), "a".to_owned())].into());
+    let now = Now { elapsed: node.now, unix: 0 };
+    let actions = node.node_agent.step(now, &node.services, Standing::Acting, Input::Nothing);
+    let [Action::Abort(_), Action::Send(report)] = &actions[..] else { panic!("{actions:?}") };
+    node.services.on_command(1, report.clone());
+    node.node_agent.identify_disks(|_| BTreeMap::new());
+    assert_eq!(node.step(Standing::Acting, Input::Nothing), [Job::Start]);
+    assert!(node.services.lacks_disks(1, &BTreeMap::new()), "a failed path keeps its UUID");
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use services::machine::{Code, Operation, Outcome, Phase};
 use services::policy::Policy;
-use services::{CheckOutcome, CheckStatus, HealthReport, Message};
+use services::{ChangeReport, CheckOutcome, CheckStatus, HealthReport, Message};
 
 use crate::cluster::{Cluster, ENABLE, SERVICE, busy};
 
@@ -122,5 +122,30 @@ fn a_failed_start_is_kept_until_one_succeeds_there_or_an_operator_clears_it() {
         cluster.work();
         assert_eq!(cluster.code(ticket), Some(Code::Success));
         assert_eq!(cluster.failed_starts(SERVICE).count(), 0, "{wish:?}");
+    }
+}
+
+/// Node 2 reports the failed start that it has stored. Returns the number of failed starts.
+fn restore(cluster: &mut Cluster) -> usize {
+    let failed_starts = Some([(SERVICE.to_owned(), busy())].into());
+    let report = ChangeReport { failed_starts, ..ChangeReport::default() };
+    cluster.replica.on_message(2, Message::Changes(report, 1));
+    cluster.failed_starts(SERVICE).count()
+}
+
+#[test]
+fn a_stored_failed_start_returns_in_a_new_state_and_not_after_it_was_cleared() {
+    for contest in [false, true] {
+        let mut cluster = Cluster::running(Policy::default());
+        cluster.configure(|it| it.contest = contest);
+        assert_eq!(cluster.failed_starts_on(2), None);
+        assert_eq!(restore(&mut cluster), 1);
+        cluster.lose(2);
+        // In two-node mode, it may have tried starts of which this state has no record.
+        assert_eq!(cluster.failed_starts_on(2).is_none(), contest);
+        cluster.ask(SERVICE, Operation::Clear);
+        cluster.view(&[1, 2, 3]);
+        assert_eq!(restore(&mut cluster), 0);
+        assert!(cluster.failed_starts_on(2).is_some_and(|it| it.is_empty()));
     }
 }

@@ -114,6 +114,20 @@ fn two_services_use_one_disk_in_turn_even_by_different_paths() {
 }
 
 #[test]
+fn one_of_two_starting_services_gives_way_if_their_paths_lead_to_one_disk() {
+    let mut cluster = Cluster::new();
+    cluster.add(SERVICE, disk("vdb1"));
+    cluster.add(OTHER, disk("sdc1"));
+    cluster.work_until_start();
+    for node in 1..=3 {
+        report(&mut cluster, node, serde_json::json!({ "disks": { "vdb1": "a", "sdc1": "a" } }));
+    }
+    assert_eq!([SERVICE, OTHER].map(|it| cluster.place(it).0), [Phase::Starting, Phase::Stopping]);
+    cluster.work();
+    assert_eq!([SERVICE, OTHER].map(|it| cluster.place(it).0), [Phase::Started, Phase::Idle]);
+}
+
+#[test]
 fn one_of_two_services_that_exchange_resources_restarts() {
     let mut cluster = Cluster::running(disk("a"));
     cluster.add(OTHER, disk("b"));

@@ -108,3 +108,19 @@ fn a_local_user_cannot_fill_the_log_or_write_to_the_terminal() {
     assert!(lab.ended(0).success());
     assert_eq!(lab.whole_log(0).matches(": disconnected").count(), 10);
 }
+
+#[test]
+#[ignore = "root"]
+fn passwords_in_a_read_only_file_are_in_the_status_until_it_is_private() {
+    let conf = THREE.replace("<rm/>", "<!-- passwd='a' --><rm/>");
+    let mut lab = Lab::new(&Setup::new(&conf, 2));
+    let file = lab.home(1).config().display().to_string();
+    let read_only = format!("mount --bind {file} {file} && mount -o remount,bind,ro {file}");
+    succeed(&lab, 1, &format!("chmod 644 {file} && {read_only}"));
+    lab.start_all();
+    let remedy = format!("chmod o= {file}");
+    let is_shown = format!("cluster status --full | tr -s ' \\n' ' ' | grep -F '{remedy}'");
+    succeed(&lab, 0, &format!("until {is_shown}; do sleep 0.1; done"));
+    succeed(&lab, 1, &format!("umount {file} && {remedy}"));
+    succeed(&lab, 0, &format!("while {is_shown}; do sleep 0.1; done"));
+}

@@ -49,7 +49,7 @@ impl Host {
 
     /// Runs the remedy for the missing node, and waits until locks are granted.
     fn confirm(&self) {
-        let remedy = "cluster-lock --list | grep -o 'fence_tool confirm .*'";
+        let remedy = "cluster-lock --list | grep -o 'cluster fence confirm .*'";
         self.run_ok(&format!("until {remedy} >remedy && sh remedy; do sleep 0.1; done"));
         self.run_ok("cluster-lock first true");
     }

@@ -98,7 +98,28 @@ fn a_failed_start_on_the_standby_is_a_warning_until_it_is_repaired_or_cleared() 
 }
 
 mod long {
-    use super::{expect, until, with_cluster};
+    use super::{Scratch, expect, start_managers, until, with_cluster, with_part};
+
+    #[test]
+    #[ignore = "root"]
+    fn a_failed_start_outlasts_a_power_failure() {
+        let dir = Scratch::new("owners").expect("the temporary directory is writable");
+        let (lab, part) = with_part(&dir);
+        let (rack, owner) = start_managers(&lab);
+        let host = usize::from(owner == "iscsi1");
+        let (other, file) = (["iscsi1", "iscsi2"][host], "lib/failed_starts.json");
+        let stored = format!("cat {}", lab.home(host).dir().join(file).display());
+        let run = |line: &str, code| expect(&lab, 0, line, code, "");
+        run(&format!("cluster wait --services && cp {part} {part}2"), 0);
+        run(&format!("cluster service add job --script {part}2 --prefer {owner}"), 0);
+        run(&format!("touch {part}2.{other}.no-start; cluster service move job {other}"), 1);
+        run(&format!("rm {part}2.{other}.no-start; {}", until(&stored, "service:job")), 0);
+        let _ = [0, 1].map(|it| rack.off(it));
+        rack.on(&[0, 1]);
+        run(&until("cluster status --full", &format!("service:job did not start on {other}")), 0);
+        run("cluster service clear job", 0);
+        run(&format!("while {stored} | grep service:job; do sleep 0.1; done"), 0);
+    }
 
     #[test]
     #[ignore = "root"]

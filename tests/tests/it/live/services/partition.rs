@@ -9,6 +9,7 @@ use rustix::process::{Signal, kill_process};
 use testbed::scratch::Scratch;
 
 use super::super::locks::server;
+use super::by_hand::expect;
 use super::hangs::until;
 use super::{answers, conf, httpd, start_managers};
 
@@ -74,5 +75,30 @@ fn a_request_tells_what_a_peer_that_is_not_fenced_leaves_open() {
     for (line, _) in disables {
         let (code, text) = run(line);
         assert!(code == Some(0) && !text.contains("not fenced"), "{code:?} {text}");
+    }
+}
+
+/// `cluster setup` leaves a pair without fence devices. The state of the peer may win the merge.
+#[test]
+#[ignore = "root"]
+fn the_owner_of_a_split_pair_without_fencing_does_not_report_a_disable_as_done() {
+    let script = Scratch::new("services").expect("the temporary directory is writable");
+    let mut conf = conf(&httpd(&script)).replace("two_node=", "wait_for_all=\"1\" two_node=");
+    for element in ["fence", "fence", "fencedevices"] {
+        let (before, rest) = conf.split_once(&format!("<{element}>")).expect("it has the element");
+        let (_, after) = rest.split_once(&format!("</{element}>")).expect("the element ends");
+        conf = format!("{before}{after}");
+    }
+    let lab = Lab::new(&Setup::new(&conf, 3));
+    let (_rack, owner) = start_managers(&lab);
+    let host = usize::from(owner == "iscsi2");
+    let peer = ["iscsi2", "iscsi1"][host];
+    expect(&lab, host, "cluster wait --services", 0, "");
+    lab.cut(host);
+    let alone = format!("until clustat | grep '{peer} .*Offline'; do sleep 0.1; done");
+    expect(&lab, host, &alone, 0, "");
+    for line in ["cluster service disable www", "clusvcadm -d www"] {
+        let ran = lab.run(host, &format!("{line} 2>&1"));
+        assert!(ran.code != Some(0) && ran.stdout.contains(peer), "{line}: {ran:?}");
     }
 }

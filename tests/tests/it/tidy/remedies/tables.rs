@@ -175,6 +175,10 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
         ],
     ),
     (
+        "passwords_in_a_read_only_file_are_in_the_status_until_it_is_private",
+        &[("health/src/faults.rs", "chmod o= {}")],
+    ),
+    (
         "packages_are_installed_upgraded_and_removed",
         &[
             ("programs.rs", "apt install ./fenced_*.deb fence-agents;"),

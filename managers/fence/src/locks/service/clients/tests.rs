@@ -30,7 +30,7 @@ fn obstacle(name: &str, is_member: bool, runs_fenced: bool) -> String {
 fn nobody_is_advised_to_confirm_that_a_member_is_off() {
     assert!(obstacle("two", true, true).ends_with("it is still starting"));
     assert!(obstacle("two", true, false).ends_with("on two: systemctl restart fenced"));
-    assert!(obstacle("two", false, false).ends_with("off: fence_tool confirm two"));
+    assert!(obstacle("two", false, false).ends_with("off: cluster fence confirm two"));
 }
 
 #[test]
