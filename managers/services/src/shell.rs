@@ -449,7 +449,6 @@ impl Manager {
         self.checks.configure(self.version, &settings.services, &self.state.shared);
         self.node_agent
             .receive(self.began.elapsed(), Input::Configured(Box::new(settings.policies)));
-        self.identify_disks();
         self.jobs.defer_changes(self.node_agent.deferred_changes());
         self.jobs.configure(settings.services);
         self.step(Input::Nothing);
@@ -495,6 +494,7 @@ impl Manager {
         self.report_changes(now, acting);
         self.prepare_promotions();
         self.node_agent.release_claims(|name| self.jobs.is_applied(name));
+        self.identify_disks();
         let actions = self.node_agent.step(now, &services, standing, input);
         self.store_claims();
         self.flush_promotions();

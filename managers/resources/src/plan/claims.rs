@@ -1,6 +1,7 @@
 //! Identifies the resources of a service independently of its name, so that the service manager
 //! recognizes them in another service.
 
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
@@ -120,14 +121,18 @@ pub fn disks_by_uuid<'c>(
     claims: impl Iterator<Item = &'c Claim>,
     links: &Path,
 ) -> BTreeMap<String, String> {
-    let by_uuid = fs::read_dir(links.join("by-uuid")).into_iter().flatten().flatten();
-    let uuids: BTreeMap<_, _> = by_uuid
-        .filter_map(|it| Some((it.path().canonicalize().ok()?, it.file_name().into_string().ok()?)))
-        .collect();
+    let link = |it: fs::DirEntry| {
+        Some((it.path().canonicalize().ok()?, it.file_name().into_string().ok()?))
+    };
+    let uuids = LazyCell::new(|| {
+        let by_uuid = fs::read_dir(links.join("by-uuid")).into_iter().flatten().flatten();
+        BTreeMap::from_iter(by_uuid.filter_map(link))
+    });
     let translate = |claim: &Claim| {
         let device = claim.resource().strip_prefix(DISK)?;
         let label = device.strip_prefix("LABEL=").map(|it| links.join("by-label").join(it));
-        let uuid = uuids.get(&label.unwrap_or_else(|| device.into()).canonicalize().ok()?)?;
+        let path = label.unwrap_or_else(|| device.into()).canonicalize().ok()?;
+        let uuid = uuids.get(&path)?;
         Some((claim.resource().to_owned(), disk(&format!("UUID={uuid}"))))
     };
     claims.filter_map(translate).collect()

@@ -188,6 +188,13 @@ impl Services {
         self.has_claims() && self.with_report(node, version, report) != *known.unwrap_or(&none)
     }
 
+    /// Whether the state has other UUIDs for the disks of a node. The node then takes no claims, so
+    /// of two services with one disk, the one whose node reports it later sees the other.
+    pub(crate) fn lacks_disks(&self, node: u32, disks: &BTreeMap<String, String>) -> bool {
+        let known = self.claims.nodes.get(&node);
+        self.has_claims() && known.map_or(!disks.is_empty(), |it| it.disks != *disks)
+    }
+
     pub(super) fn on_holdings(&mut self, from: u32, version: u64, report: &Holdings) {
         if !self.lacks_report(from, version, report) {
             return;
@@ -377,6 +384,15 @@ impl Services {
             open.extend(holders.map(|it| it.service).filter(|it| seen.insert(*it)));
         }
         seen.contains(name)
+    }
+
+    /// Whether two starting services have turned out to share a resource, so that each waits for
+    /// the other. The one with the later name gives way.
+    pub(super) fn gives_way(&self, name: &str, owner: u32) -> bool {
+        let starts =
+            |name: &str| self.services.get(name).is_some_and(|it| it.phase == Phase::Starting);
+        let is_first = |it: Holder<'_>| !it.is_retired && it.service < name && starts(it.service);
+        starts(name) && self.holders(name, owner, self.claims_of(name)).any(is_first)
     }
 
     /// Whether a service that could be stopped has retired claims on a node.

@@ -263,6 +263,8 @@ impl Services {
             (Goal::Run, format!("{node} is in standby"), Some(later))
         } else if self.is_deadlocked(name) {
             (Goal::Run, "it exchanges resources with another service".to_owned(), None)
+        } else if self.gives_way(name, owner) {
+            (Goal::Run, "another service starts with one of its resources".to_owned(), None)
         } else if let Some(needed) = self.lacks(name)
             && (starts || policy.is_some_and(|policy| policy.depend_hard))
             && !self.is_sought(needed)

@@ -54,13 +54,18 @@ impl NodeAgent {
         }
     }
 
-    /// Looks up the UUIDs of the configured disks, and of those that are still in use.
+    /// Looks up the UUIDs of the configured disks, and of those that are still in use. A path that
+    /// has vanished keeps its last UUID, because the disk may still be mounted.
     pub(crate) fn identify_disks(
         &mut self,
-        find: impl Fn(&BTreeSet<Claim>) -> BTreeMap<String, String>,
+        find: impl Fn(&BTreeSet<&Claim>) -> BTreeMap<String, String>,
     ) {
-        let all = self.claims.configured.values().chain(self.claims.held.values());
-        self.claims.disks = find(&all.flatten().cloned().collect());
+        let LocalClaims { configured, held, disks } = &mut self.claims;
+        let all = configured.values().chain(held.values()).flatten();
+        let all = BTreeSet::from_iter(all.filter(|it| it.is_exclusive()));
+        let resources = BTreeSet::from_iter(all.iter().map(|it| it.resource()));
+        disks.retain(|disk, _| resources.contains(disk.as_str()));
+        disks.extend(find(&all));
     }
 
     /// The running services whose new definitions have to wait for claims.
@@ -87,7 +92,8 @@ impl NodeAgent {
     /// Takes the claims of the newest definition of a service. Returns `false` if it has to wait.
     pub(super) fn take_claims(&mut self, services: &Services, name: &str) -> bool {
         let missing = self.claims.missing(name);
-        let is_granted = services.grants(name, self.me, self.policies.version, missing.as_ref());
+        let is_granted = !services.lacks_disks(self.me, &self.claims.disks)
+            && services.grants(name, self.me, self.policies.version, missing.as_ref());
         if is_granted {
             self.claims
                 .held

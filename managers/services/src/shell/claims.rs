@@ -23,9 +23,11 @@ impl Manager {
         }
     }
 
+    /// Precedes each step, because a disk can be attached at any time.
     pub(super) fn identify_disks(&mut self) {
-        self.node_agent
-            .identify_disks(|it| resources::disks_by_uuid(it.iter(), Path::new(DISK_LINKS)));
+        self.node_agent.identify_disks(|it| {
+            resources::disks_by_uuid(it.iter().copied(), Path::new(DISK_LINKS))
+        });
     }
 
     /// Stores the claims after a step, and passes the changes that lack some to the jobs.
