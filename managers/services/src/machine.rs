@@ -88,6 +88,9 @@ pub struct Services {
     /// Results of health checks and recent restarts, by service.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     health: BTreeMap<String, Health>,
+    /// Nodes whose stored failed starts are part of `health`.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    restored: BTreeSet<u32>,
     /// The new definitions that each manager applies.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     changes: BTreeMap<u32, ChangeReport>,
@@ -171,6 +174,7 @@ impl Services {
         if !self.has_claims() {
             // The replica of an older manager drops these fields.
             self.claims = Claims::default();
+            self.restored.clear();
             self.policies.drop_claims();
             self.health.values_mut().for_each(Health::drop_new_fields);
             self.changes.values_mut().for_each(ChangeReport::drop_new_fields);
@@ -209,6 +213,10 @@ impl Services {
         let present = self.present.clone();
         self.expire_evidence(|id| before.get(&id) == present.get(&id));
         self.expire_checks(|id| before.get(&id) == present.get(&id));
+        if self.policies.contest {
+            // The peer stays quorate, so further starts can fail there.
+            self.restored.retain(|id| present.contains_key(id) || !before.contains_key(id));
+        }
         self.changes.retain(|id, _| before.get(id) == present.get(id));
         if !before.keys().eq(self.present.keys()) {
             for service in self.services.values_mut().filter(|it| !it.frozen) {

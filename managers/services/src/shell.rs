@@ -11,6 +11,7 @@ mod clients;
 pub mod control;
 mod copies;
 pub(crate) mod events;
+mod failed_starts;
 mod fence_client;
 mod fence_domain;
 mod host_name;
@@ -45,6 +46,7 @@ use tokio::task::JoinSet;
 use self::checks::Checks;
 use self::control::{ControlRequest, ServiceView};
 use self::copies::Copies;
+use self::failed_starts::FailedStartStore;
 use self::jobs::{Jobs, News, SLOW_ACTION};
 use self::journal::Journal;
 use self::requests::Requests;
@@ -94,6 +96,7 @@ pub struct Manager {
     stored_claims: Option<ServiceClaims>,
     checks: Checks,
     copies: Copies,
+    failed_starts: FailedStartStore,
     changes: Outbox<ChangeReport>,
     events: EventLog,
     chores: JoinSet<Chore>,
@@ -217,6 +220,7 @@ impl Manager {
             stored_claims: None,
             checks: Checks::default(),
             copies: Copies::default(),
+            failed_starts: FailedStartStore::open(&paths.lib_dir, status.me.id, &journal),
             changes: Outbox::default(),
             events: EventLog::open(paths.lib_dir.join(SERVICE_LOG)),
             daemon,

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use super::recovery::FailedStarts;
 use super::{LocalState, Phase, Service, Services};
 
 /// The state of a service in its event for a change.
@@ -28,6 +29,9 @@ pub struct ChangeReport {
     /// The action that delays each start or stop.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub slow_actions: BTreeMap<String, String>,
+    /// The failed starts that the node has stored, while the state lacks them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failed_starts: Option<FailedStarts>,
 }
 
 impl ChangeReport {
@@ -44,6 +48,10 @@ impl Services {
         if !self.has_claims() {
             report.drop_new_fields();
         }
+        if let Some(stored) = report.failed_starts.take().filter(|_| self.lacks_failed_starts(from))
+        {
+            self.restore_failed_starts(from, stored);
+        }
         let before = self.changes.remove(&from).map(|it| it.services).unwrap_or_default();
         for name in report.services.difference(&before) {
             self.log_state(name, CHANGING, "its resources follow the new configuration");
@@ -55,6 +63,7 @@ impl Services {
     /// `report` lists all services that the manager has not changed completely.
     pub(crate) fn due_changes(&self, node: u32, mut report: ChangeReport) -> Option<ChangeReport> {
         report.services.retain(|name| self.changer(name) == Some(node));
+        report.failed_starts = report.failed_starts.filter(|_| self.lacks_failed_starts(node));
         if !self.has_claims() {
             report.drop_new_fields();
         }

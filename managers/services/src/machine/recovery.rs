@@ -3,6 +3,9 @@
 //! A failed check stops a service only if it can start at once on a node that has not been tried
 //! since the checks last passed. So a check that fails everywhere leaves the service running. Every
 //! node checks the gateways, and the service moves only to a node that reaches them.
+//!
+//! Each node stores its own failed starts, and reports them once to a state that lacks them. From
+//! then on the state is right, and the node copies it. So an absent node cannot undo a `clear`.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -18,6 +21,9 @@ const MAX_RESTARTS: usize = 100;
 /// A service is in a crash loop with this many restarts within this many seconds.
 const LOOP_RESTARTS: usize = 3;
 const LOOP_WINDOW: u64 = 900;
+
+/// The output of the agents in the failed starts on one node, by service.
+pub(crate) type FailedStarts = BTreeMap<String, String>;
 
 /// Result of the checks of a service on one node. That of several checks is the maximum.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
@@ -157,6 +163,33 @@ impl Services {
         }
     }
 
+    /// Whether the state needs the failed starts that a node has stored, and has their services.
+    pub(super) fn lacks_failed_starts(&self, node: u32) -> bool {
+        self.has_claims()
+            && self.policies.nodes.contains_key(&node)
+            && !self.restored.contains(&node)
+    }
+
+    pub(super) fn restore_failed_starts(&mut self, node: u32, stored: FailedStarts) {
+        self.restored.insert(node);
+        for (name, words) in stored {
+            let service = self.services.get(&name);
+            if service.is_some_and(|it| (it.phase, it.owner) != (Phase::Started, Some(node))) {
+                self.health.entry(name).or_default().failed_starts.entry(node).or_insert(words);
+            }
+        }
+    }
+
+    /// The failed starts that a node has to store; `None` until it has reported the stored ones.
+    #[must_use]
+    pub fn failed_starts_on(&self, node: u32) -> Option<FailedStarts> {
+        let all = self.health.iter();
+        let own = all.filter_map(|(name, it)| {
+            it.failed_starts.get(&node).map(|why| (name.clone(), why.clone()))
+        });
+        self.restored.contains(&node).then(|| own.collect())
+    }
+
     /// Forgets that a service has failed to start on the node where it runs now.
     pub(super) fn forget_failed_start(&mut self, name: &str) {
         let owner = self.services.get(name).and_then(|it| it.owner);
@@ -168,7 +201,7 @@ impl Services {
     /// Forgets the failed starts and the restarts of a service, at the request of an operator.
     pub(super) fn clear(&mut self, name: &str) -> Code {
         if let Some(health) = self.health.get_mut(name) {
-            health.failed_starts.clear();
+            self.restored.extend(std::mem::take(&mut health.failed_starts).into_keys());
             health.restarts.clear();
         }
         self.log_event(name, "an operator cleared its failures");

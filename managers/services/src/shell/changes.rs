@@ -15,12 +15,16 @@ impl Manager {
         let idle = self.jobs.definitions().iter().filter(|(name, _)| is_idle(name));
         self.copies.watch(self.jobs.runner(), idle);
         let Some(state) = state else { return self.changes.clear() };
+        if let Some(starts) = state.failed_starts_on(self.me) {
+            self.failed_starts.set(starts);
+        }
         let report = ChangeReport {
             version: self.version,
             services: self.jobs.unchanged().cloned().collect(),
             missing: self.jobs.given_up(),
             copies: self.copies.found(),
             slow_actions: self.jobs.slow_actions(),
+            failed_starts: Some(self.failed_starts.get().clone()),
         };
         let needed = state.due_changes(self.me, report);
         self.changes.on_view(state.present());
