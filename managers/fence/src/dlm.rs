@@ -123,7 +123,8 @@ impl Lost {
             let failed =
                 if victim.attempt > 0 { "could not be fenced yet" } else { "is being fenced" };
             return NextStep::Wait(format!(
-                "{name} {failed}; if you have made sure that it is off: fence_tool confirm {quoted}"
+                "{name} {failed}; if you have made sure that it is off: \
+                 cluster fence confirm {quoted}"
             ));
         }
         if membership.member {
@@ -134,7 +135,7 @@ impl Lost {
         }
         let why = format!(
             "the fence domain is asked to fence {name}; if you have made sure that it is off: \
-             fence_tool confirm {quoted}"
+             cluster fence confirm {quoted}"
         );
         NextStep::Fence { boot, why }
     }

@@ -23,7 +23,7 @@ const HELPERS: [(&str, &str); 5] = [
     ("fence_watchdog", "only describes the watchdog of Pacemaker"),
     ("fence_compute", "only tells OpenStack that the node is down"),
     ("fence_evacuate", "only moves the virtual machines of the node"),
-    ("fence_manual", "only waits for an operator, as \"fence_tool confirm\" does"),
+    ("fence_manual", "only waits for an operator, as \"cluster fence confirm\" does"),
 ];
 
 /// Problem of a device in a method that switches off other ports only.

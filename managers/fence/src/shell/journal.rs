@@ -132,7 +132,7 @@ impl Journal {
             if !record.stopped && lost {
                 let text = format!(
                     "{} may still run: it is tried again. If you have made sure that it is off: \
-                     fence_tool confirm {}",
+                     cluster fence confirm {}",
                     record.name,
                     text::operand(&record.name),
                 );

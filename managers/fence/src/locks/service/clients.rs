@@ -186,7 +186,8 @@ fn obstacles(table: &Table, domain: &Domain) -> impl Iterator<Item = String> {
         let is_member = domain.nodes().get(&id).is_some_and(|node| node.member);
         let word =
             if node.name.is_empty() { id.to_string().into() } else { text::operand(&node.name) };
-        let confirm = format!("once you have made sure that it is off: fence_tool confirm {word}");
+        let confirm =
+            format!("once you have made sure that it is off: cluster fence confirm {word}");
         if node.daemon != 0 {
             format!("{name} has not reported yet which commands run there")
         } else if domain.present().any(|present| present == id) {
