@@ -4,6 +4,7 @@
 //! The ring never waits for this. Helper threads wait for slow name servers and disks, and for a
 //! limited time. Jobs on the file run one at a time, in the order of the requests.
 
+mod checks;
 mod corosync;
 mod error;
 pub(super) mod files;
@@ -255,11 +256,6 @@ impl Reload {
     /// Drops the values of [`Self::set_key`].
     pub(super) fn clear_keys(&self) {
         self.ask(Job::ClearOverrides);
-    }
-
-    /// Starts to read all files, for a comparison with the settings in use.
-    pub(super) fn compare(&self) {
-        self.ask(Job::Compare);
     }
 
     /// Waits for the next result. Can be cancelled at any time without loss.
