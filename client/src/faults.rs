@@ -20,6 +20,9 @@ pub const REPORT_INTERVAL: Duration = Duration::from_secs(2);
 /// Name under which the daemon itself reports.
 pub const DAEMON: &str = "";
 
+/// Name under which `cluster-files` reports.
+pub const FILES: &str = "files";
+
 /// Maximum length of a detail, bytes.
 const MAX_DETAIL: usize = 1024;
 

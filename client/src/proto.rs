@@ -2358,6 +2358,10 @@ pub enum FaultKind {
     UnsafeSetting = 11,
     /// The quorum device votes on other members, but not on this one.
     NoDeviceVote = 12,
+    /// This node is in a group of files. That is a fault unless `cluster-files` has a report.
+    NeedsFiles = 13,
+    /// Every user can read a file with passwords. `detail` is its path, `: ` and the error.
+    ExposedFile = 14,
 }
 impl FaultKind {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -2379,6 +2383,8 @@ impl FaultKind {
             Self::Files => "FAULT_KIND_FILES",
             Self::UnsafeSetting => "FAULT_KIND_UNSAFE_SETTING",
             Self::NoDeviceVote => "FAULT_KIND_NO_DEVICE_VOTE",
+            Self::NeedsFiles => "FAULT_KIND_NEEDS_FILES",
+            Self::ExposedFile => "FAULT_KIND_EXPOSED_FILE",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -2397,6 +2403,8 @@ impl FaultKind {
             "FAULT_KIND_FILES" => Some(Self::Files),
             "FAULT_KIND_UNSAFE_SETTING" => Some(Self::UnsafeSetting),
             "FAULT_KIND_NO_DEVICE_VOTE" => Some(Self::NoDeviceVote),
+            "FAULT_KIND_NEEDS_FILES" => Some(Self::NeedsFiles),
+            "FAULT_KIND_EXPOSED_FILE" => Some(Self::ExposedFile),
             _ => None,
         }
     }

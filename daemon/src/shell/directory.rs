@@ -188,10 +188,11 @@ fn client(options: &Options) -> Child {
 }
 
 /// Keeps other users from reading the password of the directory.
-pub(super) fn protect_variables(options: &Options) {
-    if options.loader() == Loader::Directory {
-        VARIABLE_FILES.iter().for_each(|file| protect(Path::new(file)));
-        let named = std::env::var("COROSYNC_LDAP_BINDPWD_FILE").unwrap_or_default();
-        protect_secret(Path::new(confdb::boolean::unquote(&named)));
+pub(super) fn protect_variables(options: &Options) -> std::io::Result<()> {
+    if options.loader() != Loader::Directory {
+        return Ok(());
     }
+    let [debian, rhel] = VARIABLE_FILES.map(|file| protect(Path::new(file)));
+    let named = std::env::var("COROSYNC_LDAP_BINDPWD_FILE").unwrap_or_default();
+    debian.and(rhel).and(protect_secret(Path::new(confdb::boolean::unquote(&named))))
 }

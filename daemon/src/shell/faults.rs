@@ -9,12 +9,20 @@ use client::faults::{Fault, FaultKind};
 use client::proto::FaultList;
 use confdb::replica::Edition;
 use totem::Instant;
+use tracing::warn;
 
 use super::Shell;
+use super::reload::{Done, ReloadError};
 
 /// Interval between two collections, for the faults that cause no event. It needs no timer, because
 /// the ring wakes the loop.
 const INTERVAL: Duration = Duration::from_millis(500);
+
+/// Interval between two attempts to make a file private.
+const PROTECT_INTERVAL: Duration = Duration::from_secs(3);
+
+/// The interval after a timeout. Each attempt leaves a thread behind while the disk hangs.
+const PROTECT_BACKOFF: Duration = Duration::from_secs(600);
 
 /// Maximum number of unsafe settings in a report. `ccs_config_validate` lists all.
 const MAX_HAZARDS: usize = 4;
@@ -29,15 +37,54 @@ pub(super) struct Faults {
     /// The version in use at the last collection, and its unsafe settings.
     edition: Option<Edition>,
     hazards: Vec<Fault>,
+    /// Whether that version has a group of files with this node.
+    needs_files: bool,
+    /// A file with secrets that others can read, and why.
+    exposed: Option<String>,
+    /// Time of the next correction of the modes of such files.
+    protect_at: Option<Instant>,
 }
 
 impl Faults {
     pub(super) const fn new(now: Instant) -> Self {
-        Self { started: now, due: now, unstored: None, edition: None, hazards: Vec::new() }
+        Self {
+            started: now,
+            due: now,
+            unstored: None,
+            edition: None,
+            hazards: Vec::new(),
+            needs_files: false,
+            exposed: None,
+            protect_at: Some(now),
+        }
     }
 
-    /// Finds the unsafe settings of the text in use, unless it is the same as last time.
-    fn review(&mut self, edition: Edition, text: &[u8]) {
+    /// Makes a correction of the modes due if a job has found or written new files.
+    pub(super) const fn protect_after(&mut self, now: Instant, done: &Done) {
+        if matches!(done, Done::Fetched(_, Ok(_)) | Done::Activated(_, Ok(()))) {
+            self.protect_at = Some(now);
+        }
+    }
+
+    pub(super) fn on_protected(
+        &mut self,
+        now: Instant,
+        result: Result<Option<String>, ReloadError>,
+    ) {
+        let Ok(exposed) = result else {
+            self.protect_at = Some(now + PROTECT_BACKOFF);
+            return;
+        };
+        if let Some(why) = exposed.as_ref().filter(|_| exposed != self.exposed) {
+            let danger = "every user can read the passwords in a file";
+            warn!(target: "confdb", "{danger}: cannot change the mode of {why}");
+        }
+        self.protect_at = self.protect_at.or(exposed.as_ref().map(|_| now + PROTECT_INTERVAL));
+        self.exposed = exposed;
+    }
+
+    /// Evaluates the text in use for node `me`, unless it is the same as last time.
+    fn review(&mut self, edition: Edition, text: &[u8], me: u32) {
         if self.edition.replace(edition) == Some(edition) {
             return;
         }
@@ -49,6 +96,11 @@ impl Faults {
         let read = confdb::load::configuration("", text).ok();
         let hazards = read.iter().flat_map(confdb::Configuration::hazards);
         self.hazards = hazards.take(MAX_HAZARDS).map(fault).collect();
+        self.needs_files = read.is_some_and(|read| {
+            let node = read.cluster.nodes.iter().find(|it| it.id.get() == me);
+            let mut groups = read.cluster.files.iter().flat_map(|it| &it.groups);
+            node.is_some_and(|node| groups.any(|it| it.has_node(&node.name)))
+        });
     }
 }
 
@@ -57,7 +109,11 @@ impl Shell {
     pub(super) fn report_faults(&mut self, now: Instant) {
         self.faults.due = now + INTERVAL;
         self.compare_files_if_due(now);
-        self.faults.review(self.stack.edition(), self.stack.text());
+        if self.faults.protect_at.take_if(|at| *at <= now).is_some() {
+            self.sources.reload.protect();
+        }
+        let me = self.sources.net.addresses().me().get();
+        self.faults.review(self.stack.edition(), self.stack.text(), me);
         let started = self.wall.saturating_add(self.faults.started.since(Instant::ORIGIN));
         let started = i64::try_from(started.as_secs()).unwrap_or(i64::MAX);
         let list = FaultList { faults: self.faults(now), started };
@@ -69,9 +125,11 @@ impl Shell {
         // The program of a witness reports its vote itself, with the cause.
         let lacks_vote = self.stack.lacks_device_vote() && !self.stack.has_witness();
         let texts = [
+            (FaultKind::NeedsFiles, self.faults.needs_files.then_some("")),
             (FaultKind::Unstored, self.faults.unstored.as_deref()),
             (FaultKind::CachedCopy, self.follower.copy()),
             (FaultKind::NoDeviceVote, lacks_vote.then_some("")),
+            (FaultKind::ExposedFile, self.faults.exposed.as_deref()),
             (FaultKind::Unused, self.corosync.differences()),
         ];
         let texts = texts.into_iter().filter_map(|(kind, text)| Some(Fault::new(kind, text?)));

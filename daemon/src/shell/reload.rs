@@ -67,6 +67,8 @@ pub(super) enum Done {
     Overridden(RequestId, Arc<[u8]>, Result<Box<Evaluation>, ReloadError>),
     /// Settings from the present files; `None` if `corosync.conf` is not the text in use.
     Compared(Result<Option<Box<Evaluation>>, ReloadError>),
+    /// The first file with secrets that others can still read, and why.
+    Protected(Result<Option<String>, ReloadError>),
     /// Settings that this node would have with another text.
     Tried(RequestId, Result<Box<Evaluation>, ReloadError>),
     /// Settings of this node with another text, which is now on disk.
@@ -99,6 +101,7 @@ enum Job {
     Override(RequestId, String, String),
     ClearOverrides,
     Compare,
+    Protect,
 }
 
 /// A text that this node may use later.
@@ -351,6 +354,7 @@ impl Worker {
                 None
             }
             Job::Compare => Some(self.compare().await),
+            Job::Protect => Some(self.protect().await),
             Job::Try(request, text) => {
                 Some(Done::Tried(request, limited("check", self.check(text)).await))
             }
@@ -390,7 +394,7 @@ impl Worker {
         let file = self.file.clone();
         let read = move || {
             // An editor may have created the file again. Its text can be refused, and then stays.
-            file.protect();
+            let _ = file.protect();
             Ok(file.read()?)
         };
         let read = match limited("read", read).await {
@@ -413,7 +417,8 @@ impl Worker {
             | Job::Share(..)
             | Job::Override(..)
             | Job::ClearOverrides
-            | Job::Compare => None,
+            | Job::Compare
+            | Job::Protect => None,
         }
     }
 

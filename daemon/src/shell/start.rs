@@ -379,12 +379,9 @@ fn prepare_files(options: &Options, settings: &Settings, text: &[u8]) {
     } else if let Err(why) = ConfigFile::of(options).separate() {
         warn!(target: "confdb", "the element files stays in cluster.conf: {why}");
     }
-    ConfigFile::of(options).protect();
-    super::directory::protect_variables(options);
-    keys::exposed(settings).iter().for_each(|key| protect_secret(key));
-    protect_secret(&options.config.with_file_name("witness.credentials"));
-    // The witness of a `corosync.conf` has them here.
-    protect_secret(std::path::Path::new("/etc/cluster/witness.credentials"));
+    let _ = ConfigFile::of(options).protect().and(super::directory::protect_variables(options));
+    // The start warns of the keys that others can still read.
+    keys::exposed(settings).iter().for_each(|key| _ = protect_secret(key));
 }
 
 /// Opens the log, or applies this configuration to the log that is already open.

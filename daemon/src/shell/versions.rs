@@ -22,6 +22,7 @@ impl Shell {
             self.sources.net.expect_nodes(&new.settings.nodes);
             self.stack.expect_nodes(now, &new.settings.nodes);
         }
+        self.faults.protect_after(now, &done);
         match done {
             Done::Fetched(request, fetched) => self.stack.fetched(now, request, as_text(fetched)),
             Done::FileRead { text, new, is_outdated, before_restore } => {
@@ -30,6 +31,7 @@ impl Shell {
             }
             Done::Overridden(request, text, new) => self.on_overridden(request, &text, new),
             Done::Compared(new) => self.on_compared(new),
+            Done::Protected(result) => self.faults.on_protected(now, result),
             Done::Tried(request, evaluation) => {
                 let separates = evaluation.as_ref().ok().and_then(|new| self.separation(new));
                 let result = Reload::fitting(evaluation, &self.held_keys());

@@ -113,7 +113,7 @@ codes! {
     OutsideFenceDomain, "outside_fence_domain", FencingWouldFail, Warning,
         "a node runs services, and is not in the fence domain";
     ProgramMissing, "program_missing", ProgramMissing, Warning,
-        "a member does not run `fenced` or `rgmanager`";
+        "a member does not run `fenced`, `rgmanager` or `cluster-files`";
     ProgramStarting, "program_starting", Waiting, Warning,
         "a new member has not started `fenced` or `rgmanager` yet";
     ServicesUnknown, "services_unknown", ProgramMissing, Warning,
@@ -167,6 +167,8 @@ codes! {
     FilesUnknown, "files_unknown", Waiting, Warning, "`cluster-files` does not answer on this node";
     NoKey, "no_key", Waiting, Warning, "the cluster has no key";
     KeyExposed, "key_exposed", Waiting, Warning, "a former host has the key of the cluster";
+    PasswordsExposed, "passwords_exposed", Waiting, Warning,
+        "every user of a node can read a file with passwords";
     KeyInMemory, "key_in_memory", Waiting, Warning,
         "a node cannot keep an agreed key over a reboot";
     PacemakerUnchecked, "pacemaker_unchecked", Waiting, Note,

@@ -1,9 +1,11 @@
 //! Problems that only one node can observe, from the reports that every node sends to all others.
 //!
 //! A member with a missing or old report is a problem too, because its state is unknown.
+//! The report of a program ends with that program, so the need for a program always follows from
+//! the configuration, and never from its own report.
 
 use client::Node;
-use client::faults::{Fault, FaultKind, NodeFaults};
+use client::faults::{FILES, Fault, FaultKind, NodeFaults};
 use text::quote;
 
 use crate::code::Code;
@@ -14,6 +16,8 @@ use crate::unused;
 
 const UPGRADE: &str =
     "upgrade it to 0.5 first, or stop the cluster and upgrade all nodes (docs/upgrade.md)";
+
+const INSTALL_FILES: &str = "apt install ./cluster-files_*.deb; systemctl start cluster-files";
 
 /// The program whose reports the crate `control` judges, also when they are old.
 const WITNESS: &str = "cluster-witness";
@@ -30,6 +34,7 @@ pub(crate) fn problems(picture: &Picture, reports: &[NodeFaults]) -> List {
                 list.push(problem);
             }
         }
+        list.extend(missing_files(node, report));
         // The ring explains a missing report while it forms.
         if picture.is_settled() {
             list.extend(unknown(node, report, reports));
@@ -72,6 +77,17 @@ fn old_report(node: &Node, report: &NodeFaults, picture: &Picture) -> Option<(Co
     Some(found(Code::NodeUnknown, &node.name, ["is in an unknown state", &why, &remedy]))
 }
 
+fn missing_files(node: &Node, report: &NodeFaults) -> Option<(Code, Found)> {
+    report
+        .of_kind(FaultKind::NeedsFiles)
+        .next()
+        .filter(|_| !report.programs.contains_key(FILES))?;
+    let remedy = format!("on {}: {}", quote(&node.name), text::for_this_system(INSTALL_FILES));
+    let why = "it is in a group of files, and no cluster-files of this release runs there";
+    let texts = ["is without new versions of its files", why, &remedy];
+    Some(found(Code::ProgramMissing, &node.name, texts))
+}
+
 /// The conditions that another node waits for, and this one does not.
 fn waits(node: &Node, report: &NodeFaults, picture: &Picture) -> Option<(Code, Found)> {
     let waits = report.of_kind(FaultKind::Wait).map(|it| &it.detail);
@@ -88,6 +104,7 @@ fn judge(picture: &Picture, node: &Node, program: &str, fault: &Fault) -> List {
     vec![match fault.kind() {
         FaultKind::Unused => return unused_files(name, detail),
         FaultKind::Unstored => unstored(name, detail),
+        FaultKind::ExposedFile => exposed_file(name, detail),
         FaultKind::CachedCopy if node.id != me => {
             let predicate = "is using its last good copy of the configuration";
             found(Code::OldConfiguration, name, [predicate, detail, CHECK])
@@ -133,6 +150,7 @@ fn judge(picture: &Picture, node: &Node, program: &str, fault: &Fault) -> List {
         | FaultKind::LinkDown
         | FaultKind::Wait
         | FaultKind::Witness
+        | FaultKind::NeedsFiles
         | FaultKind::Files => return List::new(),
     }]
 }
@@ -144,6 +162,14 @@ fn unstored(name: &str, error: &str) -> (Code, Found) {
         quote(name)
     );
     found(Code::ConfigurationUnstored, name, ["could not store the configuration", &why, &remedy])
+}
+
+fn exposed_file(name: &str, error: &str) -> (Code, Found) {
+    let path = error.rsplit_once(": ").map_or(error, |(path, _)| path);
+    let why = format!("the daemon cannot change the mode of {error}");
+    let remedy =
+        format!("on {}: make the file writable, then: chmod o= {}", quote(name), quote(path));
+    found(Code::PasswordsExposed, name, ["is showing passwords to every user", &why, &remedy])
 }
 
 fn unused_files(name: &str, value: &str) -> List {

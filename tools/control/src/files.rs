@@ -13,7 +13,7 @@ fn problem(code: Code, names: Vec<String>, what: String, why: String) -> Problem
 pub(crate) fn judge(reply: Result<Reply, crate::Unknown>) -> Vec<Problem> {
     match reply {
         Ok(Reply::Summary(groups)) => problems(&groups),
-        // The package is optional.
+        // The package is optional. The report of the daemon shows whether this node needs it.
         Err(crate::Unknown::NotRunning) => Vec::new(),
         Ok(Reply::Refused(why)) => unknown(&why),
         Err(why) => unknown(&why.to_string()),

@@ -1,11 +1,23 @@
 //! Repeated checks of the files. The result of one schedules the next, so none may be dropped.
 
-use super::{Job, Reload};
+use std::path::Path;
+
+use super::files::protect_secret;
+use super::{Done, Job, Reload, Worker, limited};
+use crate::shell::directory::protect_variables;
+
+/// The credentials of the witness, also beside a `corosync.conf`.
+const CREDENTIALS: &str = "/etc/cluster/witness.credentials";
 
 impl Reload {
     /// Starts to read all files, for a comparison with the settings in use.
     pub(in crate::shell) fn compare(&self) {
         self.ask_when_free(Job::Compare);
+    }
+
+    /// Starts to correct the modes of all files with secrets.
+    pub(in crate::shell) fn protect(&self) {
+        self.ask_when_free(Job::Protect);
     }
 
     /// Queues a job as soon as there is room. Later jobs may overtake it.
@@ -15,6 +27,19 @@ impl Reload {
             // Fails only when the shell is gone.
             let _ = jobs.send(job).await;
         });
+    }
+}
+
+impl Worker {
+    pub(super) async fn protect(&self) -> Done {
+        let (file, options) = (self.file.clone(), self.options.clone());
+        let protect = move || {
+            let beside = options.config.with_file_name("witness.credentials");
+            let [own, usual] = [&beside, Path::new(CREDENTIALS)].map(protect_secret);
+            let protected = file.protect().and(protect_variables(&options)).and(own).and(usual);
+            Ok(protected.err().map(|why| why.to_string()))
+        };
+        Done::Protected(limited("protect", protect).await)
     }
 }
 

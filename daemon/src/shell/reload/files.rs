@@ -36,7 +36,6 @@ use os::file::{
     OTHERS, PRIVATE, commit, protect_with_copies, replace_with, stage, sync_directory_of,
 };
 use rustix::fs::{Access, access};
-use tracing::warn;
 
 use crate::options::{Loader, Options};
 use crate::shell::disk::{DiskError, make_dir};
@@ -126,13 +125,12 @@ impl ConfigFile {
         Ok(text)
     }
 
-    /// Corrects the modes of the files in use and of their copies.
-    pub(in crate::shell) fn protect(&self) {
+    /// Corrects the modes of the files in use and of their copies. A caller may ignore the error:
+    /// [`super::Reload::protect`] follows each start and each change, and reports it.
+    pub(in crate::shell) fn protect(&self) -> io::Result<()> {
         let part = own_file::reference(&bounded(&self.path).unwrap_or_default());
-        protect(&self.path);
-        if let Some(name) = part {
-            protect(&self.target().with_file_name(name));
-        }
+        let part = part.map_or(Ok(()), |name| protect(&self.target().with_file_name(name)));
+        protect(&self.path).and(part)
     }
 
     /// The complete text in use.
@@ -241,7 +239,7 @@ impl ConfigFile {
         self.clean(version);
         let separated = self.separate();
         if is_confidential(text) || is_confidential(old) {
-            self.protect();
+            let _ = self.protect();
         }
         separated
     }
@@ -389,22 +387,13 @@ pub(crate) enum ReadError {
 }
 
 /// Takes the permissions of others from a file and its copies, if they have secrets.
-pub(in crate::shell) fn protect(path: &Path) {
-    protect_if(path, |file| bounded(file).is_ok_and(|text| is_confidential(&text)));
+pub(in crate::shell) fn protect(path: &Path) -> io::Result<()> {
+    protect_with_copies(path, |file| bounded(file).is_ok_and(|text| is_confidential(&text)))
 }
 
 /// Like [`protect`], for a single file whose text does not show that it is secret.
-pub(in crate::shell) fn protect_secret(path: &Path) {
-    if let Ok(path) = path.canonicalize() {
-        protect_if(&path, |file| file == path.as_path());
-    }
-}
-
-fn protect_if(path: &Path, has_secret: impl Fn(&Path) -> bool) {
-    if let Err(why) = protect_with_copies(path, has_secret) {
-        let danger = "every user can read the passwords in a file";
-        warn!(target: "confdb", "{danger}: cannot change the mode of {why}");
-    }
+pub(in crate::shell) fn protect_secret(path: &Path) -> io::Result<()> {
+    path.canonicalize().map_or(Ok(()), |path| protect_with_copies(&path, |file| file == path))
 }
 
 fn bounded(path: &Path) -> io::Result<Vec<u8>> {

@@ -38,7 +38,8 @@ impl Reload {
                     | Job::Share(..)
                     | Job::Override(..)
                     | Job::ClearOverrides
-                    | Job::Compare => continue,
+                    | Job::Compare
+                    | Job::Protect => continue,
                     Job::Activate { text, .. } => {
                         in_use = text.text;
                         Done::Activated(text.ticket, Ok(()))

@@ -66,7 +66,7 @@ impl Manager {
             report,
             states,
             summaries: watch::Sender::new(Reply::Summary(BTreeMap::new())),
-            faults: FaultReporter::start(&paths.socket, "files"),
+            faults: FaultReporter::start(&paths.socket, client::faults::FILES),
             outbox: Outbox::default(),
             worker,
             done,
@@ -84,6 +84,8 @@ impl Manager {
             began: Instant::now(),
             paths,
         };
+        // The report shows that this program runs, also before it has quorum.
+        manager.faults.set(Some(Vec::new()));
         manager.configure().await?;
         Ok(manager)
     }

@@ -68,6 +68,6 @@ impl Manager {
                 faults.push(Fault::new(FaultKind::Files, &format!("group {group}: {node} {why}")));
             }
         }
-        self.faults.set((!groups.is_empty()).then_some(faults));
+        self.faults.set(Some(faults));
     }
 }
