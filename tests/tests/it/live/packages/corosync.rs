@@ -133,7 +133,9 @@ fn a_pacemaker_node_is_upgraded_only_when_its_daemon_has_the_last_release() {
     let running = hosts.run_ok(0, PROCESSES);
     let assert_refused = |installed: &str| {
         let output = hosts.run_ok(0, &format!("! {INSTALL} 2>&1"));
-        assert!(output.contains("iscsi1 (0.4.0)\nupgrade it to 0.5 first"), "{output}");
+        // apt runs dpkg on a terminal, whose lines end with two characters.
+        let lines = Vec::from_iter(output.lines()).join("\n");
+        assert!(lines.contains("iscsi1 (0.4.0)\nupgrade it to 0.5 first"), "{output}");
         let states = "dpkg-query -Wf '${Version} ${db:Status-Status},' clusterd libcluster1";
         assert_eq!(hosts.run_ok(0, states), format!("{installed} installed,").repeat(2));
         assert_eq!(hosts.run_ok(0, PROCESSES), running, "nothing was restarted");
