@@ -92,7 +92,10 @@ fn changes(conf: &Configuration) -> Vec<Finding> {
     let mut found = Vec::new();
     let mut add = |what: String, page: &str| found.push(change(&nodes, &what, page));
     for hazard in conf.hazards() {
-        add(format!("this setting is unsafe, and may mean something else: {hazard}"), "configuration.md");
+        add(
+            format!("this setting is unsafe, and may mean something else: {hazard}"),
+            "configuration.md",
+        );
     }
     if voting.literal.is_some() && voting.expected_votes_configured.is_none() {
         add(format!("all {} votes are expected", voting.expected_votes), "votes.md");
