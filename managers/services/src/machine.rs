@@ -15,6 +15,7 @@ mod clones;
 mod command;
 mod explain;
 mod forbidden;
+mod freezes;
 mod index;
 mod modes;
 pub(crate) mod promotion;
@@ -33,6 +34,7 @@ use serde::{Deserialize, Serialize};
 
 use self::changes::ChangeReport;
 use self::claims::Claims;
+use self::freezes::FreezeHistory;
 use self::index::LazyIndex;
 use self::recovery::Health;
 use self::worklist::Worklist;
@@ -43,6 +45,7 @@ pub use self::command::{
     CheckReport, Code, Command, Done, Operation, Outcome, Reply, Request, Ticket,
 };
 pub use self::explain::{Condition, Explanation};
+pub use self::freezes::Freezes;
 pub use self::record::{Event, Goal, LocalState, Node, Phase, Service, Waiter};
 pub use self::tasks::{Job, Task, jobs};
 
@@ -100,6 +103,8 @@ pub struct Services {
     failed_stops: BTreeMap<String, BTreeSet<u32>>,
     #[serde(skip_serializing_if = "Claims::is_empty")]
     claims: Claims,
+    #[serde(skip_serializing_if = "FreezeHistory::is_empty")]
+    freezes: FreezeHistory,
     /// The addresses of each service. Only in the copy of the state that clients get.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) addresses: BTreeMap<String, Vec<String>>,
@@ -179,6 +184,7 @@ impl Services {
             self.health.values_mut().for_each(Health::drop_new_fields);
             self.changes.values_mut().for_each(ChangeReport::drop_new_fields);
         }
+        self.adapt_freezes_to_rules();
         self.touch_all();
     }
 
@@ -301,6 +307,7 @@ impl Services {
                 }
             }
             Command::Holds { version, holdings } => self.on_holdings(from, version, &holdings),
+            Command::Frozen(stored) => self.restore_freezes(&stored),
             Command::Ask(request) => {
                 self.clock = request.at;
                 self.ask(from, &request);

@@ -26,7 +26,8 @@ use self::claims::LocalClaims;
 use self::fencing::Fencing;
 use self::promotion::Promotions;
 use crate::machine::{
-    CheckReport, Command, Job, LocalState, Outcome, Phase, Request, Service, Services, Task,
+    CheckReport, Command, Freezes, Job, LocalState, Outcome, Phase, Request, Service, Services,
+    Task,
 };
 use crate::policy::ClusterPolicy;
 
@@ -108,6 +109,8 @@ pub struct NodeAgent {
     /// Local services that were frozen or in maintenance mode when this node last acted. A manager
     /// that refuses an older one has dropped the replicated state.
     held: BTreeSet<String>,
+    /// The freezes that this node has stored.
+    freezes: Freezes,
     /// Whether quorum was lost and this node has not rejoined the group since.
     lost: bool,
     /// Time of the next attempt to stop services on the node agent's own initiative.
@@ -155,6 +158,7 @@ impl NodeAgent {
             local: BTreeSet::new(),
             claims: LocalClaims::default(),
             held: BTreeSet::new(),
+            freezes: Freezes::default(),
             lost: false,
             stop_at: None,
             half_stopped: BTreeSet::new(),
@@ -182,6 +186,11 @@ impl NodeAgent {
     /// fence them.
     pub fn set_lost_nodes(&mut self, nodes: BTreeSet<u32>) {
         self.fencing.lost = nodes;
+    }
+
+    /// Sets the freezes that this node has stored. They apply before it has a state.
+    pub(crate) fn set_freezes(&mut self, stored: &Freezes) {
+        self.freezes.clone_from(stored);
     }
 
     /// Reports services whose definition has changed. Those in backoff are tried again at once.
@@ -380,7 +389,9 @@ impl NodeAgent {
     }
 
     fn is_held(&self, service: &str, services: &Services) -> bool {
-        services.is_held(service) || self.held.contains(service)
+        services.is_held(service)
+            || self.held.contains(service)
+            || self.freezes.services.contains(service)
     }
 
     /// Starts the jobs that the replicated state assigns to this node, and aborts obsolete ones.

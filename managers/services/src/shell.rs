@@ -11,7 +11,6 @@ mod clients;
 pub mod control;
 mod copies;
 pub(crate) mod events;
-mod failed_starts;
 mod fence_client;
 mod fence_domain;
 mod host_name;
@@ -25,6 +24,7 @@ mod replicated;
 mod requests;
 mod serve;
 mod settings;
+mod store;
 
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
@@ -46,18 +46,18 @@ use tokio::task::JoinSet;
 use self::checks::Checks;
 use self::control::{ControlRequest, ServiceView};
 use self::copies::Copies;
-use self::failed_starts::FailedStartStore;
 use self::jobs::{Jobs, News, SLOW_ACTION};
 use self::journal::Journal;
 use self::requests::Requests;
 pub use self::serve::{ClusterDown, serve};
 pub use self::settings::cluster_policy;
 use self::settings::{Settings, Text, text};
+use self::store::Store;
 use crate::machine::changes::ChangeReport;
 use crate::machine::claims::ServiceClaims;
 use crate::machine::promotion::Message;
-use crate::machine::recovery::HealthReport;
-use crate::machine::{LocalState, Outcome, Phase, Services};
+use crate::machine::recovery::{FailedStarts, HealthReport};
+use crate::machine::{Freezes, LocalState, Outcome, Phase, Services};
 use crate::node_agent::promotion::Records;
 use crate::node_agent::{Action, Input, NodeAgent, Proof, Standing};
 
@@ -70,6 +70,10 @@ const SETTLED: Duration = Duration::from_secs(10);
 
 /// Time to wait for the state of the fence domain at the start.
 const DOMAIN_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Files in the directory that survives a reboot.
+const FAILED_STARTS: &str = "failed_starts.json";
+const FREEZES: &str = "frozen.json";
 
 /// State of a running `rgmanager`.
 pub struct Manager {
@@ -96,7 +100,8 @@ pub struct Manager {
     stored_claims: Option<ServiceClaims>,
     checks: Checks,
     copies: Copies,
-    failed_starts: FailedStartStore,
+    failed_starts: Store<FailedStarts>,
+    freezes: Store<Freezes>,
     changes: Outbox<ChangeReport>,
     events: EventLog,
     chores: JoinSet<Chore>,
@@ -163,7 +168,7 @@ enum Chore {
 enum Own {
     Job(News),
     Chore(Chore),
-    /// The fence domain, the witness, an agent's veto or a health check's result has changed.
+    /// The fence domain, the witness, an agent's veto, a check's result or a file has changed.
     Changed,
 }
 
@@ -220,7 +225,8 @@ impl Manager {
             stored_claims: None,
             checks: Checks::default(),
             copies: Copies::default(),
-            failed_starts: FailedStartStore::open(&paths.lib_dir, status.me.id, &journal),
+            failed_starts: Store::open(&paths.lib_dir.join(FAILED_STARTS), status.me.id, &journal),
+            freezes: Store::open(&paths.lib_dir.join(FREEZES), status.me.id, &journal),
             changes: Outbox::default(),
             events: EventLog::open(paths.lib_dir.join(SERVICE_LOG)),
             daemon,
@@ -342,6 +348,7 @@ impl Manager {
                 Some(Ok(chore)) = self.chores.join_next() => Own::Chore(chore),
                 Ok(()) = self.fences.changed() => Own::Changed,
                 Ok(()) = self.vetoes.changed() => Own::Changed,
+                Ok(()) = self.freezes.changed() => Own::Changed,
                 () = self.witness.changed() => Own::Changed,
                 () = self.checks.changed() => Own::Changed,
                 () = self.copies.changed() => Own::Changed,
@@ -480,6 +487,14 @@ impl Manager {
         }
     }
 
+    /// Follows the freezes of the state, which is `None` while this node may not act.
+    fn store_freezes(&mut self, state: Option<&Services>) {
+        if let Some(later) = state.and_then(|it| it.later_freezes(self.freezes.get())) {
+            self.freezes.set(later);
+        }
+        self.node_agent.set_freezes(self.freezes.get());
+    }
+
     /// Passes an event to the node agent, and schedules a step.
     fn defer(&mut self, input: Input) {
         self.node_agent.receive(self.began.elapsed(), input);
@@ -496,6 +511,7 @@ impl Manager {
         let reports = self.checks.step(now, self.me, acting, |name| self.jobs.is_changing(name));
         reports.into_iter().for_each(|it| self.replica.send(it));
         self.report_changes(now, acting);
+        self.store_freezes(acting);
         self.prepare_promotions();
         self.node_agent.release_claims(|name| self.jobs.is_applied(name));
         self.identify_disks();

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::claims::Holdings;
+use super::freezes::Freezes;
 use crate::policy::ClusterPolicy;
 
 /// Command that all replicas apply at the same position of the total order. Times are the Unix time
@@ -73,6 +74,8 @@ pub enum Command {
     },
     /// The sender may use these resources, although this version of the configuration lacks them.
     Holds { version: u64, holdings: Holdings },
+    /// The sender has stored later freezes than those of the state.
+    Frozen(Freezes),
     /// An operator has sent a request.
     Ask(Request),
 }
@@ -91,14 +94,19 @@ impl Command {
             | Self::Again { at, .. }
             | Self::Unanswered { at, .. }
             | Self::Ask(Request { at, .. }) => *at = clock,
-            Self::Holds { .. } => {}
+            Self::Holds { .. } | Self::Frozen(_) => {}
         }
         self
     }
 
     /// Whether only managers with claims can read the command.
     pub(super) const fn needs_claims(&self) -> bool {
-        matches!(self, Self::Holds { .. } | Self::Ask(Request { wish: Operation::Clear, .. }))
+        matches!(
+            self,
+            Self::Holds { .. }
+                | Self::Frozen(_)
+                | Self::Ask(Request { wish: Operation::Clear, .. })
+        )
     }
 
     /// The only service that the command can change. `None` if it concerns nodes or the policy.
@@ -110,6 +118,7 @@ impl Command {
             | Self::Configure(..)
             | Self::Off { .. }
             | Self::Holds { .. }
+            | Self::Frozen(_)
             | Self::Spared { .. } => None,
             Self::Done(Done { service, .. })
             | Self::Again { service, .. }

@@ -34,20 +34,12 @@ impl Services {
     /// Makes every node probe the services again. During the maintenance, somebody may have started
     /// or stopped them by hand.
     fn look_again(&mut self) {
-        let here = self.nodes.iter().filter(|(_, node)| node.here).map(|(id, _)| *id);
-        let here: Vec<u32> = here.collect();
         let settled =
             |it: &Service| !it.frozen && !matches!(it.phase, Phase::Starting | Phase::Stopping);
         for (name, service) in &mut self.services {
             // The record of a removed service lists the nodes that still have to stop it.
-            if !settled(service) || !self.policies.services.contains_key(name) {
-                continue;
-            }
-            for id in &here {
-                service.looked.remove(id);
-                if service.owner != Some(*id) {
-                    service.local_states.remove(id);
-                }
+            if settled(service) && self.policies.services.contains_key(name) {
+                service.probe_again(&self.nodes);
             }
         }
     }

@@ -184,6 +184,16 @@ impl Service {
         self.blamed.len() >= MAX_BLAMED || self.blamed.contains(&super::reason(words))
     }
 
+    /// Makes all managers probe the service, and keeps it from starting until they have.
+    pub(super) fn probe_again(&mut self, nodes: &BTreeMap<u32, Node>) {
+        for (id, _) in nodes.iter().filter(|(_, node)| node.here) {
+            self.looked.remove(id);
+            if self.owner != Some(*id) {
+                self.local_states.remove(id);
+            }
+        }
+    }
+
     /// Retries failed stops on nodes other than the owner.
     pub(super) fn retry_stops(&mut self) {
         for (id, state) in &mut self.local_states {

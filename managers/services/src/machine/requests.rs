@@ -80,18 +80,6 @@ impl Services {
         refusal
     }
 
-    fn freeze(&mut self, name: &str, frozen: bool) -> Code {
-        let Some(service) = self.services.get_mut(name) else { return Code::NoService };
-        if frozen && !matches!(service.phase, Phase::Idle | Phase::Started) {
-            return Code::Again;
-        }
-        if std::mem::replace(&mut service.frozen, frozen) != frozen {
-            let why = if frozen { "an operator froze it" } else { "an operator unfroze it" };
-            self.log_event(name, why);
-        }
-        Code::Success
-    }
-
     /// Reason why a service cannot start on the requested node.
     fn refuses(&self, name: &str, node: u32) -> Option<Code> {
         let judged = self.judge(name);

@@ -22,7 +22,8 @@ impl Services {
     /// Advances a service by one step. Returns `false` if the service has to wait.
     pub(super) fn advance(&mut self, name: &str) -> bool {
         let Some(service) = self.services.get(name) else { return false };
-        if service.frozen && !planted!(FrozenMoves) {
+        // A restored freeze precedes the classification, which starts and stops nothing.
+        if service.frozen && service.phase != Phase::New && !planted!(FrozenMoves) {
             return false;
         }
         let state = service.owner_state();

@@ -31,6 +31,13 @@ impl NodeAgent {
             .is_some_and(|node| node.here && node.arrival == self.arrival && node.boot == self.boot)
     }
 
+    /// The claims and the freezes of this node, if the state lacks them.
+    fn reports(&self, services: &Services) -> Vec<Command> {
+        let freezes =
+            services.lacks_freezes(&self.freezes).then(|| Command::Frozen(self.freezes.clone()));
+        self.report_claims(services).into_iter().chain(freezes).collect()
+    }
+
     /// Commands to send, with the time 0.
     fn wanted(&mut self, now: Duration, services: &Services) -> Vec<Command> {
         let mut wanted = Vec::new();
@@ -63,10 +70,10 @@ impl NodeAgent {
                 wanted.push(Command::Off { node, boot, how, at });
             }
         }
-        // The result of a probe tells the state that it has the claims of this node.
-        let report = self.report_claims(services);
-        let has_reported = report.is_none();
-        wanted.extend(report);
+        // The result of a probe tells the state that it has the claims and freezes of this node.
+        let reports = self.reports(services);
+        let has_reported = reports.is_empty();
+        wanted.extend(reports);
         for (service, work) in
             self.jobs.iter().filter(|it| has_reported || it.1.task.job != Job::Look)
         {

@@ -5,7 +5,9 @@ use runtime::now::Now;
 use runtime::replica::OldManager;
 
 use super::{Action, Input, NodeAgent, START_BACKOFF, Standing};
-use crate::machine::{CheckReport, Command, Done, Job, Outcome, RULES, Services};
+use crate::machine::{
+    CheckReport, Command, Done, Freezes, Job, Operation, Outcome, RULES, Request, Services, Ticket,
+};
 use crate::policy::{Claim, ClusterPolicy, NodePolicy, Policy, Recovery};
 
 const WWW: &str = "service:www";
@@ -230,4 +232,59 @@ fn a_removed_service_is_left_alone_after_the_confirmation_of_its_stop() {
     node.node_agent.forget("service:old");
     assert_eq!(node.step(Standing::Acting, Input::Nothing), []);
     assert_eq!(node.node_agent.weight(), 1);
+}
+
+fn ask(node: &mut Node, wish: Operation, number: u64) -> Vec<Job> {
+    let request = Request { ticket: Ticket { node: 1, number }, service: WWW.into(), wish, at: 0 };
+    node.step(Standing::Acting, Input::Request(request))
+}
+
+/// The next manager of a node that has frozen its service. It has a new state, and has not acted.
+fn restarted_after_a_freeze() -> (Node, Freezes) {
+    let mut old = running(Recovery::Restart);
+    old.services.on_rules(RULES);
+    ask(&mut old, Operation::Freeze, 1);
+    let stored = old.services.later_freezes(&Freezes::default()).expect("it was frozen");
+    let node_agent = NodeAgent::new(1, "boot".to_owned(), 2, false);
+    let mut node = Node { node_agent, services: Services::default(), now: Duration::ZERO };
+    node.services.on_rules(RULES);
+    node.services.on_view([(1, 11)]);
+    node.node_agent.set_freezes(&stored);
+    let policies = Box::new(old.node_agent.policies().clone());
+    node.node_agent.receive(Duration::ZERO, Input::Configured(policies));
+    (node, stored)
+}
+
+#[test]
+fn a_freeze_outlasts_all_managers() {
+    let partly = Outcome::Partly("a disk is unmounted".to_owned());
+    for (found, after_thaw) in
+        [(Outcome::Runs, Job::Watch), (Outcome::Absent, Job::Look), (partly, Job::Look)]
+    {
+        let (mut node, _) = restarted_after_a_freeze();
+        assert_eq!(node.step(Standing::Lost, Input::Nothing), [], "no stop without quorum");
+        assert_eq!(node.step(Standing::Acting, Input::Nothing), [Job::Look]);
+        assert_eq!(node.ended(Standing::Acting, found), []);
+        assert_eq!(ask(&mut node, Operation::Thaw, 1), [after_thaw]);
+    }
+}
+
+#[test]
+fn a_node_that_was_absent_does_not_undo_an_unfreeze() {
+    let (mut node, stored) = restarted_after_a_freeze();
+    node.step(Standing::Acting, Input::Nothing);
+    node.ended(Standing::Acting, Outcome::Runs);
+    ask(&mut node, Operation::Thaw, 1);
+    node.services.on_command(1, Command::Frozen(stored.clone()));
+    assert!(!node.services.is_held(WWW));
+    assert!(node.services.later_freezes(&stored).is_some_and(|it| it.services.is_empty()));
+}
+
+#[test]
+fn a_freeze_beside_an_older_manager_is_stored_after_the_upgrade() {
+    let (mut node, none) = (running(Recovery::Restart), Freezes::default());
+    ask(&mut node, Operation::Freeze, 1);
+    assert_eq!(node.services.later_freezes(&none), Some(Freezes::default()));
+    node.services.on_rules(RULES);
+    assert!(node.services.later_freezes(&none).is_some_and(|it| it.services.contains(WWW)));
 }

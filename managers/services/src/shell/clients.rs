@@ -56,6 +56,7 @@ impl Manager {
     pub(super) fn answer(&mut self) {
         let (now, lost) = (Instant::now(), self.standing() == Standing::Lost);
         let limit = |name: &str, phase| self.jobs.limit(name, phase);
+        self.requests.awaits_disk = !self.freezes.is_written();
         self.requests.answer(&self.state.shared, now, lost, limit);
     }
 }

@@ -10,7 +10,7 @@ use tokio::sync::oneshot;
 
 use super::control::Answer;
 use crate::machine::promotion::Consent;
-use crate::machine::{Code, Phase, Request, Services, Ticket};
+use crate::machine::{Code, Operation, Phase, Request, Services, Ticket};
 
 /// Time for everything that is no agent's work: messages, checks, and proofs that a node has
 /// stopped.
@@ -19,6 +19,8 @@ const MARGIN: Duration = Duration::from_secs(60);
 #[derive(Default)]
 pub(super) struct Requests {
     waiting: BTreeMap<Ticket, Waiting>,
+    /// Whether this node has yet to store the last freeze or its end, which delays the reply.
+    pub(super) awaits_disk: bool,
 }
 
 struct Waiting {
@@ -26,6 +28,7 @@ struct Waiting {
     service: String,
     /// The state machine accepts a consent, but replies that there is no such service.
     is_consent: bool,
+    is_freeze: bool,
     /// Generation of the service, and start of the wait for it.
     generation: u64,
     since: Instant,
@@ -37,8 +40,10 @@ impl Requests {
     pub(super) fn add(&mut self, request: &Request, tool: oneshot::Sender<Answer>) {
         let (now, service) = (Instant::now(), request.service.clone());
         let is_consent = Consent::decode(&service, request.wish).is_some();
+        let is_freeze = matches!(request.wish, Operation::Freeze | Operation::Thaw);
+        let until = now + MARGIN;
         let waiting =
-            Waiting { tool, service, is_consent, generation: 0, since: now, until: now + MARGIN };
+            Waiting { tool, service, is_consent, is_freeze, generation: 0, since: now, until };
         self.waiting.insert(request.ticket, waiting);
     }
 
@@ -57,7 +62,8 @@ impl Requests {
         limit: impl Fn(&str, Phase) -> Duration,
     ) {
         for (ticket, mut waiting) in std::mem::take(&mut self.waiting) {
-            let reply = services.reply(ticket);
+            let is_delayed = waiting.is_freeze && self.awaits_disk;
+            let reply = services.reply(ticket).filter(|_| !is_delayed);
             if let Some(service) = services.services().get(&waiting.service) {
                 if waiting.generation != service.generation {
                     (waiting.generation, waiting.since) = (service.generation, now);
@@ -82,7 +88,7 @@ impl Requests {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::machine::Operation;
+    use crate::machine::Command;
 
     #[test]
     fn a_request_without_progress_is_answered() {
@@ -98,5 +104,20 @@ mod tests {
         let answer = answer.try_recv();
         assert!(matches!(answer, Ok(Answer::Done { code: Code::Again, .. })), "{answer:?}");
         assert_eq!(requests.deadline(), None);
+    }
+
+    #[test]
+    fn the_reply_to_a_freeze_waits_for_the_disk() {
+        let (tool, mut answer) = oneshot::channel();
+        let (mut requests, mut services) = (Requests::default(), Services::default());
+        let (ticket, service) = (Ticket { node: 1, number: 1 }, "service:www".to_owned());
+        let request = Request { ticket, service, wish: Operation::Freeze, at: 0 };
+        requests.add(&request, tool);
+        services.on_command(1, Command::Ask(request));
+        for awaits_disk in [true, false] {
+            requests.awaits_disk = awaits_disk;
+            requests.answer(&services, Instant::now(), false, |_, _| Duration::ZERO);
+            assert_eq!(answer.try_recv().is_err(), awaits_disk);
+        }
     }
 }

@@ -104,6 +104,9 @@ const COPIES: &str = "\"${CLUSTER_LIB_DIR:-/var/lib/cluster}\"/files/hosts";
 pub(in crate::cluster) const LAST_QUORUM: &str =
     "\"${CLUSTER_LIB_DIR:-/var/lib/cluster}\"/last_quorum_*";
 
+/// No secret, but a service of the same name in another cluster would be frozen.
+const FREEZES: &str = "\"${CLUSTER_LIB_DIR:-/var/lib/cluster}\"/frozen.json";
+
 impl Location {
     /// A shell command that erases the secret, except for the configuration in use.
     fn erase(self, host: &Host, cluster: &Cluster) -> String {
@@ -147,7 +150,7 @@ pub(in crate::cluster) fn erase_certificate(cluster: &str) -> String {
 pub(in crate::cluster) fn erase(host: &Host, cluster: &Cluster, keeps_copy: bool) -> Stages {
     let task = |action| vec![HostTask { host: host.name.clone(), action }];
     let mut commands = SECRETS.map(|(location, _)| location.erase(host, cluster)).to_vec();
-    commands.push(Location::Pattern(LAST_QUORUM).erase(host, cluster));
+    commands.extend([LAST_QUORUM, FREEZES].map(|it| Location::Pattern(it).erase(host, cluster)));
     let path = host.conf_path();
     let text = redact::any_text(host.report.conf.as_deref().unwrap_or_default());
     // This also hides a value after a colon, as in the header of a request.

@@ -102,6 +102,22 @@ mod long {
 
     #[test]
     #[ignore = "root"]
+    fn a_freeze_outlasts_a_power_failure() {
+        let dir = Scratch::new("owners").expect("the temporary directory is writable");
+        let (lab, _) = with_part(&dir);
+        let (rack, _) = start_managers(&lab);
+        let run = |line: &str| expect(&lab, 0, line, 0, "");
+        run("cluster wait --services && clusvcadm -Z www");
+        let _ = [0, 1].map(|it| rack.off(it));
+        rack.on(&[0, 1]);
+        run(&until("cluster status --full", "service unfreeze service:www"));
+        // This fails until the manager of the peer has arrived.
+        run("until clusvcadm -U www; do sleep 0.1; done");
+        run(&until("cluster service show", "service:www: started"));
+    }
+
+    #[test]
+    #[ignore = "root"]
     fn a_failed_start_outlasts_a_power_failure() {
         let dir = Scratch::new("owners").expect("the temporary directory is writable");
         let (lab, part) = with_part(&dir);
