@@ -10,6 +10,7 @@ mod error;
 pub(super) mod files;
 pub(super) mod memory;
 pub(super) mod revision;
+mod revoked;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -314,6 +315,11 @@ impl Reload {
         held: &Keyring,
     ) -> Result<Box<Evaluation>, ReloadError> {
         let mut evaluation = found?;
+        // A lock-out also revokes the next key of an interrupted rotation, which then continues.
+        let is_new = evaluation.keys.next.as_ref() != held.next();
+        if let Some(file) = evaluation.revoked_key.take().filter(|_| is_new) {
+            return Err(ReloadError::RevokedKey(file));
+        }
         evaluation.fit_keys(held)?;
         Ok(evaluation)
     }
@@ -356,7 +362,7 @@ impl Worker {
             Job::Compare => Some(self.compare().await),
             Job::Protect => Some(self.protect().await),
             Job::Try(request, text) => {
-                Some(Done::Tried(request, limited("check", self.check(text)).await))
+                Some(Done::Tried(request, limited("check", self.check_next_key(text, true)).await))
             }
             Job::Stage(text) => {
                 let staged = self.stage(text.clone()).await;
@@ -464,7 +470,7 @@ impl Worker {
     }
 
     async fn stage(&self, text: Text) -> Result<Box<Evaluation>, ReloadError> {
-        let checked = self.check(Arc::clone(&text.text));
+        let checked = self.check_next_key(Arc::clone(&text.text), !text.in_use);
         let (file, own_file) = (self.versions.clone(), self.own_file());
         let late = Arc::new(AtomicBool::new(false));
         let too_late = Arc::clone(&late);

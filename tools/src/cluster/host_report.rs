@@ -347,7 +347,7 @@ pub(super) fn key_fingerprint(content: &[u8]) -> String {
     }
 }
 
-/// A truncated hash of a key.
+/// A truncated hash of a key. The daemon computes it too, to refuse a revoked key.
 pub(super) fn fingerprint(key: &[u8]) -> String {
     let digest = Sha256::new_with_prefix("cluster key").chain_update(key).finalize();
     const_hex::encode(&digest[..FINGERPRINT_BYTES])
@@ -356,6 +356,11 @@ pub(super) fn fingerprint(key: &[u8]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_fingerprint_of_a_key_is_that_of_the_daemon() {
+        assert_eq!(key_fingerprint(&[7; crate::keygen::KEY_LENGTH]), "ca038438e44f6c29");
+    }
 
     #[test]
     fn a_key_with_a_line_end_has_one_fingerprint_on_all_hosts() {

@@ -1,5 +1,6 @@
 //! Why a job on the configuration has failed. Other nodes and clients get the text.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use thiserror::Error;
@@ -36,6 +37,12 @@ pub(crate) enum ReloadError {
     RestartPostponed(NeedsRestart),
     #[error(transparent)]
     Key(#[from] UnusableKey),
+    #[error(
+        "the key in {} is revoked, and a former host may have it: remove next_keyfile from the \
+         text, or create a new key",
+        .0.display()
+    )]
+    RevokedKey(PathBuf),
     #[error("the new key cannot be used: {0}")]
     NewKey(KeyError),
     #[error("cannot {what} the configuration within {limit:?}")]

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::net::IpAddr;
+use std::path::PathBuf;
 
 use confdb::cluster::local::LocalNode;
 use confdb::cluster::nodes::ClusterNode;
@@ -63,6 +64,8 @@ pub(crate) struct Evaluation {
     pub(in crate::shell) postponed: Vec<String>,
     /// This node has a newer `corosync.conf`. It keeps the links of that file, and proposes it.
     pub(in crate::shell) has_newer_file: bool,
+    /// The file of the next key, if this is a proposal and that key is revoked.
+    pub(in crate::shell) revoked_key: Option<PathBuf>,
 }
 
 /// Evaluates a text for this host, with the names and key files that it refers to. A running node
@@ -146,6 +149,7 @@ pub(super) fn for_node(
         details,
         postponed: Vec::new(),
         has_newer_file: false,
+        revoked_key: None,
     })
 }
 

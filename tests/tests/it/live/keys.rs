@@ -132,16 +132,21 @@ fn shell(lab: &Lab, line: &str) {
 /// Activates a version that `sed` makes with this script, as the tools of CMAN do.
 #[track_caller]
 pub(super) fn activate(lab: &Lab, script: &str) {
+    shell(lab, &format!("{}; cman_tool version -r", next_version(script)));
+}
+
+/// The shell command that writes such a version.
+fn next_version(script: &str) -> String {
     let next = r#"v=$(cman_tool version | sed "s/.* //"); old="config_version=\"$v\""
         new="config_version=\"$((v + 1))\""
         until grep -q "$old" $CLUSTER_CONF; do cman_tool status >/dev/null; done"#;
     let edit = format!(r#"sed -i -e "s/$old/$new/" -e "{script}" $CLUSTER_CONF"#);
-    shell(lab, &format!("{next}; {edit}; cman_tool version -r"));
+    format!("{next}; {edit}")
 }
 
 #[test]
 #[ignore = "root"]
-fn an_earlier_key_file_is_refused_or_reported_after_a_lock_out() {
+fn an_earlier_key_file_is_refused_after_a_lock_out() {
     let lab = start(2);
     succeed(&lab, "key rotate");
     let announce = |file| format!(r#"s, keyfile=, next_keyfile=\"$SHARED/{file}\"&,"#);
@@ -157,9 +162,9 @@ fn an_earlier_key_file_is_refused_or_reported_after_a_lock_out() {
     let refused =
         cluster(&lab, &format!("config restore {}/old", lab.scratch().display()), u32::MAX);
     assert!(refused.code == Some(3) && refused.stdout.contains("key is revoked"), "{refused:?}");
-    activate(&lab, &announce("key"));
-    assert!(is_reported());
-    succeed(&lab, "key revoke");
+    let is_refused = r#"cman_tool version -r -f 2>&1 | grep "is revoked""#;
+    shell(&lab, &format!("{}; {is_refused}", next_version(&announce("key"))));
+    shell(&lab, r#"sed -i "s/ next_keyfile=[^ ]*//" $CLUSTER_CONF; cman_tool version -r"#);
     assert!(!is_reported());
 }
 

@@ -2,8 +2,8 @@
 //!
 //! A rotation replaces one file. An old configuration, a backup or another key file can bring an
 //! earlier key back. So a lock-out first enters the fingerprints of all keys that the members have
-//! into the access list, and each rotation enters the key that it replaces. The gate and
-//! `cluster check` compare the configured keys with them.
+//! into the access list, and each rotation enters the key that it replaces. The gate, the
+//! daemons and `cluster check` compare the configured keys with them.
 
 use std::collections::BTreeSet;
 use std::path::Path;

@@ -219,7 +219,6 @@ pub(crate) fn objections(socket: &Path, daemon: &mut Connection, text: &[u8]) ->
     let mut findings = dropped_nodes(&old, &new);
     findings.extend(dropped_witness(&old, &new));
     findings.extend(store::unproved(&old, &new).map(|it| it.at(&hostname())));
-    findings.extend(ring::objection(&old, &new).map(|it| it.at(&hostname())));
     lost_fencing(&old.tree, &new.tree, &mut findings);
     let proposal = Proposal::new(&old, &new, String::from_utf8_lossy(&normalize(text)).into());
     let mut cluster = RealCluster::at(socket);
