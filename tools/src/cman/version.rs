@@ -5,6 +5,7 @@
 //! Problems of the new version are printed to stderr. Misspelled attributes would have no effect,
 //! so they are refused without `-Dwarn`; a node only warns of them when it starts. The objections
 //! of the gate of `cluster` are warnings on a terminal: scripts expect neither them nor a refusal.
+//! Only a version that would give a resource two owners is refused without `-f`.
 //! `--json` also prints the release of the daemon, which the line of CMAN lacks.
 
 use std::io::{self, IsTerminal, Write};
@@ -21,7 +22,7 @@ use super::failure::{Failure, Summary};
 use super::options::Options;
 use super::status::PROTOCOL;
 use super::{Context, NAME, print_json};
-use crate::cluster::gate::config::objections;
+use crate::cluster::gate::config::{objections, unguarded_handover};
 use crate::loader::{problem_line, read_complete};
 use crate::retry::retry;
 use crate::terminal::Streams;
@@ -34,13 +35,19 @@ pub(super) fn run(
 ) -> Result<(), Failure> {
     let mut daemon = context.connect()?;
     // With `-f`, the cluster has lost its quorum, and a typo must not delay the repair.
-    let is_strict = !options.skip_validation && !options.accept_quorum_loss;
     // The reload itself reports other reasons for a refusal.
-    if let Some(least) = options.reload.filter(|_| is_strict)
+    if let Some(least) = options.reload.filter(|_| !options.accept_quorum_loss)
         && let Ok((_, text)) = daemon.preview(least.into())
     {
-        refuse_typos(&text, context)?;
-        if io::stderr().is_terminal() {
+        if !options.skip_validation {
+            refuse_typos(&text, context)?;
+        }
+        if let Some(why) = unguarded_handover(&context.socket, &mut daemon, &text) {
+            let why = text::printable(&why);
+            let message = format!("{why}. Upgrade all nodes first, or accept that with -f");
+            return Err(refusal(message, context, &mut daemon));
+        }
+        if !options.skip_validation && io::stderr().is_terminal() {
             for objection in objections(&context.socket, &mut daemon, &text) {
                 writeln!(err, "{NAME}: warning: {}", text::printable(&objection))?;
             }
@@ -53,12 +60,7 @@ pub(super) fn run(
         Some(least) => {
             let reloaded = reload(options, u64::from(least), &mut daemon, out, err);
             return reloaded.map_err(|failure| match (failure, options.json) {
-                (Failure::Message(message), false) => {
-                    match danger_of_next_start(context, &mut daemon) {
-                        Some(reason) => Failure::Refused { message, reason },
-                        None => Failure::Message(message),
-                    }
-                }
+                (Failure::Message(message), false) => refusal(message, context, &mut daemon),
                 (failure, _) => failure,
             });
         }
@@ -123,6 +125,13 @@ fn reload(
         return Ok(print_json(out, &object)?);
     }
     Ok(warnings.iter().try_for_each(|warning| writeln!(err, "{warning}"))?)
+}
+
+fn refusal(message: String, context: &Context, daemon: &mut Connection) -> Failure {
+    match danger_of_next_start(context, daemon) {
+        Some(reason) => Failure::Refused { message, reason },
+        None => Failure::Message(message),
+    }
 }
 
 /// After a refusal, the file still has the new version, and this node would start with it.

@@ -231,6 +231,30 @@ pub(crate) fn objections(socket: &Path, daemon: &mut Connection, text: &[u8]) ->
     findings.iter().map(|it| format!("{}: {}", it.nodes.join(" "), it.what)).collect()
 }
 
+/// The only objection for which `cman_tool` refuses a version: it would allow two owners.
+pub(crate) fn unguarded_handover(
+    socket: &Path,
+    daemon: &mut Connection,
+    text: &[u8],
+) -> Option<String> {
+    let old = configuration(CONF, &daemon.running().ok()?.text).ok()?;
+    let handover = policy(&old).handover(&policy(&configuration(CONF, text).ok()?))?;
+    let facts = RealCluster::at(socket).facts().ok()?;
+    handover_objection(&facts, &handover.0, &handover.1).map(|it| it.what)
+}
+
+/// Objects to a rename or a moved resource while a manager of the last release may be a member.
+fn handover_objection(facts: &Facts, old: &str, new: &str) -> Option<Finding> {
+    let is_mixed = match facts.services.as_ref().ok().filter(|it| it.acting) {
+        Some(view) => !view.services.has_claims(),
+        None => facts.faults.iter().any(|it| !it.able),
+    };
+    let what = format!(
+        "{new} could start before {old} has stopped: an older rgmanager does not wait for that"
+    );
+    is_mixed.then(|| Finding::problem([facts.here()], what, "upgrade all nodes first"))
+}
+
 /// A new version, as far as it concerns the services.
 struct Proposal {
     text: String,
@@ -272,23 +296,13 @@ impl Proposal {
     ) -> (Vec<Effect>, Vec<Finding>) {
         let mut unable = hosts::check(&cluster.remote, testers, &self.before, &self.text);
         unable.extend(self.staying(cluster, facts));
-        unable.extend(self.unguarded_handover(facts));
+        unable
+            .extend(self.handover.as_ref().and_then(|it| handover_objection(facts, &it.0, &it.1)));
         let unable = accept(unable, force).into_iter();
         match super::check(cluster, facts, std::slice::from_ref(&self.change), force) {
             Ok(effects) => (effects, unable.collect()),
             Err(objections) => (Vec::new(), unable.chain(objections).collect()),
         }
-    }
-
-    /// Objects to a rename or a moved resource while a manager of the last release is a member.
-    fn unguarded_handover(&self, facts: &Facts) -> Option<Finding> {
-        let is_mixed =
-            facts.services.as_ref().is_ok_and(|it| it.acting && !it.services.has_claims());
-        let (old, new) = self.handover.as_ref().filter(|_| is_mixed)?;
-        let what = format!(
-            "{new} could start before {old} has stopped: an older rgmanager does not wait for that"
-        );
-        Some(Finding::problem([facts.here()], what, "upgrade all nodes first"))
     }
 
     /// Services that would keep running as they are, although the text changes or removes them, or

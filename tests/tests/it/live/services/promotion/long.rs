@@ -241,6 +241,11 @@ fn the_rule_holds_beside_a_manager_of_the_last_release() {
         let (file, edit) = (format!("{}/renamed", site.dir), r#"/<clone /s/name="db"/name="x"/"#);
         site.ok(1, &format!("cluster config show --passwords | sed '{edit}' >{file}"));
         site.ok(1, &format!("cluster apply {file} 2>&1 | grep 'older rgmanager does not wait'"));
+        let conf = site.lab.home(1).config().display().to_string();
+        let raise = r#"s/config_version="/&9/"#;
+        site.ok(1, &format!("cp {conf} {file} && sed -i '{raise}; {edit}' {conf}"));
+        site.ok(1, "cman_tool version -r -Dwarn 2>&1 | grep 'older rgmanager does not wait'");
+        site.ok(1, &format!("cman_tool version -r -f --dry-run && cp {file} {conf}"));
         let _ = site.rack.crash(0);
         site.until_primary(1);
     });
