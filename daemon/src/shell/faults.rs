@@ -76,7 +76,7 @@ impl Faults {
             return;
         };
         if let Some(why) = exposed.as_ref().filter(|_| exposed != self.exposed) {
-            let danger = "every user can read the passwords in a file";
+            let danger = "every user can read the secrets in a file";
             warn!(target: "confdb", "{danger}: cannot change the mode of {why}");
         }
         self.protect_at = self.protect_at.or(exposed.as_ref().map(|_| now + PROTECT_INTERVAL));

@@ -13,6 +13,7 @@ pub(super) mod revision;
 mod revoked;
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -31,6 +32,7 @@ pub(super) use self::error::ReloadError;
 use self::files::ConfigFile;
 use super::start::StartError;
 use super::start::evaluate::{Evaluation, NeedsRestart, fits, understand, understand_with_key};
+use super::start::keys::key_files;
 use crate::names::Known;
 use crate::options::{Loader, Options};
 use crate::settings::{KeySource, Network, Settings};
@@ -102,7 +104,8 @@ enum Job {
     Override(RequestId, String, String),
     ClearOverrides,
     Compare,
-    Protect,
+    /// Correct the modes of the files with secrets, and of these key files.
+    Protect(Vec<PathBuf>),
 }
 
 /// A text that this node may use later.
@@ -126,6 +129,8 @@ pub(super) struct Reload {
     /// The text in use that this node cannot use yet, and the time of the next attempt.
     retry: Option<(Instant, Ticket)>,
     known: watch::Sender<Known>,
+    /// The key files of the text in use.
+    key_files: Vec<PathBuf>,
 }
 
 /// State of the task that runs the jobs.
@@ -195,7 +200,7 @@ impl Reload {
             }
         });
         let (texts, evaluations) = (BTreeMap::new(), BTreeMap::new());
-        Self { jobs, done, texts, evaluations, retry: None, known }
+        Self { jobs, done, texts, evaluations, retry: None, known, key_files: key_files(running) }
     }
 
     /// Updates the names and addresses that this node uses.
@@ -239,7 +244,9 @@ impl Reload {
         if let Some(text) = self.texts.remove(&ticket) {
             self.ask(Job::Activate { text, from, old: None });
         }
-        self.evaluations.remove(&ticket)
+        let evaluation = self.evaluations.remove(&ticket)?;
+        self.key_files = key_files(&evaluation.settings);
+        Some(evaluation)
     }
 
     /// Starts to evaluate the text in use again, now that more names resolve.
@@ -360,7 +367,7 @@ impl Worker {
                 None
             }
             Job::Compare => Some(self.compare().await),
-            Job::Protect => Some(self.protect().await),
+            Job::Protect(keys) => Some(self.protect(keys).await),
             Job::Try(request, text) => {
                 Some(Done::Tried(request, limited("check", self.check_next_key(text, true)).await))
             }
@@ -424,7 +431,7 @@ impl Worker {
             | Job::Override(..)
             | Job::ClearOverrides
             | Job::Compare
-            | Job::Protect => None,
+            | Job::Protect(_) => None,
         }
     }
 

@@ -168,7 +168,7 @@ codes! {
     NoKey, "no_key", Waiting, Warning, "the cluster has no key";
     KeyExposed, "key_exposed", Waiting, Warning, "a former host has the key of the cluster";
     PasswordsExposed, "passwords_exposed", Waiting, Warning,
-        "every user of a node can read a file with passwords";
+        "every user of a node can read a file with passwords or a key";
     KeyInMemory, "key_in_memory", Waiting, Warning,
         "a node cannot keep an agreed key over a reboot";
     PacemakerUnchecked, "pacemaker_unchecked", Waiting, Note,

@@ -169,7 +169,7 @@ fn exposed_file(name: &str, error: &str) -> (Code, Found) {
     let why = format!("the daemon cannot change the mode of {error}");
     let remedy =
         format!("on {}: make the file writable, then: chmod o= {}", quote(name), quote(path));
-    found(Code::PasswordsExposed, name, ["is showing passwords to every user", &why, &remedy])
+    found(Code::PasswordsExposed, name, ["is showing secrets to every user", &why, &remedy])
 }
 
 fn unused_files(name: &str, value: &str) -> List {

@@ -1,6 +1,6 @@
 //! Repeated checks of the files. The result of one schedules the next, so none may be dropped.
 
-use std::path::Path;
+use std::path::PathBuf;
 
 use super::files::protect_secret;
 use super::{Done, Job, Reload, Worker, limited};
@@ -17,7 +17,7 @@ impl Reload {
 
     /// Starts to correct the modes of all files with secrets.
     pub(in crate::shell) fn protect(&self) {
-        self.ask_when_free(Job::Protect);
+        self.ask_when_free(Job::Protect(self.key_files.clone()));
     }
 
     /// Queues a job as soon as there is room. Later jobs may overtake it.
@@ -31,12 +31,15 @@ impl Reload {
 }
 
 impl Worker {
-    pub(super) async fn protect(&self) -> Done {
+    pub(super) async fn protect(&self, keys: Vec<PathBuf>) -> Done {
         let (file, options) = (self.file.clone(), self.options.clone());
         let protect = move || {
             let beside = options.config.with_file_name("witness.credentials");
-            let [own, usual] = [&beside, Path::new(CREDENTIALS)].map(protect_secret);
-            let protected = file.protect().and(protect_variables(&options)).and(own).and(usual);
+            let secrets = keys.into_iter().chain([beside, CREDENTIALS.into()]);
+            let mut protected = file.protect().and(protect_variables(&options));
+            for secret in secrets {
+                protected = protected.and(protect_secret(&secret));
+            }
             Ok(protected.err().map(|why| why.to_string()))
         };
         Done::Protected(limited("protect", protect).await)
@@ -46,18 +49,31 @@ impl Worker {
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeMap;
+    use std::path::PathBuf;
 
     use tokio::sync::{mpsc, watch};
 
     use super::{Job, Reload};
     use crate::names::Known;
 
-    #[tokio::test]
-    async fn a_full_queue_drops_no_comparison() {
-        let ((jobs, mut queue), (_, done)) = (mpsc::channel(1), mpsc::channel(1));
+    fn with_short_queue(key_files: Vec<PathBuf>) -> (Reload, mpsc::Receiver<Job>) {
+        let ((jobs, queue), (_, done)) = (mpsc::channel(1), mpsc::channel(1));
         let (known, _) = watch::channel(Known::default());
         let (texts, evaluations) = (BTreeMap::new(), BTreeMap::new());
-        let reload = Reload { jobs, done, texts, evaluations, retry: None, known };
+        (Reload { jobs, done, texts, evaluations, retry: None, known, key_files }, queue)
+    }
+
+    #[tokio::test]
+    async fn the_correction_of_modes_includes_the_key_files() {
+        let keys = vec![PathBuf::from("/etc/cluster/key")];
+        let (reload, mut queue) = with_short_queue(keys.clone());
+        reload.protect();
+        assert!(matches!(queue.recv().await, Some(Job::Protect(files)) if files == keys));
+    }
+
+    #[tokio::test]
+    async fn a_full_queue_drops_no_comparison() {
+        let (reload, mut queue) = with_short_queue(Vec::new());
         reload.understand();
         reload.compare();
         drop(reload);

@@ -39,7 +39,7 @@ impl Reload {
                     | Job::Override(..)
                     | Job::ClearOverrides
                     | Job::Compare
-                    | Job::Protect => continue,
+                    | Job::Protect(_) => continue,
                     Job::Activate { text, .. } => {
                         in_use = text.text;
                         Done::Activated(text.ticket, Ok(()))
@@ -51,7 +51,7 @@ impl Reload {
             }
         });
         let (texts, evaluations) = (BTreeMap::new(), BTreeMap::new());
-        Self { jobs, done, texts, evaluations, retry: None, known }
+        Self { jobs, done, texts, evaluations, retry: None, known, key_files: Vec::new() }
     }
 }
 

@@ -111,6 +111,12 @@ pub(super) fn authkey(settings: &Settings, conf: &Path) -> Option<Secret> {
     Secret::new(files::secret(&file).ok()?)
 }
 
+/// The files of the key and of the next one.
+pub(in crate::shell) fn key_files(settings: &Settings) -> Vec<PathBuf> {
+    let current = if let KeySource::File(path) = &settings.key { Some(path) } else { None };
+    current.into_iter().chain(&settings.next_key).cloned().collect()
+}
+
 /// Key files that users other than the owner can read. The daemon warns about them.
 pub(super) fn exposed(settings: &Settings) -> Vec<PathBuf> {
     let next = settings.next_key.clone().map(KeySource::File);
