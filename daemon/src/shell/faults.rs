@@ -3,6 +3,7 @@
 //! To add a fault, give it a `FaultKind` in the client protocol, a line in [`Shell::faults`], and
 //! its problem in the crate `health`.
 
+use std::path::Path;
 use std::time::Duration;
 
 use client::faults::{Fault, FaultKind};
@@ -27,6 +28,10 @@ const PROTECT_BACKOFF: Duration = Duration::from_secs(600);
 /// Maximum number of unsafe settings in a report. `ccs_config_validate` lists all.
 const MAX_HAZARDS: usize = 4;
 
+/// The protocol that `dlm_controld` has set in the kernel: 0 for TCP, 1 for SCTP. No disk delays
+/// the read.
+const DLM_PROTOCOL: &str = "/sys/kernel/config/dlm/cluster/protocol";
+
 #[derive(Debug)]
 pub(super) struct Faults {
     started: Instant,
@@ -39,6 +44,8 @@ pub(super) struct Faults {
     hazards: Vec<Fault>,
     /// Whether that version has a group of files with this node.
     needs_files: bool,
+    /// Whether that version has several networks.
+    has_links: bool,
     /// A file with secrets that others can read, and why.
     exposed: Option<String>,
     /// Time of the next correction of the modes of such files.
@@ -54,6 +61,7 @@ impl Faults {
             edition: None,
             hazards: Vec::new(),
             needs_files: false,
+            has_links: false,
             exposed: None,
             protect_at: Some(now),
         }
@@ -96,11 +104,21 @@ impl Faults {
         let read = confdb::load::configuration("", text).ok();
         let hazards = read.iter().flat_map(confdb::Configuration::hazards);
         self.hazards = hazards.take(MAX_HAZARDS).map(fault).collect();
+        self.has_links = read.as_ref().is_some_and(|it| !it.cluster.links.is_empty());
         self.needs_files = read.is_some_and(|read| {
             let node = read.cluster.nodes.iter().find(|it| it.id.get() == me);
             let mut groups = read.cluster.files.iter().flat_map(|it| &it.groups);
             node.is_some_and(|node| groups.any(|it| it.has_node(&node.name)))
         });
+    }
+
+    /// Why the lock manager of the kernel, with this file, would not outlast the first network.
+    fn dlm_hazard(&self, protocol: &Path) -> Option<&'static str> {
+        let uses_tcp = || std::fs::read_to_string(protocol).is_ok_and(|it| it.trim() == "0");
+        (self.has_links && uses_tcp()).then_some(
+            "/etc/dlm/dlm.conf: with TCP, GFS2 hangs when the first network fails; expected: \
+             protocol=sctp on all nodes (docs/storage.md)",
+        )
     }
 }
 
@@ -124,6 +142,7 @@ impl Shell {
     fn faults(&self, now: Instant) -> Vec<Fault> {
         // The program of a witness reports its vote itself, with the cause.
         let lacks_vote = self.stack.lacks_device_vote() && !self.stack.has_witness();
+        let dlm = self.faults.dlm_hazard(Path::new(DLM_PROTOCOL)).filter(|_| !self.embedded);
         let texts = [
             (FaultKind::NeedsFiles, self.faults.needs_files.then_some("")),
             (FaultKind::Unstored, self.faults.unstored.as_deref()),
@@ -131,6 +150,7 @@ impl Shell {
             (FaultKind::NoDeviceVote, lacks_vote.then_some("")),
             (FaultKind::ExposedFile, self.faults.exposed.as_deref()),
             (FaultKind::Unused, self.corosync.differences()),
+            (FaultKind::UnsafeSetting, dlm),
         ];
         let texts = texts.into_iter().filter_map(|(kind, text)| Some(Fault::new(kind, text?)));
         let old = self.stack.old_nodes().iter().map(|(node, release)| {
@@ -141,5 +161,25 @@ impl Shell {
             Fault::new(FaultKind::LinkDown, &row.link.to_string()).about(row.way.node.get())
         });
         texts.chain(old).chain(waits).chain(links).chain(self.faults.hazards.clone()).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use testbed::scratch::Scratch;
+
+    use super::{Faults, Instant};
+
+    #[test]
+    fn a_lock_manager_with_tcp_is_a_fault_with_several_networks() {
+        let scratch = Scratch::new("dlm-protocol").expect("writable");
+        let file = scratch.path().join("protocol");
+        for (has_links, protocol, is_fault) in
+            [(true, "0", true), (true, "1", false), (false, "0", false)]
+        {
+            std::fs::write(&file, format!("{protocol}\n")).unwrap();
+            let faults = Faults { has_links, ..Faults::new(Instant::ORIGIN) };
+            assert_eq!(faults.dlm_hazard(&file).is_some(), is_fault, "{has_links} {protocol}");
+        }
     }
 }

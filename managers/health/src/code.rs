@@ -130,7 +130,8 @@ codes! {
         "a node could not write the configuration in use to its file";
     LocksBlocked, "locks_blocked", Waiting, Warning, "`cluster-lock` grants no lock";
     UnsafeSetting, "unsafe_setting", OldConfiguration, Warning,
-        "the configuration in use has a setting that a new version could not add";
+        "the configuration in use has a setting that a new version could not add, or `dlm` \
+         uses only one of its networks";
     NodeWaits, "node_waits", Waiting, Warning,
         "a node waits, for example for a network or for other nodes";
     VotesMissing, "votes_missing", Waiting, Warning,

@@ -17,6 +17,7 @@ pub(super) fn test(machines: &Machines) -> io::Result<()> {
     start(machines)?;
     let check = "cluster check --here | grep protocol=sctp";
     machines.run("node1", &format!("systemctl start dlm && {check}"))?;
+    machines.run("node2", &until("cluster status --full | grep protocol=sctp"))?;
     // `dlm_fenced` waits for the lock manager of `node2`. It must not prevent the next start.
     machines.run("node1", &format!("{}; systemctl stop dlm", until("pgrep -x dlm_fenced")))?;
     on_both(machines, "echo protocol=sctp >>/etc/dlm/dlm.conf && systemctl start dlm")?;
