@@ -244,7 +244,11 @@ pub(crate) fn unguarded_handover(
 }
 
 /// Objects to a rename or a moved resource while a manager of the last release may be a member.
-fn handover_objection(facts: &Facts, old: &str, new: &str) -> Option<Finding> {
+pub(in crate::cluster) fn handover_objection(
+    facts: &Facts,
+    old: &str,
+    new: &str,
+) -> Option<Finding> {
     let is_mixed = match facts.services.as_ref().ok().filter(|it| it.acting) {
         Some(view) => !view.services.has_claims(),
         None => facts.faults.iter().any(|it| !it.able),

@@ -423,3 +423,18 @@ fn disable_does_not_confirm_a_stop_that_fails_during_the_command() {
     assert_eq!(record().phase, control::Phase::Failed);
     assert_eq!(model.command(Typed::Service(name, Verb::Disable), u32::MAX).0.status, 0);
 }
+
+#[test]
+fn a_handover_is_refused_while_an_older_manager_may_run() {
+    let model = cluster();
+    let is_refused = |facts: &Facts| gate::config::handover_objection(facts, "a", "b").is_some();
+    assert!(!is_refused(&model.facts().unwrap()));
+    model.0.borrow_mut().state.on_rules(4);
+    let mut facts = model.facts().unwrap();
+    assert!(is_refused(&facts));
+    facts.services = Err(Unknown::NotRunning);
+    for able in [true, false] {
+        facts.faults = vec![client::faults::NodeFaults { able, ..Default::default() }];
+        assert_eq!(is_refused(&facts), !able);
+    }
+}

@@ -330,6 +330,7 @@ pub(super) const NOT_TESTED: &[(&str, &[Row])] = &[
 pub(super) const NO_REMEDIES: &[Row] = &[
     // The salt of a fingerprint, and an option that is passed on.
     ("cluster/host_report.rs", "cluster key"),
+    ("reload/revoked.rs", "cluster key"),
     ("access/lock_out.rs", " --ssh {}"),
     // Sentences that only name a program.
     ("shell/report.rs", "cman_tool or"),
