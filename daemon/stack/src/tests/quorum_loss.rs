@@ -98,6 +98,7 @@ fn a_witness_is_not_dropped_while_an_absent_node_could_be_quorate_with_it() {
     for members in [&[1][..], &[1, 2]] {
         let mut quorum = with_members(&witnessed("http://old/c"), members);
         quorum.register_device("http://old/c", Votes::ONE).expect("it is the witness");
+        quorum.poll_witness(Instant::ORIGIN, true).expect("it is registered");
         let vote = quorum::Message::WitnessStatus { votes: Votes::ONE, losses: 0 };
         quorum.on_message(node(1), &vote).expect("a vote is never refused");
         assert!(quorum.verdict().quorate, "{members:?}: {:?}", quorum.verdict());

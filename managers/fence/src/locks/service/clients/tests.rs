@@ -69,8 +69,8 @@ fn a_pasted_remedy_gets_the_name_as_one_argument() {
     for name in ["my node", "a$(echo b)", "it's; echo x", "`echo b`\n*"] {
         let obstacle = obstacle(name, false, false);
         let (_, remedy) = obstacle.split_once("it is off: ").unwrap();
-        let script = format!("fence_tool() {{ printf '[%s]' \"$@\"; }}; {remedy}");
+        let script = format!("cluster() {{ printf '[%s]' \"$@\"; }}; {remedy}");
         let output = Shell::new("bash").args(["-c", &script]).output().unwrap().stdout;
-        assert_eq!(String::from_utf8(output).unwrap(), format!("[confirm][{name}]"));
+        assert_eq!(String::from_utf8(output).unwrap(), format!("[fence][confirm][{name}]"));
     }
 }
