@@ -1,10 +1,12 @@
 //! Nodes on which a service may be running, and the wait for a proof that it has stopped.
 
+use std::collections::BTreeSet;
+
 use super::colocation::report;
 use super::modes::configure;
 use super::{WWW, arrive, ask, done, job, running, words};
 use crate::machine::caveats::Caveat;
-use crate::machine::{Code, Command, Job, Operation, Outcome, Services};
+use crate::machine::{Code, Command, Job, Operation, Outcome, RULES, Services};
 use crate::policy::{NodePolicy, Policy};
 
 /// The service runs on node 1. The manager of node 3 has never joined.
@@ -156,4 +158,29 @@ fn a_stop_is_not_proven_on_a_member_without_a_manager() {
     assert_eq!(caveat(&services), None);
     services.lose(1);
     assert_eq!(caveat(&services).unwrap(), "nothing proves that the service has stopped on iscsi1");
+}
+
+#[test]
+fn a_new_state_waits_for_a_lost_owner_that_was_removed() {
+    let mut old = running();
+    old.on_view([(2, 20)]);
+    let stored = old.later_lost(&BTreeSet::new());
+    assert_eq!(stored, BTreeSet::from([1]));
+    let mut policies = old.policies().clone();
+    policies.nodes.remove(&1);
+    let mut services = Services::default();
+    services.on_rules(RULES);
+    services.on_view([(2, 21)]);
+    services.on_command(2, Command::Configure(Box::new(policies), 5));
+    arrive(&mut services, 2, "second");
+    let new = &services.facts(&[2], true)[0];
+    assert_eq!((new.since, new.reason.as_str()), (5, "it may already be running"));
+    services.on_command(2, Command::Lost(services.missing_lost(&stored)));
+    done(&mut services, 2, Outcome::Absent);
+    assert_eq!((job(&services, 2), Vec::from_iter(services.dropped())), (None, vec![1]));
+    assert_eq!(services.explain(WWW, &[2]).next, "fence_tool confirm 1");
+    assert_eq!(services.later_lost(&stored), stored);
+    services.on_command(2, Command::Off { node: 1, boot: String::new(), how: words(), at: 6 });
+    assert_eq!(job(&services, 2), Some(Job::Start));
+    assert!(services.later_lost(&stored).is_empty());
 }

@@ -78,18 +78,51 @@ fn a_request_tells_what_a_peer_that_is_not_fenced_leaves_open() {
     }
 }
 
-/// `cluster setup` leaves a pair without fence devices. The state of the peer may win the merge.
-#[test]
-#[ignore = "root"]
-fn the_owner_of_a_split_pair_without_fencing_does_not_report_a_disable_as_done() {
-    let script = Scratch::new("services").expect("the temporary directory is writable");
-    let mut conf = conf(&httpd(&script)).replace("two_node=", "wait_for_all=\"1\" two_node=");
+/// `cluster setup` leaves a pair without fence devices.
+fn pair_without_fencing(script: &Scratch) -> Lab {
+    let mut conf = conf(&httpd(script)).replace("two_node=", "wait_for_all=\"1\" two_node=");
     for element in ["fence", "fence", "fencedevices"] {
         let (before, rest) = conf.split_once(&format!("<{element}>")).expect("it has the element");
         let (_, after) = rest.split_once(&format!("</{element}>")).expect("the element ends");
         conf = format!("{before}{after}");
     }
-    let lab = Lab::new(&Setup::new(&conf, 3));
+    Lab::new(&Setup::new(&conf, 3))
+}
+
+#[test]
+#[ignore = "root"]
+fn a_removed_owner_needs_a_proof_after_a_reboot() {
+    let script = Scratch::new("services").expect("the temporary directory is writable");
+    let lab = pair_without_fencing(&script);
+    let (rack, owner) = start_managers(&lab);
+    let (lost, host) = if owner == "iscsi1" { (0, 1) } else { (1, 0) };
+    let run = |line: &str| expect(&lab, host, line, 0, "");
+    let await_text = |command: &str, text: &str| {
+        run(&format!("until {command} | grep '{text}'; do sleep 0.1; done"));
+    };
+    run("cluster wait --services");
+    lab.cut(lost);
+    let (home, id) = (lab.home(host), lost + 1);
+    let stored = home.dir().join("lib/lost_nodes.json");
+    await_text(&format!("cat {}", stored.display()), &format!(",.{id}]"));
+    let (config, edit) = (home.config(), r#"s/(two_node|expected_votes)="1"//g"#);
+    let config = config.display();
+    run(&format!("ccs_tool delnode -c {config} {owner} && sed -i -E '{edit}' {config}"));
+    run("cman_tool version -r");
+    let _ = rack.off(host);
+    rack.on(&[host]);
+    await_text("cluster status --full", &format!("proof that node {id} has stopped"));
+    // This fails until the fence domain has the node.
+    run(&format!("until cluster fence confirm {id}; do sleep 0.1; done"));
+    await_text("cluster service show", "service:www: started");
+}
+
+/// The state of the peer may win the merge.
+#[test]
+#[ignore = "root"]
+fn the_owner_of_a_split_pair_without_fencing_does_not_report_a_disable_as_done() {
+    let script = Scratch::new("services").expect("the temporary directory is writable");
+    let lab = pair_without_fencing(&script);
     let (_rack, owner) = start_managers(&lab);
     let host = usize::from(owner == "iscsi2");
     let peer = ["iscsi2", "iscsi1"][host];
