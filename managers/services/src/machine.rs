@@ -17,6 +17,7 @@ mod explain;
 mod forbidden;
 mod freezes;
 mod index;
+mod lost;
 mod modes;
 pub(crate) mod promotion;
 mod record;
@@ -105,6 +106,9 @@ pub struct Services {
     claims: Claims,
     #[serde(skip_serializing_if = "FreezeHistory::is_empty")]
     freezes: FreezeHistory,
+    /// Nodes that an earlier state has lost while they may have run services.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    lost: BTreeSet<u32>,
     /// The addresses of each service. Only in the copy of the state that clients get.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) addresses: BTreeMap<String, Vec<String>>,
@@ -180,6 +184,7 @@ impl Services {
             // The replica of an older manager drops these fields.
             self.claims = Claims::default();
             self.restored.clear();
+            self.lost.clear();
             self.policies.drop_claims();
             self.health.values_mut().for_each(Health::drop_new_fields);
             self.changes.values_mut().for_each(ChangeReport::drop_new_fields);
@@ -308,6 +313,7 @@ impl Services {
             }
             Command::Holds { version, holdings } => self.on_holdings(from, version, &holdings),
             Command::Frozen(stored) => self.restore_freezes(&stored),
+            Command::Lost(stored) => self.restore_lost(&stored),
             Command::Ask(request) => {
                 self.clock = request.at;
                 self.ask(from, &request);
@@ -316,6 +322,7 @@ impl Services {
     }
 
     fn arrive(&mut self, from: u32, boot: String, arrival: u64, first: bool) {
+        self.lost.remove(&from);
         for evidence in self.evidence.values_mut() {
             evidence.reports.remove(&from);
         }
@@ -370,8 +377,11 @@ impl Services {
         };
         let local_states: BTreeMap<u32, LocalState> =
             self.nodes.iter().filter_map(innocent).collect();
+        // The replica of an older manager records no time.
+        let since = if self.has_claims() { self.clock } else { 0 };
         for name in self.policies.services.keys() {
-            let new = || Service { local_states: local_states.clone(), ..Service::default() };
+            let new =
+                || Service { local_states: local_states.clone(), since, ..Service::default() };
             self.services.entry(name.clone()).or_insert_with(new);
         }
         if self.has_claims() {
@@ -544,7 +554,8 @@ impl Services {
 
     /// Unix time of the failure of a service that has not run since, or else of its last change.
     fn since(&self, name: &str, service: &Service) -> u64 {
-        self.outages.get(name).copied().unwrap_or(service.since)
+        let since = if service.since == 0 { self.clock } else { service.since };
+        self.outages.get(name).copied().unwrap_or(since)
     }
 
     fn log_event(&mut self, name: &str, why: &str) {

@@ -111,6 +111,8 @@ pub struct NodeAgent {
     held: BTreeSet<String>,
     /// The freezes that this node has stored.
     freezes: Freezes,
+    /// The lost nodes that this node has stored.
+    stored_lost: BTreeSet<u32>,
     /// Whether quorum was lost and this node has not rejoined the group since.
     lost: bool,
     /// Time of the next attempt to stop services on the node agent's own initiative.
@@ -159,6 +161,7 @@ impl NodeAgent {
             claims: LocalClaims::default(),
             held: BTreeSet::new(),
             freezes: Freezes::default(),
+            stored_lost: BTreeSet::new(),
             lost: false,
             stop_at: None,
             half_stopped: BTreeSet::new(),
@@ -191,6 +194,10 @@ impl NodeAgent {
     /// Sets the freezes that this node has stored. They apply before it has a state.
     pub(crate) fn set_freezes(&mut self, stored: &Freezes) {
         self.freezes.clone_from(stored);
+    }
+
+    pub(crate) fn set_stored_lost(&mut self, stored: &BTreeSet<u32>) {
+        self.stored_lost.clone_from(stored);
     }
 
     /// Reports services whose definition has changed. Those in backoff are tried again at once.

@@ -53,7 +53,8 @@ pub fn unguarded(domain: &Domain, services: &Services) -> Vec<(u32, String)> {
         })
     };
     let nodes = domain.nodes().keys().copied().filter(unguarded);
-    nodes.map(|id| (id, boot(id).to_owned())).collect()
+    let dropped = services.dropped().filter(|id| !domain.nodes().contains_key(id));
+    nodes.chain(dropped).map(|id| (id, boot(id).to_owned())).collect()
 }
 
 #[cfg(test)]

@@ -26,6 +26,7 @@ mod serve;
 mod settings;
 mod store;
 
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use client::tasks::Daemon;
@@ -74,6 +75,7 @@ const DOMAIN_TIMEOUT: Duration = Duration::from_secs(5);
 /// Files in the directory that survives a reboot.
 const FAILED_STARTS: &str = "failed_starts.json";
 const FREEZES: &str = "frozen.json";
+const LOST_NODES: &str = "lost_nodes.json";
 
 /// State of a running `rgmanager`.
 pub struct Manager {
@@ -102,6 +104,7 @@ pub struct Manager {
     copies: Copies,
     failed_starts: Store<FailedStarts>,
     freezes: Store<Freezes>,
+    lost_nodes: Store<BTreeSet<u32>>,
     changes: Outbox<ChangeReport>,
     events: EventLog,
     chores: JoinSet<Chore>,
@@ -227,6 +230,7 @@ impl Manager {
             copies: Copies::default(),
             failed_starts: Store::open(&paths.lib_dir.join(FAILED_STARTS), status.me.id, &journal),
             freezes: Store::open(&paths.lib_dir.join(FREEZES), status.me.id, &journal),
+            lost_nodes: Store::open(&paths.lib_dir.join(LOST_NODES), status.me.id, &journal),
             changes: Outbox::default(),
             events: EventLog::open(paths.lib_dir.join(SERVICE_LOG)),
             daemon,
@@ -254,12 +258,17 @@ impl Manager {
             stepped: Instant::now(),
             step_at: None,
         };
-        manager.load_records();
-        if !first {
-            manager.load_claims();
-        }
-        manager.configured(settings);
+        manager.load(first, settings);
         Ok(manager)
+    }
+
+    /// Reads what earlier managers have stored, and applies the first configuration.
+    fn load(&mut self, first: bool, settings: Settings) {
+        self.load_records();
+        if !first {
+            self.load_claims();
+        }
+        self.configured(settings);
     }
 
     /// Serves clients and the cluster until the manager ends.
@@ -495,6 +504,14 @@ impl Manager {
         self.node_agent.set_freezes(self.freezes.get());
     }
 
+    /// Follows the lost nodes of the state, which is `None` while this node may not act.
+    fn store_lost_nodes(&mut self, state: Option<&Services>) {
+        if let Some(later) = state.map(|it| it.later_lost(self.lost_nodes.get())) {
+            self.lost_nodes.set(later);
+        }
+        self.node_agent.set_stored_lost(self.lost_nodes.get());
+    }
+
     /// Passes an event to the node agent, and schedules a step.
     fn defer(&mut self, input: Input) {
         self.node_agent.receive(self.began.elapsed(), input);
@@ -512,6 +529,7 @@ impl Manager {
         reports.into_iter().for_each(|it| self.replica.send(it));
         self.report_changes(now, acting);
         self.store_freezes(acting);
+        self.store_lost_nodes(acting);
         self.prepare_promotions();
         self.node_agent.release_claims(|name| self.jobs.is_applied(name));
         self.identify_disks();

@@ -11,12 +11,20 @@ use super::{Attempt, Domain, FenceReason, Node, Proof, Safe, Victim};
 /// Reason why a fencing success was revoked. The name of the node precedes it.
 pub const STILL_MEMBER: &str = "is still a member: the device does not control it";
 
+/// The rules that guard a node which is no longer configured.
+const DROPPED_RULES: u32 = 4;
+
 impl Domain {
     /// Adds a node that runs services outside of the domain, or may still run them. It will be
     /// fenced when the cluster loses it, or immediately if it is already lost.
     pub(super) fn guard(&mut self, id: u32, boot: String) {
         if planted!(OutsideIgnored) {
             return;
+        }
+        if self.started && self.rules >= DROPPED_RULES {
+            // The node was lost and removed before this state began. Only its id is left.
+            let dropped = || Node { name: id.to_string(), ..Node::default() };
+            self.nodes.entry(id).or_insert_with(dropped);
         }
         let answered = self.answers_for(id, &boot);
         let Some(node) = self.nodes.get_mut(&id) else { return };

@@ -1,5 +1,7 @@
 //! Commands of the replicated state machine, encoded as JSON. A receiver ignores unknown fields.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 
 use super::claims::Holdings;
@@ -76,6 +78,8 @@ pub enum Command {
     Holds { version: u64, holdings: Holdings },
     /// The sender has stored later freezes than those of the state.
     Frozen(Freezes),
+    /// The sender has stored that these nodes were lost, and may still run services.
+    Lost(BTreeSet<u32>),
     /// An operator has sent a request.
     Ask(Request),
 }
@@ -94,7 +98,7 @@ impl Command {
             | Self::Again { at, .. }
             | Self::Unanswered { at, .. }
             | Self::Ask(Request { at, .. }) => *at = clock,
-            Self::Holds { .. } | Self::Frozen(_) => {}
+            Self::Holds { .. } | Self::Frozen(_) | Self::Lost(_) => {}
         }
         self
     }
@@ -105,6 +109,7 @@ impl Command {
             self,
             Self::Holds { .. }
                 | Self::Frozen(_)
+                | Self::Lost(_)
                 | Self::Ask(Request { wish: Operation::Clear, .. })
         )
     }
@@ -119,6 +124,7 @@ impl Command {
             | Self::Off { .. }
             | Self::Holds { .. }
             | Self::Frozen(_)
+            | Self::Lost(_)
             | Self::Spared { .. } => None,
             Self::Done(Done { service, .. })
             | Self::Again { service, .. }

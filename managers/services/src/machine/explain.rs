@@ -68,6 +68,9 @@ impl Services {
         let (state, number) = if is_absent { ("stopped", 110) } else { service.state() };
         let Service { owner, last_owner, .. } = *service;
         let mut why = service.why.clone();
+        if why.is_empty() && service.phase == Phase::New {
+            why.push_str("it may already be running");
+        }
         let error = service.tried.values().find(|error| !error.is_empty());
         if let Some(error) =
             error.filter(|_| (service.phase, service.goal) == (Phase::Idle, Goal::Pause))

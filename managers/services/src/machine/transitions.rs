@@ -358,8 +358,8 @@ impl Services {
     /// there.
     pub(super) fn doubts(&self, name: &str, node: u32) -> Vec<u32> {
         let service = &self.services[name];
-        let all: BTreeSet<u32> =
-            self.policies.nodes.keys().chain(service.local_states.keys()).copied().collect();
+        let all = self.policies.nodes.keys().chain(service.local_states.keys()).chain(&self.lost);
+        let all: BTreeSet<u32> = all.copied().collect();
         let doubt = |id: &u32| {
             let is_off = self.nodes.get(id).is_some_and(|node| node.off.is_some());
             let clean = service.local_states.get(id) == Some(&LocalState::Clean) || is_off;

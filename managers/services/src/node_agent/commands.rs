@@ -31,11 +31,13 @@ impl NodeAgent {
             .is_some_and(|node| node.here && node.arrival == self.arrival && node.boot == self.boot)
     }
 
-    /// The claims and the freezes of this node, if the state lacks them.
+    /// The claims, the freezes and the lost nodes of this node, if the state lacks them.
     fn reports(&self, services: &Services) -> Vec<Command> {
         let freezes =
             services.lacks_freezes(&self.freezes).then(|| Command::Frozen(self.freezes.clone()));
-        self.report_claims(services).into_iter().chain(freezes).collect()
+        let lost = Some(services.missing_lost(&self.stored_lost)).filter(|it| !it.is_empty());
+        let reports = [self.report_claims(services), freezes, lost.map(Command::Lost)];
+        reports.into_iter().flatten().collect()
     }
 
     /// Commands to send, with the time 0.
@@ -70,7 +72,7 @@ impl NodeAgent {
                 wanted.push(Command::Off { node, boot, how, at });
             }
         }
-        // The result of a probe tells the state that it has the claims and freezes of this node.
+        // The result of a probe tells the state that it has all reports of this node.
         let reports = self.reports(services);
         let has_reported = reports.is_empty();
         wanted.extend(reports);
