@@ -185,3 +185,15 @@ fn a_new_member_without_its_managers_is_not_good() {
         (Severity::Warning, "iscsi3 cannot run services yet")
     );
 }
+
+#[test]
+fn a_wait_for_the_last_quorum_has_its_command_as_the_remedy() {
+    let command = "or, only if none of them is running: cman_tool expected -e 1";
+    let alone = picture(|status, _| {
+        status.quorum.as_mut().unwrap().quorate = false;
+        status.waits = vec![format!("node 2. Start the missing nodes; {command}")];
+    });
+    let found = judged(&alone, &reports(2, DAEMON, &[]));
+    let problem = format!("{:?}", found.iter().find(|it| it.code == Code::NotQuorate));
+    assert!(problem.contains(command) && !problem.contains("needed votes"), "{problem}");
+}

@@ -76,3 +76,21 @@ fn a_node_that_is_refused_is_shown_with_its_own_reason() {
     let shown = until_shown(&lab, 0, "iscsi3 is waiting");
     assert!(shown.contains("WARNING iscsi3 is not admitted"), "{shown}");
 }
+
+#[test]
+#[ignore = "root"]
+fn a_cluster_conf_that_is_not_in_use_is_a_warning_until_it_is_restored_or_activated() {
+    let mut lab = Lab::new(&Setup::new(THREE, 3));
+    lab.start_all();
+    let newer = THREE.replace("config_version=\"", "config_version=\"1");
+    let broken = THREE.replace("</cluster>", "");
+    for (text, command) in [(broken, "cluster config restore"), (newer, "cman_tool version -r")] {
+        fs::write(lab.home(1).config(), text).expect("the lab owns it");
+        let shown = until_shown(&lab, 0, "iscsi2 has a cluster.conf that is not in use");
+        let at = shown.find(command).unwrap_or_else(|| panic!("{shown}"));
+        let ran = lab.run(1, shown[at..].split([';', '\n']).next().expect("it is not empty"));
+        assert_eq!(ran.code, Some(0), "{ran:?}");
+        let repaired = "while cluster status --full | grep 'not in use'; do sleep .1; done";
+        assert_eq!(lab.run(0, repaired).code, Some(0), "{}", lab.log(1));
+    }
+}

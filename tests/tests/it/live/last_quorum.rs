@@ -110,3 +110,26 @@ fn a_damaged_record_is_no_permission_and_one_of_another_cluster_no_obstacle() {
     fs::write(file, renamed).expect("the directory is ours");
     assert!(start_apart(&mut lab, &[0]));
 }
+
+#[test]
+#[ignore = "root"]
+fn a_node_of_a_pair_with_its_state_in_memory_is_named_and_waits_after_a_boot() {
+    let mut lab = start(2);
+    stop(&mut lab, 1);
+    let (lib, memory) = (lab.home(1).dir().join("lib"), tempfile::tempdir_in("/dev/shm").unwrap());
+    let key = confdb::agreed_key::FILE;
+    // The node has no key yet if it was stopped early.
+    let _ = fs::copy(lib.join(key), memory.path().join(key));
+    fs::remove_dir_all(&lib).expect("the directory is ours");
+    std::os::unix::fs::symlink(memory.path(), lib).expect("the directory is ours");
+    lab.cut(0);
+    assert!(!start_apart(&mut lab, &[1]));
+    let command = remedy(&lab, 1);
+    super::faults::until_shown(&lab, 1, &format!("none of them is running: {command}"));
+    ok(&lab, 1, &format!("{command} && cman_tool wait -q -t 5"));
+    stop(&mut lab, 1);
+    lab.heal(0);
+    lab.start(1, &[]);
+    lab.agree(&[0, 1]);
+    super::faults::until_shown(&lab, 0, "state directory of node 2");
+}

@@ -9,6 +9,8 @@ fn unreachable_host_is_reported_with_a_remedy() {
     };
     let none = told(RemoteError::Failed(127, "sh: 1: clusterd: not found".to_owned()));
     assert!(none.starts_with("clusterd is not installed"), "{none}");
+    let silent = told(RemoteError::Failed(1, String::new()));
+    assert!(silent.contains("exit status 1 and no message"), "{silent}");
     for (errors, remedy) in [
         ("root@iscsi3: Permission denied (publickey).", "authorized_keys on iscsi3"),
         ("Host key verification failed.", "ssh iscsi3 once"),

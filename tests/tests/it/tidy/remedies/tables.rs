@@ -175,6 +175,10 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
         ],
     ),
     (
+        "a_cluster_conf_that_is_not_in_use_is_a_warning_until_it_is_restored_or_activated",
+        &[("health/src/faults.rs", "cluster config restore {version}")],
+    ),
+    (
         "passwords_in_a_read_only_file_are_in_the_status_until_it_is_private",
         &[("health/src/faults.rs", "chmod o= {}")],
     ),
