@@ -143,6 +143,13 @@ impl Shell {
         // The program of a witness reports its vote itself, with the cause.
         let lacks_vote = self.stack.lacks_device_vote() && !self.stack.has_witness();
         let dlm = self.faults.dlm_hazard(Path::new(DLM_PROTOCOL)).filter(|_| !self.embedded);
+        let in_memory = self.recorder.as_ref().filter(|it| it.is_in_memory).map(|_| {
+            let me = self.reporter.name(self.sources.net.addresses().me());
+            format!(
+                "state directory of {me}: it is in memory, so a reboot loses the last quorum; \
+                 expected: /var/lib/cluster on a disk"
+            )
+        });
         let texts = [
             (FaultKind::NeedsFiles, self.faults.needs_files.then_some("")),
             (FaultKind::Unstored, self.faults.unstored.as_deref()),
@@ -151,6 +158,7 @@ impl Shell {
             (FaultKind::ExposedFile, self.faults.exposed.as_deref()),
             (FaultKind::Unused, self.corosync.differences()),
             (FaultKind::UnsafeSetting, dlm),
+            (FaultKind::UnsafeSetting, in_memory.as_deref()),
         ];
         let texts = texts.into_iter().filter_map(|(kind, text)| Some(Fault::new(kind, text?)));
         let old = self.stack.old_nodes().iter().map(|(node, release)| {

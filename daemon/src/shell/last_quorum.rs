@@ -8,15 +8,17 @@ mod file;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::time::Duration;
 
+use confdb::load::corosync::Details;
 use quorum::Stored;
 use tokio::sync::watch;
-use totem::NodeId;
 use totem::seal::ClusterKey;
 use tracing::{info, warn};
 
 use self::file::{Owner, RecordFile};
 use super::Shell;
+use super::keys::files::is_in_memory;
 use crate::options::Options;
+use crate::settings::Settings;
 
 /// Longest wait for the disk at the start and at the exit.
 const DISK_TIMEOUT: Duration = Duration::from_secs(3);
@@ -29,6 +31,8 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 pub(super) struct Recorder {
     owner: Owner,
     stored: Stored,
+    /// Whether a reboot loses the file.
+    pub(super) is_in_memory: bool,
     jobs: Sender<(Owner, Stored)>,
     /// Gets the content of the file, and is disconnected when the thread has ended.
     replies: Receiver<Stored>,
@@ -37,16 +41,16 @@ pub(super) struct Recorder {
 }
 
 impl Recorder {
-    /// Reads the record of node `me`. `key` identifies a cluster with a `corosync.conf`, which can
+    /// Reads the record of this node. `key` identifies a cluster with a `corosync.conf`, which can
     /// be renamed. Other clusters keep their name, and can change their key.
     pub(super) fn open(
         options: &Options,
-        me: NodeId,
-        name: &str,
+        settings: &Settings,
+        text: &[u8],
         key: Option<&ClusterKey>,
     ) -> Self {
-        let file = RecordFile::new(&options.lib_dir, me);
-        let owner = key.map_or_else(|| Owner::named(name), Owner::with_key);
+        let file = RecordFile::new(&options.lib_dir, settings.me);
+        let owner = key.map_or_else(|| Owner::named(&settings.cluster.name), Owner::with_key);
         let ((jobs, queue), (reply, replies)) = (channel(), channel());
         let (report, trouble) = watch::channel(None);
         let work = move || {
@@ -61,12 +65,16 @@ impl Recorder {
         let found = replies
             .recv_timeout(DISK_TIMEOUT)
             .unwrap_or_else(|_| damaged(&format!("{} does not answer", options.lib_dir.display())));
+        let is_in_memory = is_in_memory(&options.lib_dir);
+        // A node that was fenced must not take itself for a new one.
+        let is_lost = is_in_memory && found == Stored::Absent && needs_peer(settings, text);
+        let found = if is_lost { damaged("the state directory is in memory") } else { found };
         // `cman_tool join -e` and `-v` are overrides. Two-node mode needs `-e 1` in CMAN.
         let before = &options.before;
         let is_overruled =
             before.votes.is_some() || before.expected_votes.is_some() && !before.two_node;
         let stored = if is_overruled { Stored::Absent } else { found };
-        Self { owner, stored, jobs, replies, trouble }
+        Self { owner, stored, is_in_memory, jobs, replies, trouble }
     }
 
     /// The last record that was read or requested.
@@ -124,6 +132,13 @@ impl Shell {
     pub(super) fn record_trouble(&self) -> Option<String> {
         self.recorder.as_ref()?.trouble.borrow().clone()
     }
+}
+
+/// Whether this node is one of a pair, without `wait_for_all: 0` in a `corosync.conf`.
+fn needs_peer(settings: &Settings, text: &[u8]) -> bool {
+    let read = confdb::load::configuration("", text).ok();
+    let details = read.and_then(|read| Details::of(&read.tree, &read.cluster));
+    settings.voting.two_node() && details.is_none_or(|it| !it.never_waits)
 }
 
 fn read(file: &RecordFile, owner: Owner) -> Stored {

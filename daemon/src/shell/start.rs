@@ -350,7 +350,7 @@ fn prepare(options: &Options, logging: &mut Option<Logging>) -> Result<Prepared,
     announce(&settings);
     let held = held(options, &settings, &keys, &text);
     let key = held.revised.map(|_| &keys.current);
-    let open = || Recorder::open(options, settings.me, &settings.cluster.name, key);
+    let open = || Recorder::open(options, &settings, &text, key);
     let recorder = (!options.no_config).then(open);
     Ok(Prepared {
         settings,

@@ -128,7 +128,7 @@ pub(super) fn read(lib_dir: &Path, cluster: &str) -> KeyRecord {
 }
 
 /// Whether a reboot loses the files in a directory.
-pub(super) fn is_in_memory(dir: &Path) -> bool {
+pub(in crate::shell) fn is_in_memory(dir: &Path) -> bool {
     let kind = |dir: &Path| dir.ancestors().find_map(|it| Some(statfs(it).ok()?.filesystem_type()));
     let mut found = kind(dir);
     if found == Some(OVERLAYFS_SUPER_MAGIC) {
