@@ -51,7 +51,7 @@ const COMPARE_BACKOFF: Duration = Duration::from_secs(600);
 /// The request that proposes an edited file.
 pub(super) const PROPOSAL: RequestId = RequestId { session: OWN, number: u64::MAX };
 
-/// State that only a node with a `corosync.conf` has.
+/// State of a node with a `corosync.conf`, and of the comparisons of either kind of file.
 #[derive(Debug, Default)]
 pub(super) struct Corosync {
     /// Settings of the file at the start.
@@ -76,6 +76,8 @@ pub(super) struct Corosync {
     compare_at: Option<Instant>,
     /// The last value of [`UNUSED`].
     unused: String,
+    /// Number of comparisons in a row in which `cluster.conf` was not the text in use.
+    mismatches: u8,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -110,6 +112,7 @@ impl Corosync {
 
     /// Handles the switch to another text.
     pub(super) fn on_switch(&mut self, new: &Evaluation) {
+        self.mismatches = 0;
         if let Some(step) = &mut self.step {
             *step = if new.has_newer_file { Step::Deferred } else { Step::Settled };
             self.shown.clone_from(&new.settings.shown);
@@ -123,8 +126,26 @@ impl Corosync {
         Some(self.unused.as_str()).filter(|it| !it.trim().is_empty())
     }
 
+    /// Whether `cluster.conf` is not the text in use. A change may cause a single difference.
+    pub(super) const fn has_other_file(&self) -> bool {
+        self.mismatches > 1
+    }
+
+    /// Handles the result of a comparison of `cluster.conf`.
+    pub(super) fn on_matched(&mut self, now: Instant, result: &Result<bool, ReloadError>) {
+        let (mismatches, interval) = match result {
+            Ok(true) => (0, COMPARE_INTERVAL),
+            Err(ReloadError::Timeout { .. }) => (self.mismatches, COMPARE_BACKOFF),
+            Ok(false) | Err(_) => (self.mismatches.saturating_add(1), RECHECK_INTERVAL),
+        };
+        self.mismatches = mismatches;
+        self.compare_at = self.compare_at.map(|_| now + interval);
+        self.comparisons -= 1;
+    }
+
     /// Makes a comparison due, because the files or the settings have changed.
     pub(super) const fn compare_soon(&mut self) {
+        self.mismatches = 0;
         self.compare_at = None;
     }
 
@@ -231,8 +252,8 @@ impl Shell {
 
     /// Starts the periodic comparison, by which other nodes learn of unused files.
     pub(super) fn compare_files_if_due(&mut self, now: Instant) {
-        let Corosync { step, comparisons, compare_at, .. } = self.corosync;
-        if step.is_some() && comparisons == 0 && compare_at.is_none_or(|at| at <= now) {
+        let Corosync { comparisons, compare_at, .. } = self.corosync;
+        if !self.embedded && comparisons == 0 && compare_at.is_none_or(|at| at <= now) {
             self.compare_files();
         }
     }

@@ -150,13 +150,15 @@ impl Shell {
                  expected: /var/lib/cluster on a disk"
             )
         });
+        let other_file = (self.corosync.has_other_file() && self.faults.unstored.is_none())
+            .then(|| format!("cluster.conf {}", self.stack.edition().version));
         let texts = [
             (FaultKind::NeedsFiles, self.faults.needs_files.then_some("")),
             (FaultKind::Unstored, self.faults.unstored.as_deref()),
             (FaultKind::CachedCopy, self.follower.copy()),
             (FaultKind::NoDeviceVote, lacks_vote.then_some("")),
             (FaultKind::ExposedFile, self.faults.exposed.as_deref()),
-            (FaultKind::Unused, self.corosync.differences()),
+            (FaultKind::Unused, self.corosync.differences().or(other_file.as_deref())),
             (FaultKind::UnsafeSetting, dlm),
             (FaultKind::UnsafeSetting, in_memory.as_deref()),
         ];

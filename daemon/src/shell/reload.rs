@@ -70,6 +70,8 @@ pub(super) enum Done {
     Overridden(RequestId, Arc<[u8]>, Result<Box<Evaluation>, ReloadError>),
     /// Settings from the present files; `None` if `corosync.conf` is not the text in use.
     Compared(Result<Option<Box<Evaluation>>, ReloadError>),
+    /// Whether `cluster.conf` has the content of the text in use.
+    Matched(Result<bool, ReloadError>),
     /// The first file with secrets that others can still read, and why.
     Protected(Result<Option<String>, ReloadError>),
     /// Settings that this node would have with another text.
@@ -366,7 +368,8 @@ impl Worker {
                 self.overrides.clear();
                 None
             }
-            Job::Compare => Some(self.compare().await),
+            Job::Compare if is_corosync("", &self.newest.1) => Some(self.compare().await),
+            Job::Compare => Some(self.match_file().await),
             Job::Protect(keys) => Some(self.protect(keys).await),
             Job::Try(request, text) => {
                 Some(Done::Tried(request, limited("check", self.check_next_key(text, true)).await))

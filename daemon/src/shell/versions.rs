@@ -31,6 +31,7 @@ impl Shell {
             }
             Done::Overridden(request, text, new) => self.on_overridden(request, &text, new),
             Done::Compared(new) => self.on_compared(new),
+            Done::Matched(result) => self.corosync.on_matched(now, &result),
             Done::Protected(result) => self.faults.on_protected(now, result),
             Done::Tried(request, evaluation) => {
                 let separates = evaluation.as_ref().ok().and_then(|new| self.separation(new));

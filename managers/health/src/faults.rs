@@ -173,6 +173,16 @@ fn exposed_file(name: &str, error: &str) -> (Code, Found) {
 }
 
 fn unused_files(name: &str, value: &str) -> List {
+    if let Some(version) = value.strip_prefix("cluster.conf ") {
+        let why = "after a restart, it may stay out of the cluster, or not start";
+        let remedy = format!(
+            "on {}: cluster config restore {version}; or, to activate the file, raise its \
+             config_version and run: cman_tool version -r",
+            quote(name)
+        );
+        let texts = ["has a cluster.conf that is not in use", why, &remedy];
+        return vec![found(Code::FileUnused, name, texts)];
+    }
     let why = "a setting was changed at run time, or a reload or restart is missing, was refused, \
                or waits for another node";
     let problem = |(what, remedy): (String, &str)| {

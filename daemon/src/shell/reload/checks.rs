@@ -1,9 +1,14 @@
 //! Repeated checks of the files. The result of one schedules the next, so none may be dropped.
 
 use std::path::PathBuf;
+use std::sync::Arc;
+
+use confdb::load::normalize::normalize;
+use confdb::replica::Digest;
 
 use super::files::protect_secret;
 use super::{Done, Job, Reload, Worker, limited};
+use crate::options::Loader;
 use crate::shell::directory::protect_variables;
 
 /// The credentials of the witness, also beside a `corosync.conf`.
@@ -31,6 +36,20 @@ impl Reload {
 }
 
 impl Worker {
+    /// Compares `cluster.conf` with the text in use, as the members would after a restart.
+    pub(super) async fn match_file(&self) -> Done {
+        // A start reads the directory, and not its copy.
+        if self.options.loader() == Loader::Directory {
+            return Done::Matched(Ok(true));
+        }
+        let (file, used) = (self.file.clone(), Arc::clone(&self.newest.1));
+        let compare = move || {
+            let own = file.read()?;
+            Ok(*own == *used || Digest::of(&normalize(&own)) == Digest::of(&normalize(&used)))
+        };
+        Done::Matched(limited("compare", compare).await)
+    }
+
     pub(super) async fn protect(&self, keys: Vec<PathBuf>) -> Done {
         let (file, options) = (self.file.clone(), self.options.clone());
         let protect = move || {
