@@ -164,20 +164,27 @@ fn quorum(picture: &Picture, times: &Times, remedy: Option<String>) -> Option<(C
     let hears_foreign = picture.counter("foreign_packets").is_some_and(|count| count > 0);
     let is_held_up = !picture.status.waits.is_empty() || hears_foreign;
     let command = if is_held_up { Some(CHECK.to_owned()) } else { command };
+    let (command, votes) = match last_quorum_override(&picture.status.waits) {
+        Some(or) if !hears_foreign => {
+            (Some(format!("{start}; {or}")), "a missing node may have stayed quorate".to_owned())
+        }
+        _ => (command, format!("{} of {} needed votes are here", quorum.present, quorum.needed)),
+    };
+    let foreign = if hears_foreign { FOREIGN_PACKETS } else { "" };
     let found = Found {
         predicate: "no quorum here, so no service runs here".to_owned(),
-        why: format!(
-            "{} of {} needed votes are here ({}){}",
-            quorum.present,
-            quorum.needed,
-            quorum.why,
-            if hears_foreign { FOREIGN_PACKETS } else { "" }
-        ),
+        why: format!("{votes} ({}){foreign}", quorum.why),
         remedy: command.unwrap_or_else(|| start.to_owned()),
         since: times.quorum,
         ..Found::default()
     };
     Some((Code::NotQuorate, found))
+}
+
+/// The daemon's advice for ending its wait, if it waits only for the nodes of its last quorum.
+fn last_quorum_override(waits: &[String]) -> Option<&str> {
+    let [wait] = waits else { return None };
+    wait.split_once("Start the missing nodes; ").map(|(_, advice)| advice)
 }
 
 /// Expected votes that no missing node explains: those of a quorum disk or a witness.

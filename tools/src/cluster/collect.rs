@@ -101,6 +101,10 @@ fn report_failed(name: &String, destination: &str, why: RemoteError) -> Finding 
                 format!("install release {own}: apt install ./clusterd_*.deb ./libcluster1_*.deb");
             Finding::problem([name], "clusterd is not installed", remedy)
         }
+        RemoteError::Failed(code, output) if output.is_empty() => {
+            let what = format!("cannot read its state: exit status {code} and no message");
+            Finding::problem([name], what, "check the login to it, and CLUSTER_SSH if that is set")
+        }
         RemoteError::Failed(_, output) => {
             let what = format!("cannot read its state: {}", output.replace('\n', "; "));
             Finding::problem([name], what, "fix this error")
