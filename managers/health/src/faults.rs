@@ -180,7 +180,7 @@ fn unused_files(name: &str, value: &str) -> List {
              config_version and run: cman_tool version -r",
             quote(name)
         );
-        let texts = ["has a cluster.conf that is not in use", why, &remedy];
+        let texts = ["reported a cluster.conf that is not in use", why, &remedy];
         return vec![found(Code::FileUnused, name, texts)];
     }
     let why = "a setting was changed at run time, or a reload or restart is missing, was refused, \

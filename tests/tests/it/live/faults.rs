@@ -84,11 +84,14 @@ fn a_cluster_conf_that_is_not_in_use_is_a_warning_until_it_is_restored_or_activa
     lab.start_all();
     let newer = THREE.replace("config_version=\"", "config_version=\"1");
     let broken = THREE.replace("</cluster>", "");
-    for (text, command) in [(broken, "cluster config restore"), (newer, "cman_tool version -r")] {
+    let cases = [(broken, "cluster config restore", 4), (newer, "cman_tool version -r", 3)];
+    for (text, command, count) in cases {
         fs::write(lab.home(1).config(), text).expect("the lab owns it");
-        let shown = until_shown(&lab, 0, "iscsi2 has a cluster.conf that is not in use");
+        let shown = until_shown(&lab, 0, "iscsi2 reported a cluster.conf that is not in use");
+        let shown = shown.split_whitespace().collect::<Vec<_>>().join(" ");
         let at = shown.find(command).unwrap_or_else(|| panic!("{shown}"));
-        let ran = lab.run(1, shown[at..].split([';', '\n']).next().expect("it is not empty"));
+        let words: Vec<&str> = shown[at..].split([';', ' ']).take(count).collect();
+        let ran = lab.run(1, &words.join(" "));
         assert_eq!(ran.code, Some(0), "{ran:?}");
         let repaired = "while cluster status --full | grep 'not in use'; do sleep .1; done";
         assert_eq!(lab.run(0, repaired).code, Some(0), "{}", lab.log(1));

@@ -125,7 +125,7 @@ fn a_node_of_a_pair_with_its_state_in_memory_is_named_and_waits_after_a_boot() {
     lab.cut(0);
     assert!(!start_apart(&mut lab, &[1]));
     let command = remedy(&lab, 1);
-    super::faults::until_shown(&lab, 1, &format!("none of them is running: {command}"));
+    super::faults::until_shown(&lab, 1, "a missing node may have stayed quorate");
     ok(&lab, 1, &format!("{command} && cman_tool wait -q -t 5"));
     stop(&mut lab, 1);
     lab.heal(0);
