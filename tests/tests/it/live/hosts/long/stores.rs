@@ -241,7 +241,7 @@ fn new_hosts_get_the_credentials_and_old_ones_lose_the_vote() {
 
     site.ok(4, ": >/run/bucket-keys");
     let version = site.ok(1, "cman_tool version");
-    let refused = site.exits(1, 3, "cluster key rotate");
+    let refused = site.exits(3, 1, "cluster key rotate");
     assert!(refused.contains("would keep the old key"), "{refused}");
     assert_eq!(site.ok(1, "cman_tool version"), version);
     let failed = site.exits(1, 1, "cluster key rotate --force");
