@@ -107,6 +107,9 @@ pub(in crate::cluster) const LAST_QUORUM: &str =
 /// No secret, but a service of the same name in another cluster would be frozen.
 const FREEZES: &str = "\"${CLUSTER_LIB_DIR:-/var/lib/cluster}\"/frozen.json";
 
+/// No secret, but a service of the same name in another cluster would inherit the warning.
+const FAILED_STARTS: &str = "\"${CLUSTER_LIB_DIR:-/var/lib/cluster}\"/failed_starts.json";
+
 /// No secret, but another cluster would wait for these nodes.
 const LOST_NODES: &str = "\"${CLUSTER_LIB_DIR:-/var/lib/cluster}\"/lost_nodes.json";
 
@@ -153,9 +156,8 @@ pub(in crate::cluster) fn erase_certificate(cluster: &str) -> String {
 pub(in crate::cluster) fn erase(host: &Host, cluster: &Cluster, keeps_copy: bool) -> Stages {
     let task = |action| vec![HostTask { host: host.name.clone(), action }];
     let mut commands = SECRETS.map(|(location, _)| location.erase(host, cluster)).to_vec();
-    commands.extend(
-        [LAST_QUORUM, FREEZES, LOST_NODES].map(|it| Location::Pattern(it).erase(host, cluster)),
-    );
+    let records = [LAST_QUORUM, FREEZES, FAILED_STARTS, LOST_NODES];
+    commands.extend(records.map(|it| Location::Pattern(it).erase(host, cluster)));
     let path = host.conf_path();
     let text = redact::any_text(host.report.conf.as_deref().unwrap_or_default());
     // This also hides a value after a colon, as in the header of a request.
