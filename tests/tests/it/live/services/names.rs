@@ -69,7 +69,7 @@ fn names_and_the_output_of_agents_stay_text() {
     let all = "clustat | grep started && test $(clustat | grep -c rgmanager) = 2";
     succeed(&lab, 0, &format!("until {all}; do sleep 0.1; done 2>&1"));
     let on_terminal = output(&lab, 0, "script -qec clustat /dev/null");
-    assert!(on_terminal.contains("it gets one when all nodes are members"), "{on_terminal}");
+    assert!(on_terminal.contains("Quorate") && !on_terminal.contains("no key"), "{on_terminal}");
 
     let (dir, word) = (scratch.path().display().to_string(), text::quote(NAME));
     for (change, view, intro) in [

@@ -133,7 +133,8 @@ fn replicas_stay_equal_while_managers_are_upgraded_and_one_of_the_last_release_j
             }
         });
         // In the fourth and fifth step, the last release gets its state from this one.
-        for (host, programs) in [(0, &new), (1, &new), (2, &new), (2, &old), (0, &old), (0, &new)] {
+        let steps = [(0, &new), (1, &new), (2, &new), (2, &old), (0, &old), (0, &new)];
+        for (step, (host, programs)) in steps.into_iter().enumerate() {
             replace_managers(&lab, host, programs);
             let before = load.load(Ordering::Relaxed);
             until("a service restarts and a lock is granted", || {
@@ -145,7 +146,9 @@ fn replicas_stay_equal_while_managers_are_upgraded_and_one_of_the_last_release_j
             let fenced = &domain["nodes"]["3"];
             assert_eq!(fenced["safe"]["proof"], "fenced", "{domain}");
             assert_eq!(fenced["ended"].as_array().map(Vec::len), Some(1), "{domain}");
-            assert_eq!([&services["rules"], &domain["rules"]], [4, 3]);
+            // Only after the third step do all managers have the new rules.
+            let rules = if step == 2 { [5, 4] } else { [4, 3] };
+            assert_eq!([&services["rules"], &domain["rules"]], rules);
         }
     });
     all_run(&lab, &rack, 1);
