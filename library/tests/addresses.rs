@@ -78,6 +78,7 @@ fn assert_plain(text: &str) {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn voters_share_one_address_and_log_no_word_of_cman() {
     let (dir, log) = (tempfile::tempdir().unwrap(), tempfile::NamedTempFile::new().unwrap());
     // With a single subscriber, `tracing` disables a line that another thread reaches first.

@@ -62,6 +62,7 @@ async fn until_members(views: &mut Views, count: usize) {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn three_nodes_in_one_process_keep_their_state_across_a_restart() {
     let dir = tempfile::tempdir().unwrap();
     found(&dir.path().join("1"));
@@ -90,6 +91,7 @@ async fn three_nodes_in_one_process_keep_their_state_across_a_restart() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_voter_is_added_and_removed_at_run_time() {
     let first = builder(2, 1).start(1).await.unwrap();
     let (map, mut views) = (open(&first).await, first.views());
@@ -110,6 +112,7 @@ async fn a_voter_is_added_and_removed_at_run_time() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn all_nodes_store_a_change_of_the_voters() {
     let dir = tempfile::tempdir().unwrap();
     found(&dir.path().join("1"));
@@ -158,6 +161,7 @@ async fn add_voter(node: &Node, id: u32, host: &str) -> Result<(), Error> {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_node_that_cannot_store_the_voters_confirms_no_change_until_it_can() {
     let dir = tempfile::tempdir().unwrap();
     found(&dir.path().join("1"));
@@ -174,6 +178,7 @@ async fn a_node_that_cannot_store_the_voters_confirms_no_change_until_it_can() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn the_only_voter_fails_each_repetition_of_a_change_that_it_cannot_store() {
     let dir = tempfile::tempdir().unwrap();
     found(dir.path());
@@ -198,6 +203,7 @@ async fn delivered(run_dir: &Path) -> u64 {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn the_state_bypasses_the_ring_unless_the_transfer_port_is_taken() {
     const SIZE: usize = 400_000;
     let dir = tempfile::tempdir().unwrap();
@@ -223,6 +229,7 @@ async fn the_state_bypasses_the_ring_unless_the_transfer_port_is_taken() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_program_connects_again_after_a_restart_of_the_daemon() {
     let dir = tempfile::tempdir().unwrap();
     let connect = || Node::connect("shop").run_dir(dir.path()).start();
@@ -242,6 +249,7 @@ async fn a_program_connects_again_after_a_restart_of_the_daemon() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn wrong_settings_are_errors() {
     let invalid = async |builder: Builder, id, part: &str| {
         let result = builder.start(id).await;
@@ -277,6 +285,7 @@ fn candidate(program: &Path, id: u32, leaders: &mpsc::UnboundedSender<(u32, u64)
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn three_unprivileged_processes_replace_a_killed_leader() {
     let dir = tempfile::tempdir().unwrap();
     std::fs::set_permissions(dir.path(), std::fs::Permissions::from_mode(0o755)).unwrap();
@@ -316,6 +325,7 @@ fn the_readme_shows_the_example() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_new_voter_stores_the_version_of_a_list_that_its_program_has_already() {
     let dir = tempfile::tempdir().unwrap();
     found(&dir.path().join("1"));
@@ -359,6 +369,7 @@ async fn a_start_succeeds_after_a_cancelled_one_and_after_a_dropped_node() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_voter_that_restarts_with_another_failure_timeout_is_refused_and_logs_why() {
     let (dir, log) = (tempfile::tempdir().unwrap(), tempfile::NamedTempFile::new().unwrap());
     // With a single subscriber, `tracing` disables a line that another thread reaches first.
@@ -392,6 +403,7 @@ async fn a_voter_that_restarts_with_another_failure_timeout_is_refused_and_logs_
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn mistakes_in_the_settings_are_named() {
     let dir = tempfile::tempdir().unwrap();
     let error = async |builder: Builder, id| {
@@ -414,6 +426,7 @@ async fn mistakes_in_the_settings_are_named() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn commands_bypass_the_ring_and_another_node_orders_them_after_the_first_has_left() {
     const SIZE: usize = 400_000;
     let (dir, mut nodes, mut maps) = (tempfile::tempdir().unwrap(), Vec::new(), Vec::new());

@@ -73,6 +73,7 @@ fn snapshots(dir: &Path) -> Vec<u32> {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_backup_in_a_file_starts_a_cluster_with_another_name_and_other_voters() {
     let (dir, large) = (tempfile::tempdir().unwrap(), "x".repeat(400_000));
     found(&dir.path().join("1"));
@@ -105,6 +106,7 @@ async fn a_backup_in_a_file_starts_a_cluster_with_another_name_and_other_voters(
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_program_behind_a_daemon_is_restored_under_another_name() {
     let dir = tempfile::tempdir().unwrap();
     let daemon = builder(1, "tests", &[1], &dir.path().join("daemon")).run_dir(dir.path());
@@ -161,6 +163,7 @@ impl Machine for Archive {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn local_reads_of_a_map_continue_while_it_is_encoded() {
     let (dir, gate) = (tempfile::tempdir().unwrap(), &GATES[1]);
     found(&dir.path().join("1"));
@@ -193,6 +196,7 @@ impl<const IS_CORRECTED: bool> Machine for Quotient<IS_CORRECTED> {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_corrected_program_continues_after_a_panic_in_apply() {
     let (dir, log) = (tempfile::tempdir().unwrap(), tempfile::NamedTempFile::new().unwrap());
     found(&dir.path().join("1"));

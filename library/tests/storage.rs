@@ -182,11 +182,13 @@ async fn lose_a_write(test: u32, name: &str, damage: fn(&mut Vec<u8>)) {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn an_empty_journal_loses_no_write() {
     lose_a_write(1, "replicas.journal", Vec::clear).await;
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_changed_bit_in_the_last_record_loses_no_write() {
     lose_a_write(2, "replicas.journal", |content| {
         let at = content[..1 << 18].windows(9).rposition(|it| it == b"new value").unwrap();

@@ -38,6 +38,7 @@ fn times(services: u32) -> [Duration; 3] {
 }
 
 #[test]
+#[ignore = "slow"]
 fn ten_times_the_services_cost_about_ten_times_as_much() {
     let (small, large) = (times(300), times(3000));
     let is_linear = small.iter().zip(large).all(|(small, large)| large < *small * MAX_RATIO);

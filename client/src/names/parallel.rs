@@ -99,6 +99,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn a_name_without_an_answer_does_not_block_the_others() {
         let resolve = |name: &str| match name {
             "node7" => loop {

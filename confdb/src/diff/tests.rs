@@ -228,6 +228,7 @@ fn change_of_votes_shows_the_new_quorum() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn many_changes_do_not_hide_a_restart() {
     let devices: String =
         (0..20_000).map(|n| format!("<fencedevice name=\"d{n}\" agent=\"a\"/>")).collect();

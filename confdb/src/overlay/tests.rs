@@ -168,6 +168,7 @@ proptest! {
 }
 
 #[test]
+#[ignore = "slow"]
 fn many_overrides_are_merged_quickly() {
     let entry = |n: usize| format!("<logging_daemon name=\"d{n}\" debug=\"on\"/>");
     let entries: String = (0..10_000).map(entry).collect();

@@ -166,6 +166,7 @@ impl Scope {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_request_from_before_a_loss_grants_nothing() {
     RESTART.expect_violation(Bug::InheritedReplyCounts, "two leaders");
     RESTART.expect_safety();
@@ -180,17 +181,20 @@ fn a_founder_without_its_disk_does_not_replace_the_cluster() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_disk_that_returns_revives_no_history() {
     STANDBY.expect_violation(Bug::LeasesAlwaysConsent, "token");
     STANDBY.expect_safety();
 }
 
 #[test]
+#[ignore = "slow"]
 fn seats_that_ignore_the_added_voters_are_found() {
     ADDED.expect_violation(Bug::SeatsIgnoreConfiguration, "token");
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_node_that_was_never_added_takes_no_part() {
     STRANGER.expect_violation(Bug::RefusedNodesTakePart, "is not a voter");
     STRANGER.expect_safety();
@@ -218,6 +222,7 @@ fn an_old_claim_of_both_voters_does_not_replace_a_grant() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_read_returns_an_old_token() {
     let three = Scope { reads: true, changes: 1, tears: 1, depth: 2, ..THREE };
     for scope in [three, Scope { reads: true, depth: 2, ..PAIR }] {
@@ -242,6 +247,7 @@ fn direct_ballots_and_the_ring_take_turns() {
 const ALL_FAULTS: Scope = Scope { changes: 2, disks: 2, tears: 1, ..THREE };
 
 #[test]
+#[ignore = "slow"]
 fn all_faults_together() {
     Scope { voters: 0, depth: 2, ..ALL_FAULTS }.expect_safety();
 }

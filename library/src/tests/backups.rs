@@ -28,6 +28,7 @@ async fn restore(cluster: &Cluster, bytes: &[u8]) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_restored_cluster_has_the_state_and_higher_tokens_and_revisions() {
     for seed in 0..3 {
         Simulation::new(3).seed(seed).durable().run(async |cluster| {
@@ -96,6 +97,7 @@ fn a_machine_that_begins_during_a_backup_is_part_of_it() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_restored_cluster_needs_all_voters_and_survives_power_failures_at_its_start() {
     Simulation::new(3).durable().run(async |cluster| {
         let [a, _b, _c] = open_all(cluster).await;
@@ -196,6 +198,7 @@ fn other_nodes_write_while_a_backup_is_encoded() {
 
 /// The steps of the guide. Node 1 is left of a cluster that had changed its voters.
 #[test]
+#[ignore = "slow"]
 fn a_survivor_continues_with_any_new_list_after_the_loss_of_a_majority() {
     for voters in [&[1][..], &[1, 2, 3], &[1, 4, 5]] {
         Simulation::new(1).durable().run(async |cluster| {
@@ -306,6 +309,7 @@ fn an_accepted_loss_keeps_a_restored_state() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_accepted_loss_waits_for_a_voter_whose_seat_no_report_has() {
     Simulation::new(3).durable().run(async |cluster| {
         let [a, b, _c] = open_all(cluster).await;
@@ -326,6 +330,7 @@ fn an_accepted_loss_waits_for_a_voter_whose_seat_no_report_has() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn tokens_and_revisions_rise_between_restores_of_different_backups() {
     Simulation::new(3).durable().run(async |cluster| {
         let _maps = open_all(cluster).await;

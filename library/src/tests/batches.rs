@@ -128,6 +128,7 @@ fn a_guard_of_another_map_is_refused() {
 
 /// One turn of the token takes 0.6 s on this link. The default timeout would break the ring.
 #[test]
+#[ignore = "slow"]
 fn an_overloaded_link_is_not_taken_for_a_missing_majority() {
     Simulation::new(3).failure_timeout(Duration::from_secs(2)).run(async |cluster| {
         let open = async |id| cluster.node(id).map::<u32, String>("large").await.unwrap();

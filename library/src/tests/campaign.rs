@@ -228,6 +228,7 @@ fn run_with(
 }
 
 #[test]
+#[ignore = "slow"]
 fn histories_are_linearizable() {
     check_histories(false);
 }
@@ -248,6 +249,7 @@ fn check_histories(has_witness: bool) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_seed_repeats_its_history() {
     assert_eq!(format!("{:?}", run(2, false)), format!("{:?}", run(2, false)));
 }

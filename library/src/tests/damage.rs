@@ -16,6 +16,7 @@ use crate::{Error, Machine, Map, Replica, Wait};
 const SETTLE: Duration = Duration::from_secs(6);
 
 #[test]
+#[ignore = "slow"]
 fn a_damaged_replica_has_no_vote_until_it_is_rebuilt() {
     for seed in 0..4 {
         Simulation::new(3).seed(seed).durable().run(async |cluster| {

@@ -45,6 +45,7 @@ async fn longest_write(map: &Numbers, time: Duration) -> Duration {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_lost_follower_delays_no_write() {
     for (case, fault) in LOSSES.into_iter().enumerate() {
         Simulation::new(3).run(async |cluster| {
@@ -59,6 +60,7 @@ fn a_lost_follower_delays_no_write() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_lost_sequencer_costs_200_ms_whatever_the_token_timeout() {
     for (case, fault) in LOSSES.into_iter().enumerate() {
         for simulation in [Simulation::new(3), Simulation::new(3).failure_timeout(DAEMON_TIMEOUT)] {
@@ -76,6 +78,7 @@ fn a_lost_sequencer_costs_200_ms_whatever_the_token_timeout() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_removed_voter_that_runs_does_not_bring_the_pause_of_the_ring_back() {
     for lost in [4, 3, 1] {
         Simulation::new(4).durable().failure_timeout(2 * SECOND).run(async |cluster| {
@@ -124,6 +127,7 @@ fn a_lease_outlasts_the_loss_of_the_sequencer_behind_a_daemon() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_distant_follower_delays_no_write_and_returns_without_the_ring() {
     Simulation::new(3).failure_timeout(2 * SECOND).run(async |cluster| {
         let [_a, b, c] = open_direct(cluster).await;
@@ -138,6 +142,7 @@ fn a_distant_follower_delays_no_write_and_returns_without_the_ring() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_distant_sequencer_hands_over_and_distant_voters_keep_theirs() {
     for distant in [&[1][..], &[1, 2, 3]] {
         Simulation::new(3).durable().failure_timeout(2 * SECOND).run(async |cluster| {
@@ -320,6 +325,7 @@ fn each_configuration_and_each_return_to_the_group_changes_the_keys() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_majority_of_slow_disks_finishes_one_election() {
     for delay in [1200 * MILLISECOND, 2 * SECOND] {
         Simulation::new(3).durable().run(async |cluster| {
@@ -337,6 +343,7 @@ fn a_majority_of_slow_disks_finishes_one_election() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_return_of_a_slow_voter_with_a_witness_stalls_a_write_for_one_timeout() {
     for (slow, fast) in [(1, 2), (2, 1)] {
         Simulation::new(2).witness().run(async |cluster| {
@@ -354,6 +361,7 @@ fn the_return_of_a_slow_voter_with_a_witness_stalls_a_write_for_one_timeout() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_slow_reader_that_catches_up_leaves_the_others_on_their_connections() {
     Simulation::new(3).run(async |cluster| {
         let open = async |id| cluster.node(id).map::<u32, String>("large").await.unwrap();

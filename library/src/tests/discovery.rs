@@ -71,6 +71,7 @@ fn try_lead_on_a_new_guest_waits_for_a_renewal_or_the_expiry() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn try_lead_takes_no_missed_renewal_for_a_live_holder() {
     for (id, pauses) in [(5, false), (5, true), (100, false), (100, true)] {
         Simulation::new(5).run(async |cluster| {

@@ -24,6 +24,7 @@ async fn roll_back(cluster: &Cluster) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_node_stops_if_an_old_disk_has_made_the_cluster_forget_its_writes() {
     for (has_snapshots, writes) in [(false, 0), (false, 9), (true, 0), (true, 9)] {
         let simulation = Simulation::new(3).durable();

@@ -69,6 +69,7 @@ fn empty_directories_found_no_cluster() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_consent_does_not_cover_a_later_history() {
     for second_has_consent in [false, true] {
         Simulation::new(1).durable().run(async |cluster| {

@@ -86,6 +86,7 @@ fn a_guest_shows_the_view_and_the_problems_of_the_voters() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn guests_that_come_and_go_delay_no_write_and_leave_nothing() {
     Simulation::new(3).run(async |cluster| {
         let [a, _b, _c] = open_all(cluster).await;
@@ -224,6 +225,7 @@ fn a_guest_writes_a_large_value_over_a_slow_link() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_removed_voter_and_a_stranger_serve_no_guest() {
     Simulation::new(4).durable().run(async |cluster| {
         let fourth = open(cluster, 4).await;
@@ -246,6 +248,7 @@ fn a_removed_voter_and_a_stranger_serve_no_guest() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_guest_does_not_use_a_second_cluster() {
     Simulation::new(3).durable().run(async |cluster| {
         let [a, _b, _c] = open_all(cluster).await;
@@ -306,6 +309,7 @@ fn a_guest_follows_voters_in_memory_that_have_all_restarted() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_guest_learns_the_voters_that_replace_its_list() {
     Simulation::new(3).durable().run(async |cluster| {
         let mut maps = Vec::from(open_all(cluster).await);

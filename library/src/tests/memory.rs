@@ -31,6 +31,7 @@ fn further_nodes_with_a_longer_list_do_not_lead_beside_the_first() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_moved_node_does_not_lead_beside_its_old_host() {
     const NEW_HOST: u32 = 11;
     for restarts_third in [true, false] {

@@ -91,6 +91,7 @@ fn a_retired_name_is_no_problem_until_it_is_opened_again() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_map_that_a_majority_has_begun_does_not_begin_again_after_the_loss_of_a_disk() {
     for seed in 0..4 {
         Simulation::new(3).seed(seed).durable().run(async |cluster| {

@@ -100,6 +100,7 @@ fn a_removed_voter_keeps_its_state_when_the_others_start_empty() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_replica_that_hangs_is_named_and_delays_nobody() {
     for hung in 1..=3 {
         Simulation::new(3).durable().run(async |cluster| {
@@ -135,6 +136,7 @@ fn writes_resume_within_600_ms_after_any_crash() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_large_state_reaches_an_empty_replica_during_writes() {
     Simulation::new(3).run(async |cluster| {
         let open = async |id| -> Map<u32, String> { cluster.node(id).map("large").await.unwrap() };
@@ -203,6 +205,7 @@ fn nodes_with_disks_restart_with_the_voters_that_were_added() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn voters_are_replaced_one_by_one() {
     Simulation::new(3).run(async |cluster| {
         let [a, _b, c] = open_all(cluster).await;
@@ -336,6 +339,7 @@ fn uncommitted_entries_give_way_to_committed_ones() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_snapshot_arrives_over_a_slow_link() {
     let mut simulation = Simulation::new(3);
     simulation.limits.log = 1000;

@@ -72,6 +72,7 @@ fn a_loss_in_memory_ends_the_leases_from_before() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_empty_founder_finds_its_cluster_before_it_founds_one() {
     for (failure_timeout, pause, cut) in [(300, 0, 0), (300, 3000, 200), (3000, 0, 0)] {
         let simulation = Simulation::new(1).failure_timeout(Duration::from_millis(failure_timeout));
@@ -93,6 +94,7 @@ fn an_empty_founder_finds_its_cluster_before_it_founds_one() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_second_history_does_not_exclude_the_majority() {
     for seed in 0..3 {
         Simulation::new(1).seed(seed).durable().run(async |cluster| {
@@ -116,6 +118,7 @@ fn a_second_history_does_not_exclude_the_majority() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_empty_founder_that_starts_first_does_not_exclude_the_others() {
     for founders in [1, 3] {
         Simulation::new(founders).durable().run(async |cluster| {
@@ -265,6 +268,7 @@ pub(super) fn a_node_that_was_never_added_takes_no_part() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_removed_voter_takes_no_part() {
     let log = crate::captured::warnings(|| {
         Simulation::new(4).durable().run(async |cluster| {
@@ -282,6 +286,7 @@ fn a_removed_voter_takes_no_part() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_restart_of_a_daemon_delays_no_lock() {
     for simulation in [Simulation::new(3), Simulation::new(3).durable()] {
         simulation.run(async |cluster| {

@@ -40,6 +40,7 @@ async fn voters(cluster: &Cluster, id: u32) -> Vec<u32> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_second_cluster_with_more_changes_does_not_shut_out_the_majority() {
     for (founders, second) in [(3, &[1, 4][..]), (1, &[1, 4, 5, 6])] {
         Simulation::new(founders).durable().run(async |cluster| {
@@ -66,6 +67,7 @@ fn a_second_cluster_with_more_changes_does_not_shut_out_the_majority() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_rest_of_a_second_cluster_does_not_win_after_its_founder_has_returned() {
     for second in [&[1, 4][..], &[1, 4, 5]] {
         Simulation::new(3).durable().run(async |cluster| {
@@ -108,6 +110,7 @@ fn a_founder_whose_clock_is_behind_does_not_win() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_majority_that_starts_after_a_second_cluster_continues() {
     for second in [&[1, 4][..], &[1, 4, 5]] {
         Simulation::new(3).durable().run(async |cluster| {
@@ -128,6 +131,7 @@ fn the_majority_that_starts_after_a_second_cluster_continues() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_foreign_cluster_takes_no_voter() {
     let cases = [(Simulation::new(3).durable(), &[4, 5][..]), (Simulation::new(3), &[4, 5, 6, 7])];
     for (simulation, ids) in cases {

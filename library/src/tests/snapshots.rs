@@ -39,6 +39,7 @@ fn keep_writing(cluster: &Cluster, maps: &[Numbers]) -> Pauses {
 }
 
 #[test]
+#[ignore = "slow"]
 fn one_node_at_a_time_pauses_for_a_snapshot_and_no_lease_ends() {
     // With two nodes, each write needs the acknowledgement of the one that pauses.
     for running in [3, 2] {

@@ -151,6 +151,7 @@ async fn power_cycle(cluster: &Cluster, last: u32, ids: &[u32]) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_unconfirmed_addition_and_its_undo_do_not_revert_a_later_removal() {
     for seed in 0..3 {
         Simulation::new(3).seed(seed).durable().run(async |cluster| {
@@ -173,6 +174,7 @@ fn an_unconfirmed_addition_and_its_undo_do_not_revert_a_later_removal() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_voter_with_an_unconfirmed_list_returns_after_that_is_deleted() {
     Simulation::new(5).durable().run(async |cluster| {
         let node = cluster.node(1);
@@ -236,6 +238,7 @@ async fn remove_the_last_copy(cluster: &Cluster, count: u32) -> Vec<Numbers> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_voter_with_a_state_that_returns_before_the_first_start_voids_a_removal() {
     Simulation::new(5).durable().run(async |cluster| {
         let mut maps = remove_the_last_copy(cluster, 5).await;

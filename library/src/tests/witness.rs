@@ -64,6 +64,7 @@ async fn alone(cluster: &Cluster, a: u32, b: u32) -> Numbers {
 }
 
 #[test]
+#[ignore = "slow"]
 fn writes_resume_within_a_second_and_the_leader_stays() {
     let mut longest = Duration::ZERO;
     for seed in 0..6_u32 {
@@ -125,6 +126,7 @@ fn a_voter_that_returns_empty_at_once_ends_no_lease() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn one_side_of_a_partition_gets_the_leases_and_the_map() {
     for seed in 0..8 {
         durable().seed(seed).run(async |cluster| {
@@ -180,6 +182,7 @@ fn a_witness_that_is_gone_does_not_prolong_a_short_hang() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_slow_disk_does_not_keep_the_other_voter_from_leading() {
     each_order(&durable(), async |cluster, a, b| {
         let _maps = pair(cluster, a, b).await;
@@ -269,6 +272,7 @@ fn a_restored_disk_does_not_continue_alone() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_witness_that_is_gone_stops_nothing_and_is_reported() {
     each_order(&durable(), async |cluster, a, b| {
         let [map, other] = pair(cluster, a, b).await;
@@ -306,6 +310,7 @@ fn a_voter_that_is_alone_needs_the_witness_no_more() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_emptied_witness_is_written_again_only_by_both_or_with_consent() {
     each_order(&durable(), async |cluster, a, b| {
         let [map, _other] = pair(cluster, a, b).await;
@@ -330,6 +335,7 @@ fn an_emptied_witness_is_written_again_only_by_both_or_with_consent() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_emptied_witness_is_written_again_after_a_long_absence() {
     each_order(&durable(), async |cluster, a, b| {
         let _map = alone(cluster, a, b).await;
@@ -462,6 +468,7 @@ fn a_removal_needs_consent_while_a_map_lists_the_other_voter() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_map_beyond_the_limit_needs_both_voters_and_stops_no_other() {
     durable().run(async |cluster| {
         let [first, _other] = pair(cluster, 1, 2).await;

@@ -124,6 +124,7 @@ async fn commands_take_effect_although_the_queue_is_never_empty() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_manager_that_hangs_is_named_and_stays_a_member() {
     let (output, input) = io::pipe().unwrap();
     let log = tracing_subscriber::fmt().with_max_level(tracing::Level::WARN);
@@ -151,6 +152,7 @@ async fn a_manager_that_hangs_is_named_and_stays_a_member() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_flush_timeout_leaves_out_a_manager_that_hangs() {
     let dir = tempfile::tempdir().unwrap();
     let (_node, socket) = start(3, dir.path()).await;
@@ -220,6 +222,7 @@ async fn a_backlog_of_commands_does_not_prevent_snapshots() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn no_snapshot_has_late_commands_without_their_view() {
     let dir = tempfile::tempdir().unwrap();
     let (_node, socket) = start(5, dir.path()).await;

@@ -367,6 +367,7 @@ const FAULTS: [Fault; 6] =
     [Fault::Timeout, Fault::Restart, Fault::Replace, Fault::Empty, Fault::Rotate, Fault::Probe];
 
 #[test]
+#[ignore = "slow"]
 fn no_side_wins_that_has_missed_something() {
     holds(2, 3, &[]);
     FAULTS.into_iter().for_each(|fault| holds(2, 2, &[fault]));

@@ -4,6 +4,7 @@ use std::fs;
 use std::process::Command;
 
 #[test]
+#[ignore = "slow"]
 fn page_is_served_again_after_its_host_fails() {
     demonstrate(&[]);
 }

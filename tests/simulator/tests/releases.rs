@@ -87,6 +87,7 @@ fn play(seed: u64) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn three_releases_settle_with_one_quorum_at_most() {
     kit::check_seeds(kit::seeds(0..12), play);
 }

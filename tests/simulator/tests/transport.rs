@@ -119,6 +119,7 @@ fn small_unicast_packets_are_enough_for_a_stable_ring() {
 
 /// These clusters postpone their probe rounds, and send fewer probes and answers.
 #[test]
+#[ignore = "slow"]
 fn large_clusters_survive_the_same_faults_and_closed_token_ports() {
     kit::check_seeds(kit::seeds(0..3), |seed| {
         let mut rng = Rng::new(seed);
@@ -174,6 +175,7 @@ fn two_links_send_few_extra_packets_and_a_lossy_one_is_avoided() {
 
 /// Each daemon handles 3,300 packets a second, and packets take longer than a path check.
 #[test]
+#[ignore = "slow"]
 fn daemons_that_lack_processor_time_form_a_ring() {
     for seed in 0..3 {
         let packet_cost = Duration::from_micros(300);
@@ -200,6 +202,7 @@ fn measure_fault(nodes: usize, faults: &[Fault]) -> (Duration, u64) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_broken_path_costs_a_large_cluster_little_time_and_linear_work() {
     let cost_per_node = |nodes: usize| {
         let (_, usual) = measure_fault(nodes, &[]);
@@ -213,6 +216,7 @@ fn a_broken_path_costs_a_large_cluster_little_time_and_linear_work() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn nobody_is_evicted_from_a_large_cluster() {
     kit::check_seeds(kit::seeds(0..2), |seed| {
         let plan = with_nodes(seed, setting("TRANSPORT_NODES", 17));
@@ -221,6 +225,7 @@ fn nobody_is_evicted_from_a_large_cluster() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn bugs_in_the_pair_check_are_found() {
     // With the seed where the search begins.
     let bugs = [

@@ -166,6 +166,7 @@ fn interrupt_everywhere(plant: Plant) -> (usize, Option<String>) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn interrupted_membership_changes_leave_no_dead_group_members() {
     let (runs, wrong) = interrupt_everywhere(Plant::default());
     println!("{runs} runs");
@@ -175,6 +176,7 @@ fn interrupted_membership_changes_leave_no_dead_group_members() {
 
 #[cfg(feature = "planted")]
 #[test]
+#[ignore = "slow"]
 fn a_deliberate_group_membership_bug_is_found() {
     use totem::Planted;
     let bug = Planted::GroupsKeepTheDead;

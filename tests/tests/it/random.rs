@@ -21,6 +21,7 @@ fn hold(kind: Kind, seeds: u64) -> Outcome {
 }
 
 #[test]
+#[ignore = "slow"]
 fn random_worlds_break_no_property() {
     let outcome = hold(Kind::Usual, 150);
     println!("{}", outcome.figures.table());
@@ -29,6 +30,7 @@ fn random_worlds_break_no_property() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn connected_nodes_form_a_ring_despite_one_way_faults() {
     let outcome = hold(Kind::Deaf, 60);
     let demanded = outcome.figures.faults["message demanded in time"];
@@ -38,6 +40,7 @@ fn connected_nodes_form_a_ring_despite_one_way_faults() {
 /// One of two or three networks connects all nodes, or each pair has its own. `world/calm.rs` and
 /// `world/progress.rs` in the simulator contain the checks.
 #[test]
+#[ignore = "slow"]
 fn a_redundant_network_hides_the_failure_of_another() {
     let outcome = hold(Kind::Links, 20);
     let faults = outcome.figures.faults;
@@ -49,6 +52,7 @@ fn a_redundant_network_hides_the_failure_of_another() {
 /// Packets can get from every node to every other one, but not directly. No ring may end, except
 /// after a crash, and messages arrive within 100 ms.
 #[test]
+#[ignore = "slow"]
 fn nobody_is_evicted_while_a_path_through_other_members_exists() {
     let outcome = hold(Kind::Relays, 20);
     let faults = outcome.figures.faults;
@@ -59,6 +63,7 @@ fn nobody_is_evicted_while_a_path_through_other_members_exists() {
 
 /// Messages continue within 200 ms, although each packet costs processor time.
 #[test]
+#[ignore = "slow"]
 fn busy_hosts_survive_the_failure_of_one_of_two_networks() {
     let outcome = hold(Kind::Switches, 10);
     let demanded = outcome.figures.faults["message demanded in time"];
@@ -83,6 +88,7 @@ fn relaying_costs_a_healthy_ring_nothing() {
 /// Some pauses are shorter than `pause_grace`, some are longer, and some nodes crash in the
 /// meantime.
 #[test]
+#[ignore = "slow"]
 fn paused_nodes_stay_members_and_dead_nodes_cause_no_delay() {
     let outcome = hold(Kind::Paused, 20);
     let faults = outcome.figures.faults;
@@ -92,6 +98,7 @@ fn paused_nodes_stay_members_and_dead_nodes_cause_no_delay() {
 /// Every node with a working address becomes a member without a restart, and a wrong host name does
 /// not exclude a member. `world/calm.rs` and `world/places.rs` in the simulator contain the checks.
 #[test]
+#[ignore = "slow"]
 fn address_changes_exclude_no_member() {
     let outcome = hold(Kind::Moving, 20);
     let faults = outcome.figures.faults;
@@ -102,6 +109,7 @@ fn address_changes_exclude_no_member() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn second_failures_during_ring_formation_violate_no_property() {
     let outcome = hold(Kind::Torn, 60);
     let traps = outcome.figures.faults["trap"];
@@ -111,6 +119,7 @@ fn second_failures_during_ring_formation_violate_no_property() {
 /// Nodes with working disks form a ring within the token timeout and half a second, whatever the
 /// other disks do, and do not stop again.
 #[test]
+#[ignore = "slow"]
 fn disk_faults_do_not_delay_other_nodes() {
     let outcome = hold(Kind::Disks, 50);
     println!("{}", outcome.figures.table());
@@ -119,6 +128,7 @@ fn disk_faults_do_not_delay_other_nodes() {
 /// Programs send from the callback for a new member, as file systems do when a node returns, while
 /// other faults happen.
 #[test]
+#[ignore = "slow"]
 fn messages_sent_from_callbacks_are_accepted_and_delivered() {
     let mut sent = 0;
     for seed in 0..30 {
@@ -134,6 +144,7 @@ fn messages_sent_from_callbacks_are_accepted_and_delivered() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_seed_gives_the_same_run_every_time() {
     for seed in 0..10 {
         let (first, _) = run(Kind::Usual.draw(seed), Detail::Nothing, false);

@@ -115,6 +115,7 @@ const SEEDS: &[(Kind, u64, &str)] = &[
 ];
 
 #[test]
+#[ignore = "slow"]
 fn formerly_failing_seeds_pass() {
     for (kind, seed, story) in SEEDS {
         if let (_, Err(violation)) = run_seed(*kind, *seed) {

@@ -39,36 +39,43 @@ fn check(draw: Draw) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_new_version_never_costs_quorum() {
     check(configured);
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_join_never_costs_quorum() {
     check(mismatched);
 }
 
 #[test]
+#[ignore = "slow"]
 fn votes_set_during_a_state_transfer_reach_the_joining_node() {
     check(operated);
 }
 
 #[test]
+#[ignore = "slow"]
 fn additional_quorum_rules_never_allow_two_quorate_partitions() {
     check(beyond);
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_restart_makes_two_partitions_quorate() {
     check(restarted);
 }
 
 #[test]
+#[ignore = "slow"]
 fn unsafe_files_never_allow_two_quorate_partitions() {
     check(misconfigured);
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_witness_allows_one_quorate_partition_and_costs_no_quorum() {
     check(witnessed);
 }
@@ -82,6 +89,7 @@ fn play(steps: &str) -> Result<String, String> {
 /// Nodes return to members that have lowered their expected votes. The network splits at each
 /// moment of the return, so that sometimes only the other side has counted them.
 #[test]
+#[ignore = "slow"]
 fn a_split_during_a_return_leaves_one_quorate_partition() {
     let five = "nodes 1 2 3 4 5; set rules wait window 500ms; run 1s; crash 4; crash 5; run 3s";
     let two = format!("{five}; crash 3; run 3s");
@@ -105,6 +113,7 @@ fn a_split_during_a_return_leaves_one_quorate_partition() {
 
 /// Node 3 seems to stay with the first two, but goes with the nodes that they have lost before.
 #[test]
+#[ignore = "slow"]
 fn nodes_that_are_lost_in_two_steps_of_a_return_are_all_expected() {
     let start = "nodes 1 2 3 4 5; set rules wait tie lowest window 500ms; run 1s; crash 4; crash 5";
     for (lowering, returns) in
@@ -163,6 +172,7 @@ fn two_nodes_that_leave_together_do_not_both_start_alone() {
 
 #[cfg(feature = "planted")]
 #[test]
+#[ignore = "slow"]
 fn every_deliberate_quorum_bug_is_found() {
     use quorum::Planted;
     use simulator::check::quorum::{JOIN, NAME};

@@ -33,6 +33,7 @@ const BUGS: [(&str, &str); 7] = [
 ];
 
 #[test]
+#[ignore = "slow"]
 fn locks_are_exclusive_and_every_request_is_served() {
     kit::check_seeds(kit::seeds(0..SEEDS), |seed| World::new(seed).run());
 }

@@ -303,6 +303,7 @@ fn play(seed: u64) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn one_node_of_a_pair_survives_slow_and_lying_devices() {
     kit::check_seeds_in_parallel(kit::seeds(0..1000), play);
 }

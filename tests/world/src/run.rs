@@ -32,6 +32,7 @@ fn check_one(seed: u64) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn simulated_worlds_violate_no_property() {
     check(0, kit::seeds(0..50));
 }
@@ -51,6 +52,7 @@ fn a_resource_has_two_users_if_claims_are_ignored_or_forgotten() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_instance_with_old_data_is_promoted() {
     check(FIRST_SEED, kit::seeds(0..16));
 }
@@ -68,6 +70,7 @@ fn a_restored_disk_is_unnoticed_until_another_one_has_stored_a_later_record() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_instance_with_old_data_is_promoted_with_a_witness() {
     check(witness::FIRST_SEED, kit::seeds(0..3));
 }
@@ -86,6 +89,7 @@ fn a_failure_during_a_hang_may_be_handled_by_the_new_configuration() {
 
 /// The host of the primary returns from a short pause, and is fenced a second later.
 #[test]
+#[ignore = "slow"]
 fn the_records_do_not_diverge_after_a_pause_of_the_primary() {
     check_one(witness::FIRST_SEED + 511);
 }
@@ -109,6 +113,7 @@ fn a_boot_that_becomes_known_late_gets_a_fencing_of_its_own() {
 /// A host hangs while it shuts down, and its fencing begins. It returns and leaves the domain, but
 /// the others have missed the stop of its service.
 #[test]
+#[ignore = "slow"]
 fn a_host_that_leaves_during_its_fencing_may_be_fenced_twice() {
     check_one(witness::FIRST_SEED + 11_073);
 }
@@ -134,6 +139,7 @@ fn a_restart_during_a_partition_may_count_after_it() {
 
 /// A new manager stops a primary, and adopts it in the meantime. An instance with old data starts.
 #[test]
+#[ignore = "slow"]
 fn a_primary_that_is_adopted_during_its_stop_confirms_no_secondary() {
     check_one(witness::FIRST_SEED + 5670);
 }

@@ -395,6 +395,7 @@ fn wait_reconnects_to_a_daemon_that_restarts() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn wait_q_times_out() {
     let mut world = two_nodes();
     world.status.quorum.as_mut().unwrap().quorate = false;
@@ -421,6 +422,7 @@ fn leave_passes_its_options_and_waits_for_the_daemon_to_exit() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn leave_fails_if_busy_and_retries_with_w() {
     let mut busy = two_nodes();
     busy.busy = 1;

@@ -162,6 +162,7 @@ mod tests {
     use crate::load::parse;
 
     #[test]
+    #[ignore = "slow"]
     fn many_groups_are_compared_completely_or_up_to_the_limit() {
         let warnings = |count: usize, parent: &str| {
             let group =

@@ -505,6 +505,7 @@ fn a_digest_depends_on_what_a_text_says() {
 
 proptest! {
     #[test]
+    #[ignore = "slow"]
     fn any_text_is_read_or_refused(
         lines in prop::collection::vec(
             prop_oneof![

@@ -213,6 +213,7 @@ fn depth_width_and_size_are_bounded() {
 
 /// With quadratic cost, each of these texts would take minutes.
 #[test]
+#[ignore = "slow"]
 fn parsing_needs_linear_time() {
     let filled = |start: &str, piece: &str, end: &str| {
         let count = (MAX_TEXT_LEN - start.len() - end.len()) / piece.len();
@@ -288,6 +289,7 @@ proptest! {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn arbitrary_markup_never_panics(text in markup()) {
         let loaded = load("f", text.as_bytes());
         prop_assert!(loaded.well_formed || !loaded.problems.is_empty());

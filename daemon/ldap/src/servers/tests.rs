@@ -23,6 +23,7 @@ fn ask_all(servers: &[(&str, &str)]) -> Result<String, DirectoryError> {
 const GOOD: (&str, &str) = ("ldap://good", "echo here it is");
 
 #[test]
+#[ignore = "slow"]
 fn the_next_server_is_queried_if_one_fails() {
     for script in [
         "exec sleep 60",

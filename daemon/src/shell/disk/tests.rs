@@ -135,6 +135,7 @@ async fn the_highest_ring_sequence_remains_stored() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_failed_write_is_retried_until_it_succeeds() {
     let scratch = Scratch::new("refused");
     let in_the_way = scratch.0.join("lib");

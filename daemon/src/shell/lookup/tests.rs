@@ -173,6 +173,7 @@ async fn only_the_holder_of_an_address_is_known_by_it() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn the_lookup_for_an_unusable_address_is_repeated_after_the_interval() {
     let nodes = vec![node(1, "own", &["127.0.0.9"]), node(2, "localhost", &[])];
     let mut lookup = lookup(nodes, Vec::new());

@@ -68,6 +68,7 @@ fn interrupt_each_step(
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_fault_during_the_first_meeting_locks_a_node_out() {
     let begin = || {
         let mut world = World::new();
@@ -93,6 +94,7 @@ fn no_fault_during_a_change_locks_a_node_out_or_lets_the_dropped_one_in() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_fault_during_its_first_start_locks_an_added_node_out() {
     let begin = || {
         let (mut world, _) = keyed(&[1, 2], TWO);

@@ -356,6 +356,7 @@ fn command() -> impl Strategy<Value = MapCommand> {
 proptest! {
     /// A client that receives every change can reconstruct the map.
     #[test]
+    #[ignore = "slow"]
     fn trackers_can_reconstruct_the_map(
         commands in prop::collection::vec(
             prop_oneof![

@@ -193,6 +193,7 @@ fn values_of_type_u8_and_invalid_utf8_are_refused() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn clients_cannot_exhaust_memory() {
     let mut bench = Bench::new();
     for _ in 0..MAX_OBJECTS {

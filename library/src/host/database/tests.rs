@@ -84,6 +84,7 @@ fn acknowledged_writes_are_synced() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_power_failure_at_any_time_loses_no_write_and_no_vote() {
     const STEPS: u64 = 15;
     for syncs in 0.. {

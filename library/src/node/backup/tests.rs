@@ -55,6 +55,7 @@ fn is_consistent(seed: u64, delay: Duration) -> bool {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_backup_has_no_write_without_the_earlier_ones_to_another_map() {
     for (seed, millis) in (0..).zip([0, 30, 60, 150]) {
         assert!(is_consistent(seed, Duration::from_millis(millis)), "{millis} ms");

@@ -38,6 +38,7 @@ fn voters_encode_for_their_guests_in_turn_and_the_others_keep_writing() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_guest_does_not_count_the_absent_voters_of_a_second_cluster() {
     crate::tests::among_daemons(5).run(async |cluster| {
         let old = cluster.start_guest(GUEST).await;

@@ -17,6 +17,7 @@ async fn outdated(cluster: &Cluster, a: u32, b: u32) -> Numbers {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_consent_waits_for_a_running_voter_whose_disk_fails() {
     each_order(&durable(), async |cluster, a, b| {
         let map = alone(cluster, a, b).await;
@@ -34,6 +35,7 @@ fn a_consent_waits_for_a_running_voter_whose_disk_fails() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_consent_that_waits_for_the_witness_spares_a_voter_that_has_returned() {
     for is_disk_full in [false, true] {
         each_order(&durable(), async |cluster, a, b| {

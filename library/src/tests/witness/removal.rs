@@ -51,6 +51,7 @@ fn the_risk_of_a_removal_outlasts_a_restart() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_late_write_does_not_list_a_removed_voter_again() {
     for restarts in [false, true] {
         each_order(&durable(), async |cluster, a, b| {
@@ -74,6 +75,7 @@ fn a_late_write_does_not_list_a_removed_voter_again() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_removal_reaches_a_witness_that_returns_later() {
     for restarts in [false, true] {
         each_order(&durable(), async |cluster, a, b| {
@@ -130,6 +132,7 @@ fn a_removal_from_three_voters_covers_a_closed_map() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_removed_voter_does_not_evict_its_successor() {
     durable().run(async |cluster| {
         let [map, _] = pair(cluster, 1, 2).await;

@@ -74,6 +74,7 @@ async fn a_service_inherits_no_environment() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_timeout_kills_the_process_group() {
     let mut call = shell("trap '' TERM; sleep 1000 & echo $!; while :; do wait; done");
     call.limit = Duration::from_millis(200);

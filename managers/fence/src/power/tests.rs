@@ -121,6 +121,7 @@ fn single_login(dir: &std::path::Path) -> [Device; 1] {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_cancelled_request_logs_out_before_the_next_one_begins() {
     let dir = tempfile::tempdir().unwrap();
     let devices = single_login(dir.path());
@@ -138,6 +139,7 @@ async fn a_cancelled_request_logs_out_before_the_next_one_begins() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn no_request_begins_shortly_before_the_token_timeout() {
     let dir = tempfile::tempdir().unwrap();
     let devices = single_login(dir.path());

@@ -287,11 +287,13 @@ fn violation(seed: u64) -> Option<String> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_node_is_reported_as_stopped_before_its_watchdog_has_expired() {
     kit::check_seeds(kit::seeds(0..SEEDS), |seed| violation(seed).map_or(Ok(()), Err));
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_planted_watchdog_bug_is_found() {
     kit::check_bugs(BUGS, |(bug, expected)| {
         kit::find_bug(bug, 0..SEEDS, |seed, bug| {

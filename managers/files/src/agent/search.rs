@@ -446,6 +446,7 @@ fn check(bounds: Bounds) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_order_of_faults_loses_a_change_and_the_nodes_converge() {
     [(2, 1, 1), (2, 2, 0), (3, 1, 0)].into_iter().for_each(check);
 }

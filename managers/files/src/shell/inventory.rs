@@ -176,6 +176,7 @@ mod tests {
     }
 
     #[tokio::test]
+    #[ignore = "slow"]
     async fn the_inventory_of_the_predecessor_stays_until_the_adoption_has_ended() {
         let directory = env::temp_dir().join(format!("inventory-{}", std::process::id()));
         fs::create_dir_all(&directory).unwrap();

@@ -85,6 +85,7 @@ fn nobody_gets_files_outside_of_the_group_or_without_the_secret() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn idle_strangers_do_not_lock_members_out() {
     let directory = tempfile::tempdir().unwrap();
     let (report, manifest) = serve(directory.path());

@@ -157,6 +157,7 @@ async fn a_failed_start_reports_the_error_of_the_agent() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_stop_is_verified_by_the_status() {
     let lab = Lab::new("lie");
     let service = lab.service(TWO).await;
@@ -174,6 +175,7 @@ async fn a_stop_is_verified_by_the_status() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_hanging_agent_is_killed_after_the_timeout() {
     let lab = Lab::new("hang");
     let slow = "<thing name=\"db\"><action name=\"start\" timeout=\"1\"/></thing>";

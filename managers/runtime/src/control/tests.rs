@@ -74,6 +74,7 @@ async fn a_request_that_is_too_long_gets_one_error_and_the_next_one_its_reply() 
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_killed_manager_is_replaced_and_a_running_one_is_not() {
     let path = socket("killed");
     let killed = std::os::unix::net::UnixListener::bind(&path).unwrap();

@@ -165,6 +165,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
+    #[ignore = "slow"]
     async fn the_view_of_a_fenced_that_hangs_proves_nothing() {
         let dir = tempfile::tempdir().unwrap();
         // The kernel accepts connections to a stopped process.

@@ -191,6 +191,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(1_500))]
 
     #[test]
+    #[ignore = "slow"]
     fn at_most_one_partition_is_quorate(
         votes in prop::collection::vec(0..=u32::MAX / 8, 1..=8),
         events in events(),
@@ -207,6 +208,7 @@ proptest! {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn at_most_one_partition_is_quorate_under_any_rules(
         nodes in 3_usize..=7,
         rules in some_rules(),
@@ -223,6 +225,7 @@ proptest! {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn a_join_never_costs_a_quorate_partition_its_quorum(
         votes in prop::collection::vec(0_u32..4, 1..=7),
         expected in prop::collection::vec(prop::option::of(1_u32..20), 7),

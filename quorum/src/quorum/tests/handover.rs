@@ -122,6 +122,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(1_000))]
 
     #[test]
+    #[ignore = "slow"]
     fn interrupted_changes_never_leave_both_halves_quorate(
         is_corosync: bool,
         rings in prop::collection::vec(

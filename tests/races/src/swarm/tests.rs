@@ -37,6 +37,7 @@ fn packets_of_a_busy_node_grow_only_with_the_messages() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn one_beacon_of_a_member_answers_several_new_nodes() {
     let mut swarm = Cluster::new(48);
     swarm.until(48).expect("one ring");

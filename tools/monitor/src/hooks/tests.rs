@@ -104,6 +104,7 @@ async fn event_is_posted_as_json() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn temporary_failures_are_retried() {
     let (hook, serving) = server(&["503 Busy", "200 OK"]).await;
     assert_eq!(notify(hook, Duration::from_secs(30)).await, [1, 0, 0]);

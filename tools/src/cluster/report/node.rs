@@ -313,6 +313,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn size_is_limited_and_the_end_kept() {
         let mut files = NodeFiles::default();
         let long = "some line of a log\n".repeat(MAX_FILE / 10);

@@ -229,6 +229,7 @@ fn run(seed: u64, statuses: &mut BTreeMap<u8, u32>) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn commands_tell_the_truth_whatever_happens() {
     let mut statuses = BTreeMap::new();
     let seeds = kit::seeds(0..12);

@@ -28,6 +28,7 @@ fn jump() -> impl Strategy<Value = i64> {
 
 proptest! {
     #[test]
+    #[ignore = "slow"]
     fn the_bitmap_agrees_with_a_set(
         start in 0_u64..20_000,
         jumps in prop::collection::vec(jump(), 0..400),

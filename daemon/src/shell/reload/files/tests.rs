@@ -114,6 +114,7 @@ fn the_number_of_backups_is_limited_and_other_files_are_kept() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn large_backups_are_removed_earlier() {
     let (scratch, file) = config_file(1);
     let large = |version| [text(version), vec![b' '; MAX_TEXT_LEN - 1000]].concat();

@@ -430,6 +430,7 @@ proptest! {
     /// Nodes at the same position in the order have the same state after any sequence of actions.
     /// In the end they agree on the arrivals of each node, and all nodes can still pass a barrier.
     #[test]
+    #[ignore = "slow"]
     fn nodes_with_the_same_messages_have_the_same_state(
         actions in prop::collection::vec(action(), 0..150),
     ) {

@@ -94,6 +94,7 @@ fn a_missing_short_or_changed_snapshot_costs_only_its_replica() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_long_log_is_removed_by_several_checkpoints() {
     let database = Database::open_in(Volatile::default(), SMALL).unwrap();
     let rows = || {

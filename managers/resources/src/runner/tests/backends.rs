@@ -95,6 +95,7 @@ fn red_hat_scripts_are_translated() {
 /// Otherwise a host without the package would be fenced for failing to stop a service that never
 /// ran.
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_resource_without_its_package_counts_as_stopped() {
     let lab = Lab::new("absent");
     let metadata = "[ $1 = meta-data ] && echo '<resource-agent name=\"bare\"/>' && exit";

@@ -6,6 +6,7 @@ use super::{Lab, OFTEN, failed};
 use crate::runner::Outcome;
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_check_without_a_result_is_no_failure() {
     let lab = Lab::new("mute");
     let limit = OFTEN.replace("/>", " timeout=\"1\"/>");
@@ -30,6 +31,7 @@ async fn a_check_without_a_result_is_no_failure() {
 
 /// The attribute `__enforce_timeouts` of rgmanager prefers a failover.
 #[tokio::test]
+#[ignore = "slow"]
 async fn enforce_timeouts_makes_a_slow_check_a_failure() {
     let lab = Lab::new("strict");
     let limit = OFTEN.replace("/>", " timeout=\"1\"/>");

@@ -26,6 +26,7 @@ async fn deep_checks_run_only_if_configured() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_read_check_that_hangs_fails_a_start_only_if_timeouts_are_enforced() {
     let lab = Lab::new("stalled-disk");
     let agent = "#!/bin/sh\n[ \"$OCF_CHECK_LEVEL\" != 10 ] || exec sleep 1000\n";

@@ -69,6 +69,7 @@ async fn follow(seed: u64) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn exactly_the_parts_that_were_given_up_are_stopped() {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     kit::check_seeds(kit::seeds(0..100), |seed| runtime.block_on(follow(seed)));

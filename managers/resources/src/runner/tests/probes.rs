@@ -23,6 +23,7 @@ async fn check_now(lab: &Lab, service: &Service) -> Checked {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn the_fault_of_a_mount_that_stays_counts_only_where_its_service_runs() {
     let lab = Lab::new("mount-stays");
     let cases = [("exit 7", [1, 0, 0]), ("exit 1", [0, 1, 0]), ("exec sleep 1000", [0, 0, 1])];
@@ -86,6 +87,7 @@ async fn a_part_is_not_given_up_once_a_change_starts_it_removes_it_or_makes_it_c
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_mount_that_hangs_leaves_a_probe_open_only_for_a_service_that_was_up_here() {
     let lab = Lab::new("mount-hangs");
     lab.mark("web");

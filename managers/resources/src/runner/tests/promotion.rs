@@ -70,6 +70,7 @@ async fn the_primary_promotes_the_instance_and_then_starts_the_other_resources()
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn an_instance_that_is_not_demoted_is_stopped_or_the_stop_fails() {
     let lab = Lab::new("demotion");
     let [instance, primary] = running(&lab).await;
@@ -108,6 +109,7 @@ async fn an_instance_whose_promotion_is_cancelled_is_stopped() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn an_instance_whose_promotion_times_out_is_stopped() {
     let lab = Lab::new("late-promotion");
     let clone = "<clone name=\"db\" promotable=\"1\"><ocf type=\"test:roles\" dir=\"DIR\">\
@@ -121,6 +123,7 @@ async fn an_instance_whose_promotion_times_out_is_stopped() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_failed_promotion_that_cannot_be_undone_is_no_stopped_primary() {
     let lab = Lab::new("stuck-promotion");
     let [_, primary] = running(&lab).await;

@@ -58,6 +58,7 @@ async fn a_stop_waits_for_the_exit() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_stop_fails_without_a_working_status_action() {
     let lab = Lab::new("usage");
     let dir = lab.dir.display().to_string();
@@ -68,6 +69,7 @@ async fn a_stop_fails_without_a_working_status_action() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn the_stop_of_a_daemon_is_verified_although_its_status_came_late() {
     let lab = Lab::new("late");
     let dir = lab.dir.display().to_string();

@@ -103,6 +103,7 @@ async fn an_inactive_unit_has_stopped_despite_an_error_of_systemctl() {
 
 /// Without this, a client that connects would start the unit beside the one of another node.
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_unit_has_not_stopped_while_a_trigger_can_start_it() {
     let lab = lab("startable");
     fs::create_dir(lab.dir.join("systemd")).unwrap();

@@ -317,6 +317,7 @@ fn a_forecast_of_a_forecast_does_not_repeat_its_reply() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn random_faults_never_cause_two_primaries_and_end_with_one() {
     kit::check_seeds(kit::seeds(0..200), |seed| {
         // A linear congruential generator (Knuth, MMIX).

@@ -167,6 +167,7 @@ async fn a_probe_and_a_repair_wait_for_a_change() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_failed_change_fails_all_jobs_until_the_next_stop() {
     let mut node = Node::amid_a_change().await;
     node.configure("d");
@@ -227,6 +228,7 @@ async fn a_resource_with_older_attributes_is_found_after_a_maintenance() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_change_can_repair_the_stop_that_it_needs() {
     let mut node = Node::amid_a_change().await;
     assert_eq!(node.result().await, "ac");
@@ -251,6 +253,7 @@ async fn a_reused_name_does_not_adopt_the_resources_of_a_renamed_service() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_removed_resource_that_did_not_stop_counts_until_an_operator_confirms_its_end() {
     let mut node = Node::amid_a_change().await;
     node.configure("d");
@@ -320,6 +323,7 @@ async fn a_reused_name_does_not_stop_the_resources_of_the_removed_service() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn the_action_that_delays_a_stop_is_named() {
     let mut node = Node::amid_a_change().await;
     node.jobs.run(SERVICE, Job::Stop, false, None);

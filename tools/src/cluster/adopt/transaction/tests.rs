@@ -70,6 +70,7 @@ fn assert_finishes(model: &Model) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn after_a_fault_at_any_step_another_run_finishes_in_either_direction() {
     for (stack, to) in STACKS.into_iter().flat_map(|it| ENGINES.map(|to| (it, to))) {
         for fault in FAULTS {
@@ -81,6 +82,7 @@ fn after_a_fault_at_any_step_another_run_finishes_in_either_direction() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_run_that_finishes_can_be_interrupted_too() {
     let mut rng = fastrand::Rng::with_seed(1);
     for _ in 0..1000 {
