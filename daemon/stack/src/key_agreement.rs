@@ -125,6 +125,11 @@ impl Service for KeyAgreement {
         for NodeEntry { id, name, .. } in &new.nodes {
             let is_same =
                 before.get(id).is_some_and(|old| old == name || changes_address(old, name));
+            let has_new_id = !is_same && before.values().any(|old| old == name);
+            if let Some(keys) = self.keys.as_mut().filter(|_| has_new_id) {
+                // The host may be off, and return with its old id. So a new key waits for it.
+                keys.add_holder(id.get());
+            }
             if !is_same && nodes.is_admitted(nodes.me()) {
                 self.invite(*id);
             }
