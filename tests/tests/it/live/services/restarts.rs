@@ -13,8 +13,11 @@ use super::units::{PAGE, SERVICE, with_managers};
 const JOB: &str = "[Service]\nExecStart=/usr/sbin/cluster-lock job -- sleep infinity\n";
 
 /// Further managers: their directories, and the names of their programs and units.
-const MANAGERS: [(&str, &str); 3] =
-    [("files", "cluster-files"), ("monitor", "cluster-monitor"), ("qdisk", "qdiskd")];
+const MANAGERS: [(&str, &str); 3] = [
+    ("managers/files", "cluster-files"),
+    ("tools/monitor", "cluster-monitor"),
+    ("managers/qdisk", "qdiskd"),
+];
 
 /// Units to restart.
 const UNITS: [&str; 8] = [
@@ -35,7 +38,7 @@ fn restarts_of_units_keep_services_and_locks() {
     let mut image = with_managers(image);
     let programs = programs();
     for (part, name) in MANAGERS {
-        let unit = format!("{}/../managers/{part}/dist/{name}.service", env!("CARGO_MANIFEST_DIR"));
+        let unit = format!("{}/../{part}/dist/{name}.service", env!("CARGO_MANIFEST_DIR"));
         image = image
             .copy(&programs.join(name), &format!("/usr/sbin/{name}"))
             .copy(Path::new(&unit), &format!("/etc/systemd/system/{name}.service"))

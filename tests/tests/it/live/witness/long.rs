@@ -122,8 +122,9 @@ fn no_fault_of_the_witness_stops_two_hosts() {
         begin(&mut site);
         for host in 0..2 {
             let view = probe(&site, host);
-            assert!(matches!(view.health, Health::Unavailable(_)) && !view.votes, "{view:?}");
+            assert!(matches!(view.health, Health::Unavailable(_)), "{view:?}");
         }
+        // The reply to a probe can precede the withdrawal of the vote.
         site.lab.shows(&[0, 1], "no vote", |it| it.quorum.device == 0);
         assert!(!survives_a_failure(&site));
         end(&mut site);
