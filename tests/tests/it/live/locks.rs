@@ -134,7 +134,9 @@ fn blocked_locks_are_in_the_status_of_a_node_without_fenced() {
     let lab = Lab::new(&Setup::new(CONF, 4));
     let rack = Rack::new(&lab);
     rack.on(&[0, 1, 2]);
-    assert_eq!(lab.run(0, "cluster-lock job -- true").code, Some(0));
+    super::fencing::all_in(&lab, 3);
+    let ran = lab.run(0, "cluster-lock job -- true");
+    assert_eq!(ran.code, Some(0), "{ran:?}");
     let fenced = server(&lab, 2, "fenced.sock");
     let _ = process::kill(fenced, Instant::now() + TIMEOUT).expect("it is ours");
     let shown = super::faults::until_shown(&lab, 2, "WARNING no lock is granted");
