@@ -27,6 +27,8 @@
 //! detect that. It may be emptied, unless a creation from before the previous record is still in
 //! transit.
 
+pub mod list;
+
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 
