@@ -40,6 +40,7 @@ use std::collections::BTreeSet;
 
 use self::files::Files;
 use self::host_settings::HostSettings;
+use self::identity::Uuid;
 use self::ldap_watch::LdapWatch;
 use self::links::Link;
 use self::local::{Host, LocalError, LocalNode};
@@ -61,6 +62,9 @@ pub struct Cluster {
     pub name: String,
     /// Cluster id: configured, or a hash of the name. Two clusters can have the same id.
     pub id: u16,
+    /// The random id from `cluster setup`. `None` if another tool or a release before 0.6 has
+    /// created the cluster, and for a `corosync.conf`.
+    pub uuid: Option<Uuid>,
     /// Version of the configuration, from 1; 0 for a `corosync.conf` without one.
     pub config_version: u32,
     /// The nodes in document order, at least one.
@@ -119,6 +123,7 @@ impl Cluster {
         let ring = ring::read(&mut reader, cman, totem, nodes.len(), &name);
         let mut parts = Self {
             id: identity::id(&mut reader, cman, &name),
+            uuid: identity::uuid(&mut reader, cluster),
             config_version: identity::config_version(&mut reader, cluster),
             links: links::read(&mut reader, cman, &nodes, &ring),
             ring,

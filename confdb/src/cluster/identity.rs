@@ -1,9 +1,12 @@
-//! Cluster id, multicast address and default key, all derived from the name of the cluster.
+//! What identifies a cluster: its name, its random [`Uuid`], and the cluster id, multicast address
+//! and default key that are derived from the name.
 //!
 //! All nodes must compute identical values: nodes with different multicast addresses never find
 //! each other. The formulas are therefore exactly those of CMAN.
 
+use core::fmt;
 use core::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use core::str::FromStr;
 
 use super::reader::Reader;
 use crate::error::{Fault, quoted};
@@ -15,6 +18,35 @@ pub const MAX_CLUSTER_NAME_LEN: usize = 15;
 
 /// Maximum length of a cluster name in a `corosync.conf` in bytes.
 const MAX_COROSYNC_NAME_LEN: usize = 255;
+
+/// The attribute of `cluster` with its [`Uuid`].
+pub const UUID: &str = "uuid";
+
+/// The random id that `cluster setup` gives a cluster. Stored state names it, so that clusters with
+/// the same name are distinguished. The text form is 32 hexadecimal digits, not all zero.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+pub struct Uuid(pub u128);
+
+/// A text is not a [`Uuid`].
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+#[error("32 hexadecimal digits, not all zero")]
+pub struct UuidError;
+
+impl fmt::Display for Uuid {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:032x}", self.0)
+    }
+}
+
+impl FromStr for Uuid {
+    type Err = UuidError;
+
+    fn from_str(text: &str) -> Result<Self, UuidError> {
+        let is_hex = text.len() == 32 && text.bytes().all(|it| it.is_ascii_hexdigit());
+        let number = u128::from_str_radix(text, 16).ok().filter(|it| is_hex && *it != 0);
+        number.map(Self).ok_or(UuidError)
+    }
+}
 
 /// CMAN's default hash: doubles the sum and adds each byte as a signed number. The result is the
 /// low 16 bits, such as 46516 for `iscsicluster`.
@@ -123,6 +155,16 @@ pub(super) fn id(reader: &mut Reader<'_>, cman: Option<Handle>, name: &str) -> u
     let hash = starts_with_yes(reader, cman, "hash_cluster_id")
         && !starts_with_yes(reader, cman, "upgrading");
     if hash { fnv_hash(name) } else { shift_hash(name) }
+}
+
+/// The `cluster_uuid` of a `corosync.conf` is not read: `pcs` replaces it in a running cluster.
+pub(super) fn uuid(reader: &mut Reader<'_>, cluster: Handle) -> Option<Uuid> {
+    let text = reader.text(Some(cluster), UUID)?;
+    let uuid = text.parse::<Uuid>();
+    if let Err(why) = uuid {
+        reader.error(Some(cluster), Some(UUID), Fault::value(&text, why.to_string()));
+    }
+    uuid.ok()
 }
 
 pub(super) fn config_version(reader: &mut Reader<'_>, cluster: Handle) -> u32 {

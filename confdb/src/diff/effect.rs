@@ -36,6 +36,11 @@ impl Context<'_> {
     ) -> Effect {
         match (names, key) {
             ([], Some("name")) => self.identity(),
+            ([], Some("uuid")) if self.old.uuid == self.new.uuid => unchanged(),
+            ([], Some("uuid")) => Effect::Restart(
+                "the stored state of the nodes belongs to this uuid; keep the attribute as it is"
+                    .into(),
+            ),
             ([], Some("config_version")) => {
                 Effect::Live("the version that all nodes agree on".into())
             }

@@ -53,3 +53,30 @@ fn key_of_a_name_ends_with_one_to_four_zeros() {
     }
     assert_eq!(name_key("iscsicluster"), b"iscsicluster\0\0\0\0");
 }
+
+fn with_uuid(attribute: &str) -> Result<crate::Configuration, Vec<crate::Problem>> {
+    let text =
+        crate::cluster::tests::text("").replacen(" name=", &format!(" {attribute} name="), 1);
+    crate::load::configuration("f", text.as_bytes())
+}
+
+#[test]
+fn uuid_is_32_hexadecimal_digits() {
+    let text = "00c2db7f273044e75b5d427f56e1fbee";
+    let uuid = with_uuid(&format!("uuid=\"{text}\"")).unwrap().cluster.uuid;
+    assert_eq!(uuid.unwrap().to_string(), text);
+    assert_eq!(with_uuid("").unwrap().cluster.uuid, None);
+    for wrong in [&text[1..], &"0".repeat(32), &text.replacen('0', "+", 1), &format!("0{text}")] {
+        assert!(with_uuid(&format!("uuid=\"{wrong}\"")).is_err(), "{wrong}");
+    }
+}
+
+#[test]
+fn a_running_cluster_cannot_add_change_or_drop_its_uuid() {
+    let attributes = [format!("uuid=\"{}\"", Uuid(1)), format!("uuid=\"{}\"", Uuid(2))];
+    let all = [&attributes[0], &attributes[1], ""].map(|it| with_uuid(it).unwrap());
+    for (old, new) in all.iter().flat_map(|old| all.iter().map(move |new| (old, new))) {
+        let is_refused = !crate::diff::restart_needed(old, new, None).is_empty();
+        assert_eq!(is_refused, old.cluster.uuid != new.cluster.uuid);
+    }
+}

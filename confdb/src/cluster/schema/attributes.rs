@@ -97,6 +97,7 @@ impl Attribute {
 pub(super) const CLUSTER: &[Attribute] = &[
     key("name", "1 to 15 bytes", "name of the cluster; required"),
     key("config_version", "from 1", "version number, incremented with every change; required"),
+    key("uuid", "32 hexadecimal digits", "random id from `cluster setup`; never change it"),
 ];
 
 pub(super) const MULTICAST: &[Attribute] = &[
