@@ -44,9 +44,10 @@ pub(super) const TYPES: &[ResourceType] = &[
     ResourceType {
         checks: &[(0, 10)],
         server: named_by(&["unit"]),
-        notes: "the cluster starts the unit, and systemd does not restart it. An enabled unit, and \
-                sockets, timers and paths that can start it, only run on the node with the \
-                service, even after a reboot, until it is removed from `cluster.conf`",
+        notes: "the cluster starts the unit, and systemd does not restart it. The unit, and \
+                sockets, timers and paths that can start it, only start on the node with the \
+                service, even at boot or by `systemctl start`, until it is removed from \
+                `cluster.conf`",
         ..kind(
             "systemd",
             Backend::Unit,

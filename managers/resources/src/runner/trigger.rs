@@ -2,10 +2,10 @@
 //!
 //! A service may run on one node only, but socket activation would start its unit on any node that
 //! a client connects to, and an enabled unit starts when a node boots, as does a mount in
-//! `/etc/fstab`. Each trigger, and a unit that other units start, therefore gets a drop-in with a
-//! condition: it starts only if a marker file exists. The marker exists while the unit may run on
-//! this node, and is lost at a reboot. The drop-in remains until the unit no longer belongs to a
-//! service.
+//! `/etc/fstab`. Each trigger therefore gets a drop-in with a condition: it starts only if a marker
+//! file exists. So does the unit, even if nothing starts it yet, because it can be enabled at any
+//! time. The marker exists while the unit may run on this node, and is lost at a reboot. The
+//! drop-in remains until the unit no longer belongs to a service.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -23,9 +23,6 @@ const CONDITION: &str = "ConditionPathExists=";
 /// Name of the drop-in for the unit itself, which is not started or stopped with its triggers.
 /// [`DROP_IN`] below `/etc` would replace the one below `/run`.
 const OWN_DROP_IN: &str = "50-rgmanager-start.conf";
-
-/// Properties that list the units which start a unit, such as the target of a boot.
-const STARTED_BY: [&str; 4] = ["WantedBy", "RequiredBy", "UpheldBy", "BoundBy"];
 
 /// Why systemd may still start a unit on this node.
 #[derive(Debug, thiserror::Error)]
@@ -80,12 +77,13 @@ async fn guard_all(host: &Host, unit: &str) -> Result<BTreeSet<String>, HoldErro
         triggers.insert(trigger.to_owned());
         changed = true;
     }
-    if !own_drop_in(host, unit).is_file() && is_wanted(host, unit).await {
-        for check in checks_of_disk(host, unit).await {
-            guard(host, &own_drop_in(host, &check), unit)?;
+    let checks = checks_of_disk(host, unit).await;
+    for guarded in checks.iter().map(String::as_str).chain([unit]) {
+        let file = own_drop_in(host, guarded);
+        if !file.is_file() {
+            guard(host, &file, unit)?;
+            changed = true;
         }
-        guard(host, &own_drop_in(host, unit), unit)?;
-        changed = true;
     }
     if changed {
         // The triggers are stopped in any case. Their guards apply from the next reload.
@@ -141,15 +139,6 @@ pub(super) async fn restore(host: &Host, units: &BTreeSet<String>) -> Vec<String
         systemctl(host, &command("start", &restored), QUERY_TIMEOUT).await;
     }
     restored.into_iter().collect()
-}
-
-/// Whether another unit starts this one, for example at boot.
-async fn is_wanted(host: &Host, unit: &str) -> bool {
-    let mut arguments = vec!["show"];
-    arguments.extend(STARTED_BY.iter().flat_map(|name| ["-P", name]));
-    arguments.extend(["--", unit]);
-    let shown = systemctl(host, &arguments, QUERY_TIMEOUT).await;
-    shown.is_success() && !shown.stdout.text().trim().is_empty()
 }
 
 /// Whether a trigger is active, or enabled and so would start at the next boot.

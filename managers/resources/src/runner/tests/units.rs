@@ -11,7 +11,7 @@ const SYSTEMCTL: &str = r#"#!/bin/sh
 cd DIR; mkdir -p on wants; word=$1; [ $1 = show ] || [ "$2" = --quiet ] || echo "$*" >> log
 [ $1 = daemon-reload ] && [ -e full ] && { echo 'Not enough space in /run.' >&2; exit 1; }
 while [ "$1" != -- ]; do
-    case $1 in TriggeredBy|Triggers|WantedBy|Requires|Id) word=$1;; esac
+    case $1 in TriggeredBy|Triggers|Requires|Id) word=$1;; esac
     [ $# = 0 ] && exit; shift
 done
 shift
@@ -25,7 +25,6 @@ TriggeredBy) [ ! -e silent ] || exit 1; cat $unit.triggers 2>/dev/null || :;;
 Triggers) cat $unit.starts 2>/dev/null || :;;
 Id) echo $unit;;
 Requires) echo "system.slice systemd-fsck@dev-sdx.service";;
-WantedBy) [ ! -e wants/$unit ] || echo multi-user.target;;
 is-enabled) [ -e wants/$unit ] || exit 1;;
 is-active) [ -e on/$unit ] && echo active && exit; echo inactive; exit 3;;
 esac; done
@@ -121,14 +120,15 @@ async fn a_unit_has_not_stopped_while_a_trigger_can_start_it() {
     assert!(!socket.exists());
 }
 
-/// Debian enables the units of its packages, so that they would start on every node that boots.
+/// Debian enables the units of its packages, so that they would start on every node that boots. An
+/// administrator can do the same at any time.
 #[tokio::test]
 async fn an_enabled_unit_starts_only_where_the_cluster_starts_it() {
     let lab = lab("enabled");
     ["systemd", "on", "wants"].iter().for_each(|it| fs::create_dir(lab.dir.join(it)).unwrap());
-    lab.mark("wants/nginx.service");
     let service = lab.service("<systemd unit=\"nginx\"/>").await;
     lab.runner.hold_triggers(&service, false).await;
+    lab.mark("wants/nginx.service");
     let boot = || {
         let mut command = std::process::Command::new(lab.dir.join("systemctl"));
         assert!(command.args(["start", "--", "nginx.service"]).status().unwrap().success());
@@ -153,7 +153,6 @@ async fn an_enabled_unit_starts_only_where_the_cluster_starts_it() {
 async fn a_disk_in_fstab_is_not_mounted_at_boot() {
     let lab = lab("fstab");
     ["systemd", "wants"].iter().for_each(|it| fs::create_dir(lab.dir.join(it)).unwrap());
-    lab.mark("wants/srv-data.mount");
     let disk = "<fs name=\"d\" device=\"/dev/sdx\" mountpoint=\"/srv/data/\"/>";
     let service = lab.service(disk).await;
     let guards = || {
