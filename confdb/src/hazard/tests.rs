@@ -25,6 +25,16 @@ fn added(before: &Configuration, after: &Configuration) -> Vec<Hazard> {
     problems.into_iter().filter_map(|it| it.hazard).collect()
 }
 
+#[test]
+fn two_quorum_devices_cannot_make_two_partitions_quorate() {
+    let devices = "<quorumd label='q' votes='1'/><quorum><device model='net' votes='1'/></quorum>";
+    for cman in ["", "<cman expected_votes='3'/>"] {
+        let voting = cluster(&[ONE, TWO], &format!("{cman}{devices}")).cluster.voting;
+        // Each node has its own vote and that of one device.
+        assert!(voting.expected_votes / 2 + 1 > 2, "{cman}: {voting:?}");
+    }
+}
+
 const ONE: &str = "<device name='s' port='1'/>";
 const TWO: &str = "<device name='s' port='2'/>";
 

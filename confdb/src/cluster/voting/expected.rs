@@ -24,7 +24,9 @@ pub(in crate::cluster) fn settle(
     if voting.two_node {
         return check_two_node(reader, cman, voting);
     }
-    let device = voting.device_votes.max(quorum_disk.as_ref().map(|disk| disk.votes));
+    // A disk and another device can vote for different partitions, so both are expected.
+    let devices = voting.device_votes.into_iter().chain(quorum_disk.as_ref().map(|it| it.votes));
+    let device = devices.reduce(u32::saturating_add);
     let all = nodes.iter().map(|node| node.votes).chain(device).fold(0, u32::saturating_add);
     let expected = voting.expected_votes;
     if allows_two_quorums(voting, all) {
