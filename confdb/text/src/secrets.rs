@@ -106,8 +106,8 @@ fn has_option(text: &str) -> bool {
     names.any(|it| it.trim_start_matches('-').starts_with(|it: char| it.is_ascii_alphabetic()))
 }
 
-/// Whether no part of an attribute may be shown. The address of an alert is its password: everybody
-/// who knows it can post there.
+/// Whether the whole value of an attribute is secret. That includes the URL of an alert, because a
+/// webhook needs no other credential.
 fn is_all_secret(element: &str, name: &str, value: &str) -> bool {
     is_secret(name, value) || is_command_line(name, value) || (element, name) == ("alert", "url")
 }

@@ -51,7 +51,7 @@ pub enum CheckResult {
     Failed(String),
     /// The attempt has failed, because there was no answer within this time.
     Overdue(Duration),
-    /// Enough attempts have failed, the last with this reason, but the grace time excuses them.
+    /// The check has failed during the grace time after the start, with this reason.
     InGrace(String),
     /// The check could not be made, for this reason.
     Unknown(String),

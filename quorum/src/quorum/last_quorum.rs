@@ -1,6 +1,6 @@
 //! Keeps nodes that have restarted from forming a second quorate partition (split brain).
 //!
-//! A node that starts counts by its file, but the running nodes may count differently: after
+//! A starting node reads the votes from its file. Those of the running nodes may differ: after
 //! `leave remove`, after a change of votes, or because the file has been edited. So each quorate
 //! node stores a [`Record`], and the nodes exchange their records on each ring. Members that do not
 //! join a quorate partition need a quorum by their files, and must also satisfy the newest record:

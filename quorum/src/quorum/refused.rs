@@ -3,8 +3,8 @@
 //!
 //! A refusal splits a cluster whose network works, and the refused nodes count by the same
 //! configuration. If that permits two quorate partitions, as two-node mode does, both sides would
-//! act. Nodes of an old release cannot know of the conflict, so this side gives up its quorum. A
-//! node with an outdated key is told, and gives up its own.
+//! act. Nodes of an old release cannot detect the conflict, so this side gives up its quorum. A
+//! node with an outdated key receives the refusal, and gives up its own.
 
 use totem::NodeSet;
 

@@ -101,7 +101,7 @@ impl fmt::Display for Cause {
 }
 
 impl Flaw {
-    /// What an operator can do about this flaw of a method of `node`.
+    /// The remedy for this flaw in a fence method of `node`.
     #[must_use]
     pub fn remedy(&self, node: &str) -> String {
         let device = &self.device;

@@ -243,7 +243,7 @@ impl Services {
         self.waits_in_phase(name, service, free, members)
     }
 
-    /// What a service waits for when no operator, lost owner or other service holds it back.
+    /// The reasons for a wait that follow from the phase of the service alone.
     fn waits_in_phase(
         &self,
         name: &str,
