@@ -33,6 +33,7 @@
 //! | [`confdb`] | tree of objects: configuration, state, data of clients |
 //! | [`ports`] | messages by port number, and barriers |
 //! | [`strict`] | replicated state machines: virtual synchrony with state transfer |
+//! | [`register`] | durable values with compare-and-swap, for the managers |
 //! | [`evs`] | raw messages in total order |
 //! | [`groups`] | process groups with membership and messages |
 //! | [`history`] | recent changes of membership, quorum and links |
@@ -84,6 +85,8 @@ pub mod map;
 pub mod ports;
 #[cfg(feature = "connection")]
 pub mod quorum;
+#[cfg(feature = "connection")]
+pub mod register;
 #[cfg(feature = "connection")]
 pub mod strict;
 #[cfg(feature = "tokio")]

@@ -61,6 +61,7 @@ mod message;
 mod planted;
 mod quorum;
 mod record;
+pub mod register;
 mod rule;
 mod votes;
 pub mod witness;

@@ -77,6 +77,7 @@ pub(super) fn request(what: request::What) -> Result<ClientRequest, InvalidReque
         request::What::Links(proto::GetLinks {}) => Command::Links,
         request::What::Faults(proto::GetFaults {}) => Command::Faults,
         request::What::ReportFaults(report) => faults::report(report)?,
+        request::What::Register(_) => return Err(InvalidRequest("no register".to_owned())),
         request::What::Watch(proto::Watch { on, may_object }) => {
             Command::Watch { on, objects: may_object }
         }

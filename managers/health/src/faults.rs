@@ -142,7 +142,10 @@ fn judge(picture: &Picture, node: &Node, program: &str, fault: &Fault) -> List {
             let texts = ["the configuration has an unsafe setting", detail, "correct it"];
             found(Code::UnsafeSetting, "", texts)
         }
-        FaultKind::Unspecified => {
+        FaultKind::Unspecified
+        | FaultKind::RegisterDamaged
+        | FaultKind::RegisterSetAside
+        | FaultKind::RegisterDisk => {
             found(Code::NodeFault, name, ["is reporting a problem", detail, CHECK])
         }
         // This node judges its own copy and links by its status, and the others have own functions.

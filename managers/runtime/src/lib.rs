@@ -22,6 +22,7 @@ pub mod now;
 pub mod outage;
 pub mod outbox;
 pub mod planted;
+pub mod register;
 pub mod replica;
 pub mod service_marker;
 pub mod terminal;

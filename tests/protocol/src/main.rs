@@ -27,6 +27,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     prost_build::Config::new()
         .bytes(["."])
         .boxed(".cluster.Reply.what.status")
+        .boxed(".cluster.Reply.what.register_view")
         .out_dir(&out)
         .compile_fds(compiler.file_descriptor_set())?;
     let body = fs::read_to_string(out.join("cluster.rs"))?;

@@ -348,6 +348,7 @@ impl<'a> Session<'a> {
             | request::What::SetDeviceVotes(_)
             | request::What::Ping(_)
             | request::What::ReportFaults(_)
+            | request::What::Register(_)
             | request::What::ShutdownReply(_)
             | request::What::SetDirty(_)
             | request::What::AdmitHost(_)
