@@ -140,7 +140,9 @@ fn execute(session: &mut Session<'_, '_, '_>, command: &Command) -> Status {
             let (witness, store) = store_options.of_setup(witness.as_deref())?;
             let (name, nodes, text) = (name.clone(), nodes.clone(), None);
             let (unicast, overwrite) = (*unicast, change_options.overwrite);
-            let new_cluster = NewCluster { name, nodes, witness, store, unicast, overwrite, text };
+            let uuid = Some(plan::config::random_uuid()?);
+            let new_cluster =
+                NewCluster { name, uuid, nodes, witness, store, unicast, overwrite, text };
             session.change_nodes(session.plan_setup(&new_cluster)?, change_options.dry_run)?
         }
         Command::Add { nodes, change_options } => {

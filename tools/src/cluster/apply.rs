@@ -1,9 +1,9 @@
 //! `cluster apply FILE`: creates the cluster of this host, or changes it to match a description.
 //!
-//! The description is a `cluster.conf`. Its version is ignored. The state that operators set with
-//! other commands is taken from the running cluster: standby, maintenance, the key files, the
-//! access list, and disabled services without an `autostart` in the description. `password_file`
-//! stands for a `password` that is read from that file.
+//! The description is a `cluster.conf`. Its version and uuid are ignored. The state that operators
+//! set with other commands is taken from the running cluster: standby, maintenance, the key files,
+//! the access list, and disabled services without an `autostart` in the description.
+//! `password_file` stands for a `password` that is read from that file.
 //!
 //! `cluster service disable` writes `autostart="0"`. The same setting of a description is stored as
 //! `autostart="no"`, so that the next description can tell it from that state, and remove it.
@@ -15,6 +15,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use confdb::boolean::parse_bool;
 use confdb::cluster::alerts;
+use confdb::cluster::identity::UUID;
 use confdb::cluster::modes::{MAINTENANCE, STANDBY};
 use confdb::diff::between;
 use confdb::edit::{Document, EditError, Element};
@@ -37,7 +38,7 @@ use super::flags::EditOptions;
 use super::gate::{self, config::Words};
 use super::host_report::{Host, ReportRequest};
 use super::nodes::NodeChange;
-use super::plan::config::NewCluster;
+use super::plan::config::{NewCluster, random_uuid, with_uuid};
 use super::plan::join::key_and_witness;
 use super::remote::{Testers, hostname};
 use super::service::hosts::definitions;
@@ -78,6 +79,7 @@ impl Session<'_, '_, '_> {
         let is_new = !environment.file().exists()
             || self.local_host(&[]).is_ok_and(|(here, conf)| {
                 let first = first_version(description.clone()).ok();
+                let first = first.map(|text| with_uuid(text, conf.cluster.uuid));
                 conf.cluster.config_version == 1 && !here.is_quorate() && here.report.conf == first
             });
         let (cluster, mut plan) = if is_new {
@@ -97,6 +99,7 @@ impl Session<'_, '_, '_> {
         let conf = parse(&text)?;
         let new_cluster = NewCluster {
             name: conf.cluster.name.clone(),
+            uuid: Some(random_uuid()?),
             nodes: node_names(&conf),
             witness: key_and_witness(&conf).1,
             store: store::address(&conf).map(|it| Store::read(it, None)).transpose()?,
@@ -345,6 +348,7 @@ fn put(
 fn first_version(mut description: Document) -> Result<String, EditError> {
     AccessList::default().write(&mut description)?;
     put(&mut description, "cluster", "", "config_version", "1")?;
+    put(&mut description, "cluster", "", UUID, "")?;
     for (path, key) in STATE.into_iter().filter(|(_, key)| *key != "keyfile") {
         for it in find(description.tree(), path) {
             let name = value(description.tree(), it, "name");
@@ -359,6 +363,8 @@ fn first_version(mut description: Document) -> Result<String, EditError> {
 fn with_state(mut description: Document, running: &Configuration) -> Result<String, EditError> {
     let (old, version) = (&running.tree, running.cluster.config_version.to_string());
     put(&mut description, "cluster", "", "config_version", &version)?;
+    let uuid = running.cluster.uuid.map(|it| it.to_string());
+    put(&mut description, "cluster", "", UUID, &uuid.unwrap_or_default())?;
     for (path, key) in STATE {
         for it in find(description.tree(), path) {
             let name = value(description.tree(), it, "name");
@@ -456,7 +462,7 @@ mod tests {
                 "<rm maintenance=\"1\"><service name=\"x\" autostart=\"0\"",
             )
             .replace(KEY, "/etc/cluster/key2")
-            .replace("config_version=\"1\"", "config_version=\"9\"");
+            .replace("config_version=\"1\"", &format!("config_version=\"9\" uuid=\"{:032}\"", 7));
         let changes = |running: &str| {
             let old = parse(running).unwrap();
             let new = parse(&with_state(description.clone(), &old).unwrap()).unwrap();

@@ -19,6 +19,7 @@ use std::process::{Command, Stdio};
 
 use client::Connection;
 use client::confdb::Edit;
+use confdb::cluster::identity::UUID;
 use confdb::edit::Document;
 use confdb::edit::batch::{PathEdit, apply_step};
 use confdb::load::configuration;
@@ -75,15 +76,21 @@ impl Editor {
         Ok(editor)
     }
 
-    /// Replaces the whole text, such as by an earlier version. `remedy` is for invalid XML.
+    /// Replaces the whole text, such as by an earlier version. One without a uuid gets that of the
+    /// cluster. `remedy` is for invalid XML.
     pub(super) fn replace(
         &mut self,
         source: &str,
         text: &[u8],
         remedy: &str,
     ) -> Result<(), Finding> {
+        let uuid = |it: &Tree| find(it, ROOT).first().map(|root| value(it, *root, UUID));
+        let own = uuid(self.tree()).unwrap_or_default();
         (self.document, self.is_replaced) = (parse(source, text, remedy)?, true);
-        let set = self.set(ROOT, "config_version", &self.next_version().to_string());
+        let mut set = self.set(ROOT, "config_version", &self.next_version().to_string());
+        if uuid(self.tree()).is_some_and(|it| it.is_empty()) {
+            set = set.and_then(|()| self.set(ROOT, UUID, &own));
+        }
         set.map_err(|why| Finding::new(why.what, remedy))
     }
 

@@ -2,6 +2,7 @@
 //! of a node move before, and the next node follows when this one is back in service.
 
 mod changes;
+mod consents;
 mod packages;
 
 use std::fs;

@@ -1,5 +1,5 @@
 //! The inventory of the secrets on a node. `cluster remove` and `cluster destroy` erase them by
-//! this table, and `docs/security.md` shows it.
+//! this table, and `docs/security.md` shows it. They also erase the stored state of the cluster.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -104,14 +104,31 @@ const COPIES: &str = "\"${CLUSTER_LIB_DIR:-/var/lib/cluster}\"/files/hosts";
 pub(in crate::cluster) const LAST_QUORUM: &str =
     "\"${CLUSTER_LIB_DIR:-/var/lib/cluster}\"/last_quorum_*";
 
-/// No secret, but a service of the same name in another cluster would be frozen.
-const FREEZES: &str = "\"${CLUSTER_LIB_DIR:-/var/lib/cluster}\"/frozen.json";
+/// The directory of the state, for the shell.
+pub(in crate::cluster) const STATE_DIR: &str = "\"${CLUSTER_LIB_DIR:-/var/lib/cluster}\"";
 
-/// No secret, but a service of the same name in another cluster would inherit the warning.
-const FAILED_STARTS: &str = "\"${CLUSTER_LIB_DIR:-/var/lib/cluster}\"/failed_starts.json";
+/// The state that is no secret, but that a later cluster would take for its own. Ring sequences and
+/// lock numbers stay, because they must only rise, and so do the logs.
+const STATE: [&str; 11] = [
+    "register*",
+    "files",
+    "promotions.json",
+    "services.*",
+    "frozen.json",
+    "failed_starts.json",
+    "lost_nodes.json",
+    "last_quorum_*",
+    "qdisk-identity",
+    "wrong-fence-ports",
+    "key_holders.json",
+];
 
-/// No secret, but another cluster would wait for these nodes.
-const LOST_NODES: &str = "\"${CLUSTER_LIB_DIR:-/var/lib/cluster}\"/lost_nodes.json";
+/// Erases the state of a cluster on a host whose daemon does not run.
+pub(in crate::cluster) fn erase_state(host: &Host) -> HostTask {
+    let line = format!("if cd {STATE_DIR} 2>/dev/null; then rm -rf {}; fi", STATE.join(" "));
+    let purpose = "erase the stored register, and the state of files and services".to_owned();
+    HostTask { host: host.name.clone(), action: Action::Script { purpose, line } }
+}
 
 impl Location {
     /// A shell command that erases the secret, except for the configuration in use.
@@ -155,9 +172,7 @@ pub(in crate::cluster) fn erase_certificate(cluster: &str) -> String {
 /// so an interrupted command finds the host again.
 pub(in crate::cluster) fn erase(host: &Host, cluster: &Cluster, keeps_copy: bool) -> Stages {
     let task = |action| vec![HostTask { host: host.name.clone(), action }];
-    let mut commands = SECRETS.map(|(location, _)| location.erase(host, cluster)).to_vec();
-    let records = [LAST_QUORUM, FREEZES, FAILED_STARTS, LOST_NODES];
-    commands.extend(records.map(|it| Location::Pattern(it).erase(host, cluster)));
+    let commands = SECRETS.map(|(location, _)| location.erase(host, cluster));
     let path = host.conf_path();
     let text = redact::any_text(host.report.conf.as_deref().unwrap_or_default());
     // This also hides a value after a colon, as in the header of a request.
@@ -171,6 +186,7 @@ pub(in crate::cluster) fn erase(host: &Host, cluster: &Cluster, keeps_copy: bool
     let has_store = host.conf().is_some_and(|it| store::address(&it).is_some());
     let mut stages = Vec::from_iter(has_store.then(|| vote::stop([host])));
     stages.push(task(Action::Run(commands.join(" && "))));
+    stages.push(vec![erase_state(host)]);
     stages.extend(keeps_copy.then(|| task(copy)));
     stages.push(task(Action::Script { purpose, line }));
     stages

@@ -423,6 +423,9 @@ impl<'a> Running<'a> {
         let activation = changes.then(|| Step::Activate(Box::new(editor)));
         let [before, after] =
             store.map_or([None, None], |it| vote::admit(&it, self.here, hosts).map(Some));
-        Ok(before.into_iter().chain(activation).chain(Step::stages(stages)).chain(after).collect())
+        // After the activation, a repeated command would take these hosts for nodes.
+        let erasure = Step::Tasks(join::erase_foreign_state(hosts, &self.conf.cluster));
+        let first = before.into_iter().chain([erasure]).chain(activation);
+        Ok(first.chain(Step::stages(stages)).chain(after).collect())
     }
 }

@@ -1,17 +1,26 @@
 //! Generates the `cluster.conf` of a new cluster.
 //!
-//! The text depends only on the arguments, so that an interrupted setup can recognize its own file.
+//! Apart from its uuid, the text depends only on the arguments, so that an interrupted setup can
+//! recognize its own file.
+
+use std::fs::File;
+use std::io::Read;
 
 use confdb::TreeError;
-use confdb::edit::escaped;
+use confdb::cluster::identity::{UUID, Uuid};
+use confdb::edit::{Document, escaped};
 
-use crate::cluster::KEY;
+use crate::cluster::elements::find;
+use crate::cluster::finding::Finding;
 use crate::cluster::witness::store::{Store, attributes};
+use crate::cluster::{CONF, KEY};
 
 /// Arguments of `cluster setup`.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(in crate::cluster) struct NewCluster {
     pub(in crate::cluster) name: String,
+    /// The uuid, unless a host has one from an earlier run.
+    pub(in crate::cluster) uuid: Option<Uuid>,
     pub(in crate::cluster) nodes: Vec<String>,
     /// Host with `corosync-qnetd`, the quorum device.
     pub(in crate::cluster) witness: Option<String>,
@@ -29,13 +38,31 @@ pub(in crate::cluster) struct NewCluster {
 pub(in crate::cluster) const TWO_NODE_KEYS: [(&str, &str); 3] =
     [("two_node", "1"), ("expected_votes", "1"), ("wait_for_all", "1")];
 
+pub(in crate::cluster) fn random_uuid() -> Result<Uuid, Finding> {
+    let mut bytes = [0; 16];
+    let read = File::open("/dev/urandom").and_then(|mut it| it.read_exact(&mut bytes));
+    read.map_err(|why| Finding::new(format!("/dev/urandom: {why}"), "correct that"))?;
+    Ok(Uuid(u128::from_be_bytes(bytes).max(1)))
+}
+
+/// The text with this uuid. An invalid text stays as it is.
+pub(in crate::cluster) fn with_uuid(text: String, uuid: Option<Uuid>) -> String {
+    let changed = || {
+        let mut document = Document::parse(CONF, text.as_bytes()).ok()?;
+        let root = *find(document.tree(), "cluster").first()?;
+        document.set(root, UUID, &uuid?.to_string()).ok()?;
+        Some(document.text())
+    };
+    changed().unwrap_or(text)
+}
+
 /// Generates the text.
 ///
 /// # Errors
 /// A name has characters that XML does not allow.
 pub(in crate::cluster) fn cluster_conf(new_cluster: &NewCluster) -> Result<String, TreeError> {
     if let Some(text) = &new_cluster.text {
-        return Ok(text.clone());
+        return Ok(with_uuid(text.clone(), new_cluster.uuid));
     }
     let mut cman = format!("keyfile=\"{KEY}\"");
     if new_cluster.unicast {
@@ -68,5 +95,5 @@ pub(in crate::cluster) fn cluster_conf(new_cluster: &NewCluster) -> Result<Strin
         let pairs: String = pairs.map(|(key, value)| format!(" {key}=\"{value}\"")).collect();
         text += &format!("  <witness{pairs}/>\n");
     }
-    Ok(text + "  <fencedevices/>\n</cluster>\n")
+    Ok(with_uuid(text + "  <fencedevices/>\n</cluster>\n", new_cluster.uuid))
 }

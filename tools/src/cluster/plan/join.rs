@@ -1,12 +1,13 @@
 //! Plans how hosts join a configured cluster: copy key and configuration, set up the witness, then
 //! start the daemon.
 
-use confdb::Configuration;
 use confdb::cluster::ring::Key;
 use confdb::edit::own_file::{self, Separated};
+use confdb::{Cluster, Configuration};
 
 use super::{Action, CONF_MODE, HostTask, KEY_MODE, Stages, wait_for_members, witness};
 use crate::cluster::CONF;
+use crate::cluster::access::inventory;
 use crate::cluster::elements::find;
 use crate::cluster::finding::Finding;
 use crate::cluster::host_report::{Daemon, Host, QdeviceState};
@@ -73,8 +74,23 @@ pub(super) fn in_other_cluster(host: &Host, daemon: &Daemon) -> Finding {
 fn has_older_version(host: &Host, of: &Host) -> bool {
     let (its, ours) = (host.conf().map(|it| it.cluster), of.conf().map(|it| it.cluster));
     its.zip(ours).is_some_and(|(its, ours)| {
-        its.name == ours.name && its.config_version < ours.config_version
+        is_same_cluster(&its, &ours) && its.config_version < ours.config_version
     })
+}
+
+fn is_same_cluster(one: &Cluster, other: &Cluster) -> bool {
+    (&one.name, one.uuid) == (&other.name, other.uuid)
+}
+
+/// Erases the state of those joining hosts that are no nodes of this `cluster`, or have been in
+/// another one. A node that has only lost its configuration may have the newest register.
+pub(super) fn erase_foreign_state(hosts: &[&Host], cluster: &Cluster) -> Vec<HostTask> {
+    let is_foreign = |host: &Host| {
+        cluster.node(&host.name).is_none()
+            || host.conf().is_some_and(|it| !is_same_cluster(&it.cluster, cluster))
+    };
+    let foreign = hosts.iter().filter(|it| it.report.daemon.is_none() && is_foreign(it));
+    foreign.map(|host| inventory::erase_state(host)).collect()
 }
 
 /// Steps that make configured hosts members. `all` are the nodes of the cluster afterwards.

@@ -4,11 +4,13 @@
 use std::collections::BTreeSet;
 
 use confdb::Configuration;
+use confdb::cluster::identity::Uuid;
 use confdb::load::configuration;
 
 use super::config::{NewCluster, cluster_conf};
 use super::join::{self, Admission, key_and_witness};
-use super::{Action, CONF_MODE, HostTask};
+use super::{Action, CONF_MODE, HostTask, Stages};
+use crate::cluster::access::inventory::{self, STATE_DIR};
 use crate::cluster::command::{Checked, Step};
 use crate::cluster::finding::Finding;
 use crate::cluster::host_report::Host;
@@ -41,7 +43,7 @@ pub(in crate::cluster) fn setup(new_cluster: &NewCluster, hosts: &[Host]) -> Che
         restarts: false,
     };
     let hosts: Vec<&Host> = hosts.iter().collect();
-    let is_used = |it: &Host| is_set_up(it, new_cluster) && it.report.conf.as_ref() != Some(&text);
+    let is_used = |it: &Host| is_set_up(it, new_cluster) && !has_first_version(it, new_cluster);
     let used = hosts.iter().filter(|it| renews && is_used(it));
     if let Some(objection) = undecided(used.map(|it| &it.name).collect()) {
         return Err(objection.into());
@@ -71,11 +73,29 @@ pub(in crate::cluster) fn setup(new_cluster: &NewCluster, hosts: &[Host]) -> Che
         stages.push(vec![HostTask::run(&first.name, line)]);
     }
     if configured.is_none() {
+        stages.extend(new_cluster.uuid.into_iter().flat_map(|it| founding(&hosts, first, it)));
         let action = Action::Write { path: first.conf_path().to_owned(), mode: CONF_MODE, text };
         stages.push(vec![HostTask { host: first.name.clone(), action }]);
     }
     stages.extend(join::stages(&hosts, &admission, &new_cluster.nodes));
     Ok(Step::stages(stages).collect())
+}
+
+/// Whether the configuration of a host is the generated one, with any uuid.
+fn has_first_version(host: &Host, new_cluster: &NewCluster) -> bool {
+    let uuid = host.conf().and_then(|it| it.cluster.uuid);
+    cluster_conf(&NewCluster { uuid, ..new_cluster.clone() }).ok() == host.report.conf
+}
+
+/// Erases the state of former clusters, and lets the daemon of the `first` host found the register.
+fn founding(hosts: &[&Host], first: &Host, uuid: Uuid) -> Stages {
+    let line = format!(
+        "mkdir -p {STATE_DIR} && echo {uuid} >{STATE_DIR}/register.consent && sync \
+         {STATE_DIR}/register.consent {STATE_DIR}"
+    );
+    let action = Action::Script { purpose: "permit the first register".to_owned(), line };
+    let erase = hosts.iter().map(|host| inventory::erase_state(host));
+    vec![erase.collect(), vec![HostTask { host: first.name.clone(), action }]]
 }
 
 /// The objection to hosts that have used this cluster, and have no quorum. They may be the only

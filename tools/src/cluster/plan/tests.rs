@@ -1,5 +1,7 @@
 use std::collections::BTreeSet;
 
+use confdb::cluster::identity::Uuid;
+
 use super::change::{add, add_witness, remove, remove_witness, replace};
 use super::config::{NewCluster, cluster_conf};
 use super::setup::setup;
@@ -86,6 +88,36 @@ fn setup_copies_key_and_configuration_and_starts_the_daemons() {
     );
 }
 
+const ERASE: &str = "erase the stored register, and the state of files and services";
+
+#[test]
+fn a_new_cluster_gets_its_uuid_and_one_founder_only_once() {
+    let with = |uuid| NewCluster { uuid: Some(Uuid(uuid)), ..new_cluster(2) };
+    let steps = texts(setup(&with(7), &[blank(1), blank(2)]));
+    assert_eq!(steps[1], format!("iscsi1 iscsi2: {ERASE}"));
+    assert_eq!(steps[2], "iscsi1: permit the first register");
+    assert!(steps[3].contains(&format!(" uuid=\"{}\"", Uuid(7))), "{steps:?}");
+
+    let mut hosts = nodes(2, 0, &cluster_conf(&with(7)).unwrap());
+    hosts[1] = blank(2);
+    let steps = texts(setup(&with(8), &hosts)).concat();
+    assert!(!steps.contains("register") && !steps.contains("uuid"), "{steps}");
+}
+
+#[test]
+fn a_joining_host_keeps_its_state_only_if_it_may_be_that_of_this_cluster() {
+    let text = |uuid| cluster_conf(&NewCluster { uuid: Some(Uuid(uuid)), ..new_cluster(3) });
+    let here = nodes(3, 2, &text(7).unwrap()).remove(0);
+    for (number, uuid, is_erased) in
+        [(3, None, false), (3, Some(7), false), (3, Some(8), true), (4, None, true)]
+    {
+        let mut host = blank(number);
+        host.report.conf = uuid.map(|it| text(it).unwrap());
+        let steps = done(replace(&here, "iscsi3", &host, true));
+        assert_eq!(steps[0].ends_with(ERASE), is_erased, "{steps:?}");
+    }
+}
+
 /// Steps that were done before the interruption are left out.
 #[test]
 fn interrupted_setup_is_resumed() {
@@ -164,10 +196,10 @@ fn two_nodes_get_wait_for_all_or_a_witness() {
 fn adding_nodes_adapts_the_two_node_mode() {
     let here = |count: usize| nodes(count, count, &conf(count)).remove(0);
     let steps = done(add(&here(2), &[blank(3)], false));
-    assert!(steps[0].contains(r#"<clusternode name="iscsi3" nodeid="3" votes="1"/>"#), "{steps:?}");
-    assert!(steps[0].contains(r#"<cman keyfile="/etc/cluster/key"/>"#), "{steps:?}");
+    assert!(steps[1].contains(r#"<clusternode name="iscsi3" nodeid="3" votes="1"/>"#), "{steps:?}");
+    assert!(steps[1].contains(r#"<cman keyfile="/etc/cluster/key"/>"#), "{steps:?}");
     let pair = done(add(&here(1), &[blank(2)], false));
-    assert!(pair[0].contains(TWO_NODE), "{pair:?}");
+    assert!(pair[1].contains(TWO_NODE), "{pair:?}");
     // The node is configured already, and only lacks its files.
     let again = done(add(&here(3), &[blank(3)], false));
     assert!(!again.iter().any(|line| line.contains("<cluster")), "{again:?}");
@@ -232,7 +264,7 @@ fn replace_sets_up_a_new_machine() {
     assert!(steps[0].starts_with("iscsi3: write /etc/cluster/key"), "{steps:?}");
     assert!(steps.last().expect("there are some").ends_with("-- iscsi1 iscsi2 iscsi3"));
     let renamed = done(replace(&all[0], "iscsi3", &blank(9), false));
-    assert!(renamed[0].contains(r#"name="iscsi9" nodeid="3""#), "{renamed:?}");
+    assert!(renamed[1].contains(r#"name="iscsi9" nodeid="3""#), "{renamed:?}");
     assert!(refused(replace(&all[0], "iscsi2", &blank(2), false)).contains("still running"));
     assert!(refused(replace(&all[0], "nobody", &blank(9), false)).contains("not a node of san"));
 }
