@@ -184,6 +184,7 @@ impl Domain {
             Command::Leave { at } => self.leave(from, at),
             Command::Report(report) => self.report(from, report),
             Command::Begin(call) => self.begin(from, call),
+            Command::Repeat(call) => self.repeat(from, call),
             Command::End { shooting, verdict, at, millis } => {
                 self.end(from, Completed { shooting, verdict, at, millis });
             }

@@ -160,6 +160,11 @@ impl FencingSequence {
         }
     }
 
+    /// Skips a method, before the first call.
+    pub(crate) fn skip(&mut self, method: usize) {
+        self.methods.get_mut(method).into_iter().for_each(Vec::clear);
+    }
+
     /// Returns the current step.
     #[must_use]
     pub(crate) fn next(&self) -> Next {

@@ -10,6 +10,7 @@ mod claims;
 mod manual;
 mod ports;
 pub(crate) mod race;
+mod register;
 mod round;
 
 use std::collections::BTreeMap;
@@ -26,13 +27,16 @@ pub use self::ports::PortAnswers;
 use self::ports::PortReports;
 pub use self::race::HEAD_START;
 use self::race::{LastContact, Race};
+pub use self::register::Needs;
+use self::register::Proofs;
 use self::round::{AgentCall, Round};
 use crate::domain::{
-    CRASH_GRACE, Call, Command, Domain, Duty, FenceAttempt, FenceRecord, Host, Node, Order, Report,
-    RoundResult, Wait, shorten,
+    CRASH_GRACE, Call, Command, Domain, Duty, FENCE_NODE, FenceAttempt, FenceRecord, Host, Node,
+    Order, Proof, Report, RoundResult, Wait, shorten,
 };
 use crate::fencing_sequence::Fencing;
 use crate::plan::{Agents, Device, Plan};
+pub use crate::power::trust::Stop;
 use crate::wrong_ports::WrongPorts;
 
 /// Time that the node responsible for membership reports may be silent before other nodes report.
@@ -131,6 +135,7 @@ pub struct NodeAgent {
     weight: Option<u32>,
     claims: Claims,
     manual: ManualRuns,
+    proofs: Proofs,
     /// The membership was queried in the present view of the domain.
     looked: bool,
     /// Time since which the domain state lacks the membership seen by this node.
@@ -177,6 +182,7 @@ impl NodeAgent {
             weight: None,
             claims: Claims::default(),
             manual: ManualRuns::default(),
+            proofs: Proofs::default(),
             looked: false,
             unreported: None,
             next: None,
@@ -224,6 +230,9 @@ impl NodeAgent {
     /// Handles a report by an operator or `fence_node` that a node has stopped. The result is
     /// returned as [`Action::Claimed`].
     pub fn claim(&mut self, claim: Claim, now: Now) {
+        if claim.how == Proof::Acknowledged && self.absent(claim.node).is_some() {
+            self.proofs.add(claim.node, Stop::Host);
+        }
         self.claims.add(claim, now);
     }
 
@@ -344,8 +353,12 @@ impl NodeAgent {
         self.unreported = self.unreported.or(Some(now)).filter(|_| missing);
         self.attend(now, domain);
         self.call(now, domain, &mut actions);
-        let settled = self.claims.settle(now, self.me, domain);
-        actions.extend(settled.into_iter().map(|(node, claimed)| Action::Claimed(node, claimed)));
+        for (node, claimed) in self.claims.settle(now, self.me, domain) {
+            if claimed == Claimed::Stopped && self.absent(node).is_some() {
+                self.proofs.end_manual(node);
+            }
+            actions.push(Action::Claimed(node, claimed));
+        }
         self.send_commands(time, domain, &mut actions);
         self.plan_next(now);
         actions
@@ -365,7 +378,8 @@ impl NodeAgent {
     fn plan_next(&mut self, now: Duration) {
         let report = self.unreported.map(|since| since + REPORT_AFTER);
         let deadlines = self.claims.deadlines().chain(self.manual.deadlines());
-        let deadlines = deadlines.chain(report).chain(self.restart_until);
+        let deadlines =
+            deadlines.chain(report).chain(self.restart_until).chain(self.proofs.deadlines());
         self.next = deadlines.filter(|at| *at > now).min();
     }
 
@@ -399,8 +413,16 @@ impl NodeAgent {
 
     /// Starts the fencing attempts that are due, and drops those that are no longer needed.
     fn attend(&mut self, now: Duration, domain: &Domain) {
-        let Duty { orders, checks, .. } = domain.duty(self.me);
+        let Duty { mut orders, checks, .. } = domain.duty(self.me);
+        orders.extend(self.repetitions(now, domain));
         self.troubles.retain(|node, _| checks.contains(node));
+        self.drop_tasks(domain, &orders);
+        if self.is_certain() {
+            self.add_tasks(now, domain, orders);
+        }
+    }
+
+    fn drop_tasks(&mut self, domain: &Domain, orders: &[Order]) {
         let ordered = |shooting: &FenceAttempt| orders.iter().any(|it| it.shooting == *shooting);
         self.tasks.retain(|shooting, task| match task {
             Task::Waiting { .. } => ordered(shooting),
@@ -416,9 +438,9 @@ impl NodeAgent {
                 round.is_busy() || domain.work(self.me, *shooting).is_some() || is_back
             }
         });
-        if !self.is_certain() {
-            return;
-        }
+    }
+
+    fn add_tasks(&mut self, now: Duration, domain: &Domain, orders: Vec<Order>) {
         for Order { shooting, wait } in orders {
             let busy = |(other, task): (&FenceAttempt, &Task)| {
                 other.victim == shooting.victim && !matches!(task, Task::Waiting { .. })
@@ -476,8 +498,14 @@ impl NodeAgent {
         let victim = shooting.victim;
         let is_guest = domain.is_guest(victim, self.is_guest.unwrap_or_default());
         let wrong = self.ports.wrong.of(victim);
-        let fencing = Fencing::new(&self.plan, victim, &self.agents, is_guest, &wrong);
-        Task::Calling(Round::new(fencing, now).starting_at(call))
+        let mut fencing = Fencing::new(&self.plan, victim, &self.agents, is_guest, &wrong);
+        let stops = self.stops(victim, domain);
+        for (method, stop) in stops.iter().enumerate() {
+            if self.proofs.is_repeated(victim) && !self.proofs.is_useful(victim, *stop) {
+                fencing.sequence.skip(method);
+            }
+        }
+        Task::Calling(Round::new(fencing, now, stops).starting_at(call))
     }
 
     /// Calls the agents that the domain allows, and closes finished rounds.
@@ -488,6 +516,10 @@ impl NodeAgent {
                 actions.push(Action::Call { shooting, at, device, action });
             }
             if let Some((verdict, took)) = round.end(now) {
+                match round.stop() {
+                    Some(stop) => self.proofs.add(shooting.victim, stop),
+                    None => self.proofs.on_failure(shooting.victim, now),
+                }
                 *task = Task::Over(verdict, took);
             }
         }
@@ -546,6 +578,14 @@ impl NodeAgent {
     fn send_commands(&mut self, now: Now, domain: &Domain, actions: &mut Vec<Action>) {
         let mut wanted = self.wanted(now, domain);
         wanted.extend(self.claims.wanted(now.elapsed, self.me, domain, self.seen.as_ref()));
+        for command in &wanted {
+            if let Command::End { shooting, verdict, .. } = command
+                && verdict.stopped
+                && verdict.method == FENCE_NODE
+            {
+                self.proofs.end_manual(shooting.victim);
+            }
+        }
         let same = |one: &Command, other: &Command| one.timeless() == other.timeless();
         let due = self.outbox.due(now.elapsed, wanted, same);
         actions.extend(due.into_iter().map(Action::Send));
@@ -634,11 +674,13 @@ impl NodeAgent {
     fn progress(&self, now: Now) -> Vec<Command> {
         let mut wanted = Vec::new();
         for (&shooting, task) in &self.tasks {
+            let is_repeated = self.proofs.is_repeated(shooting.victim);
+            let begin = if is_repeated { Command::Repeat } else { Command::Begin };
             match task {
                 Task::Waiting { until, .. } if *until <= now.elapsed => {
-                    wanted.push(Command::Begin(Call { shooting, number: 0, gives: false }));
+                    wanted.push(begin(Call { shooting, number: 0, gives: false }));
                 }
-                Task::Calling(round) => wanted.extend(round.wants(shooting).map(Command::Begin)),
+                Task::Calling(round) => wanted.extend(round.wants(shooting).map(begin)),
                 Task::Over(verdict, took) => {
                     let millis = u64::try_from(took.as_millis()).unwrap_or(u64::MAX);
                     let verdict = verdict.clone();

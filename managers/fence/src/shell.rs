@@ -16,6 +16,7 @@ mod outage;
 mod overrides;
 mod port_store;
 mod power;
+mod register;
 mod requests;
 mod serve;
 mod settings;
@@ -29,6 +30,7 @@ use client::tasks::Daemon;
 use client::{Change, Error};
 use runtime::event_loop::{Event, Sources};
 use runtime::now::Now;
+use runtime::register::{Link, Update};
 use runtime::replica::{HANG_TIMEOUT, Shared, Standing};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::AbortHandle;
@@ -40,6 +42,7 @@ use self::journal::{Journal, Target};
 use self::overrides::Overrides;
 use self::port_store::PortStore;
 use self::power::PowerWatch;
+pub(crate) use self::register::NO_KEYS;
 pub(crate) use self::serve::RESERVE;
 pub use self::serve::serve;
 pub use self::settings::{Options, Settings};
@@ -102,6 +105,9 @@ pub struct Fenced {
     locks: Locks,
     /// The watchdog of this host, if the cluster uses watchdogs.
     watchdog: Arc<Watchdog>,
+    register: Link,
+    /// The ring for which the register has last asked for proofs.
+    ring: u64,
     /// See [`Setup::restarts`].
     restarts: Arc<AtomicBool>,
     began: Instant,
@@ -186,6 +192,7 @@ enum Own {
     Overridden(String),
     /// No command with a cluster-wide lock runs here any more.
     LocksEnded,
+    Register(Box<client::register::View>),
 }
 
 impl Fenced {
@@ -208,6 +215,8 @@ impl Fenced {
         watchdog.configure(watchdog::Settings::read(&settings.plan, &running.text, me), me)?;
         Ok(Self {
             daemon,
+            register: Link::start(&paths.socket, "fenced", NO_KEYS),
+            ring: 0,
             events: EventLog::open(paths.lib_dir.join(FENCING_LOG)),
             wrong_ports: PortStore::open(paths.lib_dir.clone(), &settings.plan)?,
             paths,
@@ -259,6 +268,11 @@ impl Fenced {
                         return self.disconnected(why.to_string());
                     }
                 }
+                Event::Own(Own::Register(view)) => {
+                    if let Err(why) = self.on_register(*view).await {
+                        return self.disconnected(why.to_string());
+                    }
+                }
                 Event::Own(Own::Finished(finished)) => self.finished(finished).await,
                 Event::Request(request) => {
                     self.handle(request).await;
@@ -304,6 +318,7 @@ impl Fenced {
                 Some(finished) = self.finished.1.recv() => Own::Finished(finished),
                 name = self.overrides.next() => Own::Overridden(name),
                 () = self.locks.ended() => Own::LocksEnded,
+                Update::View(view) = self.register.next() => Own::Register(Box::new(view)),
             }
         };
         let (replica, daemon) = (self.part.as_mut().map(|it| &mut it.replica), Some(&self.daemon));
@@ -390,6 +405,9 @@ impl Fenced {
         if let Some((part, (_, nanos))) = self.part.as_mut().zip(outage) {
             part.node_agent.set_outage(Duration::from_nanos(*nanos));
         }
+        if let Some(part) = &mut self.part {
+            part.node_agent.set_last_join(nodes.iter().map(|it| it.incarnation).max().unwrap_or(0));
+        }
         self.step(Input::Seen(report));
         self.leave_alone();
         Ok(())
@@ -460,6 +478,7 @@ impl Fenced {
                 Action::Fall => self.fall(),
             }
         }
+        self.give_proofs();
     }
 
     /// Handles proof of the other nodes that this node was stopped. The services here must end

@@ -13,6 +13,8 @@
 //! device restarts the timeout once more. [`reset_limit`] adds these times. Nothing else may
 //! restart the timeout, so `fenced` opens the device only while no node relies on it.
 //!
+//! The register relies on the watchdog too, so the cluster daemon learns of its stop beforehand.
+//!
 //! | module | contents |
 //! |---|---|
 //! | [`table`] | replicated state: which nodes have a running watchdog |
@@ -98,6 +100,11 @@ impl DeviceSettings {
 fn device(node: &NodePlan) -> Option<&Device> {
     let mut devices = node.methods.iter().flat_map(|method| &method.devices);
     devices.find(|device| device.agent.rsplit('/').next() == Some(AGENT))
+}
+
+/// The id under which the register knows the watchdog of a boot.
+pub(crate) fn watchdog_id(boot: &str) -> u64 {
+    runtime::digest::of(boot)
 }
 
 /// Interval between two renewals.

@@ -11,6 +11,7 @@
 pub mod control;
 pub mod copies;
 pub mod descriptors;
+pub mod digest;
 pub mod event_loop;
 pub mod faults;
 pub mod files;

@@ -23,6 +23,8 @@ pub enum Command {
     Report(Report),
     /// The sender is about to call a fence agent.
     Begin(Call),
+    /// The same for an absent node that is no victim, because the register needs a proof.
+    Repeat(Call),
     /// The sender has finished a fencing attempt.
     End {
         /// The attempt that the sender had begun.
@@ -104,6 +106,7 @@ impl Command {
             | Self::Confirm { at, .. } => *at = 0,
             Self::Report(_)
             | Self::Begin(_)
+            | Self::Repeat(_)
             | Self::Checked { .. }
             | Self::Ports { .. }
             | Self::Runs { .. }

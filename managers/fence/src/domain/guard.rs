@@ -6,13 +6,16 @@
 
 use runtime::planted;
 
-use super::{Attempt, Domain, FenceReason, Node, Proof, Safe, Victim};
+use super::{Attempt, Call, Domain, FenceReason, Node, Proof, Safe, Victim, Work};
 
 /// Reason why a fencing success was revoked. The name of the node precedes it.
 pub const STILL_MEMBER: &str = "is still a member: the device does not control it";
 
 /// The rules that guard a node which is no longer configured.
 const DROPPED_RULES: u32 = 4;
+
+/// The rules that have added [`Command::Repeat`](super::Command::Repeat).
+const REPEAT_RULES: u32 = 4;
 
 impl Domain {
     /// Adds a node that runs services outside of the domain, or may still run them. It will be
@@ -54,6 +57,21 @@ impl Domain {
         (node.joined, node.outside, node.weighed) = (true, true, false);
         if !node.member {
             node.victim = Some(Victim { why: FenceReason::Died, ..Victim::default() });
+        }
+    }
+
+    pub(crate) const fn has_repetitions(&self) -> bool {
+        self.rules >= REPEAT_RULES
+    }
+
+    /// Permits a call for an absent node that the domain has spared, or counts as stopped.
+    pub(super) fn repeat(&mut self, from: u32, call: Call) {
+        let (Call { shooting, number, .. }, is_known) = (call, self.has_repetitions());
+        let Some(node) = self.nodes.get_mut(&shooting.victim).filter(|_| is_known) else { return };
+        let is_free = node.work.is_none_or(|work| (work.by, work.shooting) == (from, shooting));
+        let is_spared = !node.member && node.victim.is_none();
+        if is_free && is_spared && node.incarnation == shooting.incarnation {
+            node.work = Some(Work { by: from, shooting, call: number, why: FenceReason::Asked });
         }
     }
 

@@ -11,6 +11,7 @@ use runtime::planted;
 use crate::domain::{Call, Domain, FenceAttempt, RoundResult};
 use crate::fencing_sequence::{Fencing, Next};
 use crate::plan::Device;
+use crate::power::trust::Stop;
 
 #[derive(Debug)]
 pub(super) struct Round {
@@ -22,6 +23,8 @@ pub(super) struct Round {
     call: u32,
     /// Whether an agent is running.
     busy: bool,
+    /// The proof that each method gives to the register. Empty if this round gives none.
+    pub(super) stops: Vec<Option<Stop>>,
 }
 
 /// Call of an agent that the shell should make.
@@ -33,8 +36,14 @@ pub(super) struct AgentCall {
 }
 
 impl Round {
-    pub(super) fn new(fencing: Fencing, since: Duration) -> Self {
-        Self { words: fencing.skipped.clone(), fencing, since, call: 0, busy: false }
+    pub(super) fn new(fencing: Fencing, since: Duration, stops: Vec<Option<Stop>>) -> Self {
+        Self { words: fencing.skipped.clone(), fencing, since, call: 0, busy: false, stops }
+    }
+
+    /// The proof of the method that has succeeded.
+    pub(super) fn stop(&self) -> Option<Stop> {
+        let Next::Done(method) = self.fencing.sequence.next() else { return None };
+        *self.stops.get(method)?
     }
 
     /// Sets the number of the first call.

@@ -9,10 +9,12 @@ use std::{env, fs, iter};
 
 use confdb::cluster::fencing::off::{self, Off};
 use confdb::cluster::fencing::proof::{NEVER_PAUSED, is_set};
+use confdb::cluster::fencing::{power_off, watchdog};
 use runtime::planted;
 
 use crate::plan::{Agents, Device, Method, NodePlan};
 use crate::shell::agent_metadata;
+use crate::watchdog::watchdog_id;
 
 /// Maximum length of a chain of symbolic links, as in Linux.
 const MAX_LINKS: usize = 40;
@@ -89,14 +91,48 @@ pub(crate) fn obstacle(
     })
 }
 
-/// The meaning of a device's "off", if any sign shows that it is no proof.
-fn meaning(device: &Device, agents: &Agents, is_guest: bool) -> Option<Off> {
-    let agent = &device.agent;
+/// A proof that the cluster daemon of a node has ended. The first variant is the stronger one.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum Stop {
+    /// The host was switched off or reset.
+    Host,
+    /// The watchdog with this id has expired. The host may run in a later boot.
+    Watchdog(u64),
+}
+
+/// The proof that the success of a method gives. `boot` is the last known one of the node.
+pub(crate) fn stop_of(method: &Method, agents: &Agents, boot: &str) -> Option<Stop> {
+    let of_device = |device: &Device| {
+        let names = names(&device.agent, agents);
+        let is = |agent| names.iter().any(|it| it.rsplit('/').next() == Some(agent));
+        let mut options = device.arguments.iter().filter_map(|(name, _)| off::option(name));
+        match meaning(device, agents, false) {
+            _ if options.any(|(_, off)| *off == Off::NoAccess) => None,
+            Some(Off::Watchdog) if is("fence_sbd") => Some(Stop::Host),
+            Some(Off::Watchdog) if is(watchdog::AGENT) && !boot.is_empty() => {
+                Some(Stop::Watchdog(watchdog_id(boot)))
+            }
+            Some(Off::Watchdog | Off::NoAccess) => None,
+            Some(_) | None => Some(Stop::Host),
+        }
+    };
+    let stops = |it: &&Device| power_off::can_power_off(&it.agent, it.action.as_deref());
+    method.devices.iter().filter(stops).filter_map(of_device).min()
+}
+
+/// The names by which an agent is identified.
+fn names(agent: &str, agents: &Agents) -> Vec<String> {
     let target = |link: &PathBuf| Some(link.parent()?.join(fs::read_link(link).ok()?));
     let links = iter::successors(locate(agent), target).take(MAX_LINKS);
-    let mut names = vec![agent.clone()];
+    let mut names = vec![agent.to_owned()];
     names.extend(links.map(|path| path.to_string_lossy().into_owned()));
     names.extend(agents.get(agent).map(|metadata| metadata.name.clone()));
+    names
+}
+
+/// The meaning of a device's "off", if any sign shows that it is no proof.
+fn meaning(device: &Device, agents: &Agents, is_guest: bool) -> Option<Off> {
+    let (agent, names) = (&device.agent, names(&device.agent, agents));
     let can_move = is_guest && !is_set(&device.arguments, NEVER_PAUSED);
     let is_emulated = can_move && names.iter().any(|name| off::is_bmc(name));
     let named = names.iter().filter_map(|name| off::of_agent(name)).find(|off| !off.is_proof());

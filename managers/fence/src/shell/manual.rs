@@ -25,6 +25,7 @@ impl Fenced {
         let Some(part) = self.part.as_mut().filter(|part| part.acts()) else {
             return watch::Sender::new(view).subscribe();
         };
+        part.node_agent.expect_manual(node, &part.state.shared);
         let begun = part.node_agent.manual().begin(node, now, &part.state.shared);
         if begun.is_none()
             && let Some(call) = part.node_agent.manual().call(node)

@@ -196,7 +196,8 @@ impl Fenced {
             claims: BTreeMap::new(),
             failed: Vec::new(),
         });
-        self.update_members().await
+        self.update_members().await?;
+        self.on_register(self.register.view()).await
     }
 
     /// Replies to the clients that reported that a node was stopped.

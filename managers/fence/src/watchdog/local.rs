@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use runtime::register::Link;
 use tracing::{info, warn};
 
 use super::device::{Device, DeviceError};
@@ -30,10 +31,14 @@ pub(super) struct Local {
     retry_at: Duration,
     /// Another node has asked this one to let its watchdog expire.
     is_condemned: bool,
+    register: Link,
+    /// The id of this watchdog, and whether the present cluster daemon has it.
+    id: u64,
+    is_announced: bool,
 }
 
 impl Local {
-    pub(super) const fn new(run_dir: PathBuf, feeder: Feeder) -> Self {
+    pub(super) const fn new(run_dir: PathBuf, feeder: Feeder, register: Link, id: u64) -> Self {
         Self {
             run_dir,
             feeder,
@@ -42,7 +47,21 @@ impl Local {
             unused: Vec::new(),
             retry_at: Duration::ZERO,
             is_condemned: false,
+            register,
+            id,
+            is_announced: false,
         }
+    }
+
+    /// Notes that the cluster daemon has ended. Its successor does not know the watchdog.
+    pub(super) const fn on_disconnected(&mut self) {
+        self.is_announced = false;
+    }
+
+    /// Ends the reliance of the register on the watchdog. Returns whether it may stop.
+    async fn withdraw(&mut self) -> bool {
+        self.is_announced = false;
+        self.running.is_none() || self.register.set_watchdog(None).await
     }
 
     /// Applies new settings. Without any, the watchdog stops once the others have recorded that.
@@ -64,7 +83,7 @@ impl Local {
             self.feeder.set_watchdog(None, String::new());
         }
         // A stop that was announced is completed, even if the old settings have returned.
-        if is_released && self.feeder.deadline().is_none() {
+        if is_released && self.feeder.deadline().is_none() && self.withdraw().await {
             self.stop();
             unannounced::clear(&self.run_dir);
         }
@@ -75,6 +94,9 @@ impl Local {
             warn!(error = %why, "the watchdog is not running: {why}");
             self.feeder.set_watchdog(None, why.to_string());
             self.retry_at = now + RETRY_INTERVAL;
+        }
+        if acts && self.running.is_some() && !self.is_announced {
+            self.is_announced = self.register.set_watchdog(Some(self.id)).await;
         }
     }
 
@@ -104,9 +126,13 @@ impl Local {
 
     /// Prepares the end of `fenced`. A watchdog that the other nodes still rely on continues if
     /// there is a `reason` for that.
-    pub(super) fn end(&mut self, reason: Option<&str>) {
+    pub(super) async fn end(&mut self, reason: Option<&str>) {
         let asked = self.is_condemned.then_some("another node has asked for a reset");
-        match (&self.running, asked.or(reason)) {
+        let mut reason = asked.or(reason);
+        if reason.is_none() && !self.withdraw().await {
+            reason = Some("the cluster daemon does not reply");
+        }
+        match (&self.running, reason) {
             (Some((_, used)), Some(reason)) => warn!(
                 "{reason}, so the watchdog continues: this host restarts within {} s unless \
                  fenced starts again",

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use runtime::control::listen;
 use runtime::event_loop::{Event, Sources, boot_id};
+use runtime::register::Link;
 use runtime::replica::{ReplicaHandle, Standing, State};
 use runtime::{outage, service_marker};
 use tokio::sync::{mpsc, oneshot, watch};
@@ -21,7 +22,8 @@ use super::judge::{Judge, find};
 use super::limit::Timers;
 use super::local::Local;
 use super::table::{Node, Table};
-use super::{Settings, unannounced};
+use super::{Settings, unannounced, watchdog_id};
+use crate::shell::NO_KEYS;
 use crate::tools::HostPaths;
 use crate::tools::domain::has_lockspaces;
 
@@ -162,8 +164,10 @@ impl Service {
     fn new(paths: HostPaths, me: u32, boot: String) -> Self {
         let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         let first = u64::try_from(since.as_millis()).unwrap_or_default();
+        let feeder = Feeder::new(me, boot.clone(), first);
+        let register = Link::start(&paths.socket, "watchdog", NO_KEYS);
         Self {
-            local: Local::new(paths.run_dir.clone(), Feeder::new(me, boot.clone(), first)),
+            local: Local::new(paths.run_dir.clone(), feeder, register, watchdog_id(&boot)),
             timers: None,
             paths,
             judge: Judge::new(me, first),
@@ -203,6 +207,7 @@ impl Service {
                 // After a crash, the cluster daemon returns.
                 Event::Disconnected(_) => {
                     (self.replica, self.state) = (None, State::default());
+                    self.local.on_disconnected();
                     self.has_crashed |= outage::is_crash(&self.paths.socket);
                     self.retry_at = self.began.elapsed() + RECONNECT_INTERVAL;
                 }
@@ -248,7 +253,7 @@ impl Service {
         }
         let acts = self.acts();
         self.local.adjust(now, acts, &self.state.shared).await;
-        self.finish_stop(now);
+        self.finish_stop(now).await;
         self.answer_questions(now);
         let (now, table) = (self.began.elapsed(), &self.state.shared);
         let renewal = self.local.feed(now, acts, table);
@@ -268,7 +273,7 @@ impl Service {
 
     /// Lets `fenced` end when the other nodes have recorded that the watchdog stops, or cannot do
     /// so.
-    fn finish_stop(&mut self, now: Duration) {
+    async fn finish_stop(&mut self, now: Duration) {
         let Some((_, until)) = self.stopping else { return };
         let reason = if self.has_crashed {
             Some("the cluster daemon has crashed")
@@ -278,7 +283,7 @@ impl Service {
         if self.local.is_running() && now < until && (self.acts() || reason.is_some()) {
             return;
         }
-        self.local.end(reason.or_else(|| self.mark_unannounced_stop()));
+        self.local.end(reason.or_else(|| self.mark_unannounced_stop())).await;
         if let Some((done, _)) = self.stopping.take() {
             // The main loop does not wait any more if the daemon was killed.
             let _ = done.send(());
@@ -367,9 +372,11 @@ impl Service {
 mod tests {
     use super::*;
 
-    #[test]
-    fn no_reset_is_judged_without_the_timeouts_of_the_cluster() {
-        let mut service = Service::new(HostPaths::of_process(), 1, "boot".to_owned());
+    #[tokio::test]
+    async fn no_reset_is_judged_without_the_timeouts_of_the_cluster() {
+        let dir = tempfile::tempdir().unwrap();
+        let paths = HostPaths { socket: dir.path().join("none"), ..HostPaths::of_process() };
+        let mut service = Service::new(paths, 1, "boot".to_owned());
         let ask = ControlRequest::Stop { node: "node2".to_owned(), boot: String::new() };
         let (answer, mut answered) = oneshot::channel();
         service.handle(PendingRequest { ask, trusted: true, answer });
