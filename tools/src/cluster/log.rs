@@ -58,14 +58,18 @@ fn fencing_events(view: &FenceView) -> impl Iterator<Item = LogEntry> {
     view.domain.history().iter().map(|record| LogEntry::of_fencing(&view.domain, record))
 }
 
-pub(super) fn fencings(view: &FenceView) -> Vec<Entry> {
-    fencing_events(view).map(|it| of_manager(&it)).collect()
+/// The fencings that this node has stored, and those that the fence domain remembers.
+pub(super) fn fencings(facts: &Facts, findings: &mut Vec<Finding>) -> Vec<Entry> {
+    let mut entries = manager_events(facts, &[FENCING_LOG], findings);
+    entries.retain(|entry| entry.kind == "fencing");
+    entries.sort_by_key(|entry| entry.at);
+    entries
 }
 
 /// The events that the managers of this node have stored, and those that they have in memory.
-fn manager_events(facts: &Facts, findings: &mut Vec<Finding>) -> Vec<Entry> {
+fn manager_events(facts: &Facts, files: &[&str], findings: &mut Vec<Finding>) -> Vec<Entry> {
     let mut events = Vec::new();
-    for file in [SERVICE_LOG, FENCING_LOG].map(|it| HostPaths::of_process().lib_dir.join(it)) {
+    for file in files.iter().map(|it| HostPaths::of_process().lib_dir.join(it)) {
         match read_events(&file) {
             Ok(stored) => events.extend(stored),
             Err(why) => {
@@ -102,7 +106,7 @@ impl Session<'_, '_, '_> {
             entries.push(entry(at, "configuration", &text));
         }
         let mut findings = Vec::new();
-        entries.extend(manager_events(&facts, &mut findings));
+        entries.extend(manager_events(&facts, &[SERVICE_LOG, FENCING_LOG], &mut findings));
         entries.sort_by_key(|entry| entry.at);
         entries.drain(..entries.len().saturating_sub(count));
         let managers = [

@@ -9,7 +9,7 @@ use serde_json::json;
 use crate::cluster::backend::Inspect;
 use crate::cluster::command::{Checked, Plan, Status, Step};
 use crate::cluster::condition::{Condition, has_stuck_copy};
-use crate::cluster::finding::Finding;
+use crate::cluster::finding::{self, Finding};
 use crate::cluster::plan::shell_quote;
 use crate::cluster::{EXIT_PROBLEM, NAME, Session, gate, live, log};
 
@@ -82,8 +82,11 @@ impl Session<'_, '_, '_> {
         let (_, facts) = self.connect()?;
         let view = live::require(&facts, "fenced", &facts.fencing)?;
         let records: Vec<_> = view.domain.history().iter().map(FenceRecord::with_reason).collect();
-        let lines = log::lines(&log::fencings(view), "no node was fenced");
-        self.show(&json!({ "history": records }), lines)
+        let mut findings = Vec::new();
+        let events = log::fencings(&facts, &mut findings);
+        finding::print(&findings, self.streams.err)?;
+        let lines = log::lines(&events, "no node was fenced");
+        self.show(&json!({ "history": records, "events": events }), lines)
     }
 
     pub(super) fn check_devices(&mut self) -> Status {
