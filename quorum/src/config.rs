@@ -22,6 +22,10 @@ const DEVICE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Default time within which a witness has to vote on a new membership.
 const SYNC_TIMEOUT: Duration = Duration::from_secs(30);
 
+/// Default time for the vote of the configured witness, from the start of the new ring. A partition
+/// that cannot reach the witness reports its quorum for this long beside the winner.
+const VOTE_TIMEOUT: Duration = Duration::from_secs(4);
+
 /// A valid configuration.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Config {
@@ -42,6 +46,7 @@ pub struct Config {
     corosync_digest: Option<u64>,
     pub(crate) device_timeout: Duration,
     pub(crate) sync_timeout: Duration,
+    pub(crate) vote_timeout: Duration,
     pub(crate) no_node_list: bool,
     /// See [`Config::with_never_waits`].
     pub(crate) never_waits: bool,
@@ -163,6 +168,7 @@ impl Config {
             corosync_digest: None,
             device_timeout: DEVICE_TIMEOUT,
             sync_timeout: SYNC_TIMEOUT,
+            vote_timeout: VOTE_TIMEOUT,
             no_node_list: false,
             never_waits: false,
             other_meaning: None,
@@ -321,6 +327,7 @@ impl Config {
     #[must_use]
     pub const fn with_sync_timeout(mut self, timeout: Duration) -> Self {
         self.sync_timeout = timeout;
+        self.vote_timeout = timeout;
         self
     }
 

@@ -14,7 +14,8 @@
 //! 2. **Each claim writes a new generation**, also if the copies stay. So an earlier write that is
 //!    still in transit fails, and cannot make a copy current that has missed something since.
 //! 3. **A claim never replaces one with a higher term.** A node may learn late that its side has
-//!    shrunk, and must not list the lost copies again.
+//!    shrunk, and must not list the lost copies again. The only current copy of the anchor is
+//!    exempt: it wrote that term itself, so it has lost the source of its terms.
 //! 4. **A lost reply grants nothing.** The node reads and writes again.
 //! 5. **A missing topic is created only with a [`Permit`].** A record that is older than one that
 //!    this node has seen counts as missing.
@@ -22,15 +23,23 @@
 //!    the generation that the writer has stored, so a restored backup lacks it.
 //! 7. **A record without the [anchor](Arbiter::set_anchor) ends the permits of other topics.** It
 //!    may be from a second store, and a write there would start a second record.
+//! 8. **A node that can prove that the record has gone back replaces it**, if that record lists
+//!    nodes of another side in its anchor. It writes its claim if that was granted, or else no
+//!    topic at all.
 //!
 //! The witness must not return to an earlier record: a node that has not seen the later one cannot
 //! detect that. It may be emptied, unless a creation from before the previous record is still in
 //! transit.
 
-pub mod list;
+mod list;
+mod room;
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
+
+use self::list::ListEntry;
+pub use self::room::MAX_TOPICS_SIZE;
+use crate::register::List;
 
 /// The identity of the copy on each node, by node id.
 pub type Copies = BTreeMap<u32, u64>;
@@ -46,6 +55,12 @@ pub struct Record {
     pub topics: BTreeMap<String, Claim>,
     /// The memory that each node had stored when it last wrote.
     pub stored: BTreeMap<u32, Memory>,
+    /// The list of the cluster's register.
+    pub list: Option<List>,
+    /// The id of the cluster, if it has one. The rule ignores it.
+    pub cluster: Option<u128>,
+    /// The public key with which the store signs its replies, if it does. The rule ignores it.
+    pub server: Option<String>,
 }
 
 /// A request to make these copies the current ones.
@@ -117,13 +132,14 @@ struct Entry {
 
 impl Entry {
     /// Why this claim of `node` must not replace `last`.
-    fn refusal(&self, node: u32, last: Option<&Claim>) -> Option<Standing> {
+    fn refusal(&self, node: u32, last: Option<&Claim>, is_anchor: bool) -> Option<Standing> {
         match (last, self.permit) {
             (_, Some(Permit::AcceptLoss)) | (None, Some(Permit::Create)) => None,
             (None, None) => Some(Standing::Missing),
             (Some(last), _) if !is_current(node, &self.claim, last) => {
                 Some(Standing::Outdated(last.copies.clone()))
             }
+            (Some(last), _) if is_anchor && last.copies.len() == 1 => None,
             (Some(last), _) => (last.term > self.claim.term).then_some(Standing::Superseded),
         }
     }
@@ -132,6 +148,13 @@ impl Entry {
 /// Whether `last` lists the copy that `node` has in `claim`.
 fn is_current(node: u32, claim: &Claim, last: &Claim) -> bool {
     claim.copies.get(&node).is_some_and(|id| last.copies.get(&node) == Some(id))
+}
+
+/// The write that replaces a record which has gone back.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Repair {
+    Claim,
+    Empty,
 }
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -156,6 +179,11 @@ pub struct Arbiter {
     /// Something has happened since the last read began.
     must_read: bool,
     evicted: BTreeSet<u32>,
+    /// Topics that the next write takes out.
+    deleted: BTreeSet<String>,
+    /// The list of the last valid record.
+    list: Option<List>,
+    list_entry: Option<ListEntry>,
 }
 
 impl Arbiter {
@@ -172,6 +200,9 @@ impl Arbiter {
             access: Access::Idle,
             must_read: true,
             evicted: BTreeSet::new(),
+            deleted: BTreeSet::new(),
+            list: None,
+            list_entry: None,
         }
     }
 
@@ -202,6 +233,7 @@ impl Arbiter {
         let standing = if remains { Standing::Granted } else { Standing::Pending };
         let entry = Entry { claim, standing, permit: None, is_missing: false, is_sent: false };
         self.entries.insert(topic.into(), entry);
+        self.deleted.remove(topic);
         self.must_read = true;
     }
 
@@ -265,11 +297,33 @@ impl Arbiter {
         }
     }
 
+    /// Rule 8, for a record that is older than one that this node has seen.
+    fn repair(&self, older: &Record) -> Option<Repair> {
+        let (entry, last) = (self.entries.get(self.anchor?)?, older.topics.get(self.anchor?)?);
+        if last.copies.keys().all(|node| entry.claim.copies.contains_key(node)) {
+            None
+        } else if entry.standing == Standing::Granted {
+            Some(Repair::Claim)
+        } else {
+            // Without this note, it may be a new record that began at a lower generation.
+            older.stored.get(&self.node).filter(|it| it.id == self.memory.id).map(|_| Repair::Empty)
+        }
+    }
+
+    /// Whether a record differs from the last one in its anchor or its list.
+    #[must_use]
+    pub fn differs(&self, record: &Record) -> bool {
+        self.anchor.is_some_and(|it| record.topics.get(it) != self.topics.get(it))
+            || record.list != self.list
+    }
+
     /// Handles an authentic record, or the reply that there is none. After rule 6, all claims have
     /// ended and [`Memory::id`] is `random`.
     pub fn on_read(&mut self, record: Option<Record>, random: u64) {
         self.access = Access::Idle;
         let seen = self.memory.generation;
+        let repair =
+            record.as_ref().filter(|it| it.generation < seen).and_then(|it| self.repair(it));
         let mut record = record.filter(|it| it.generation >= seen).unwrap_or_default();
         let noted = record.stored.get(&self.node);
         if noted.is_some_and(|it| it.id == self.memory.id && it.generation > seen) {
@@ -284,7 +338,9 @@ impl Arbiter {
             entry.is_missing = last.is_none();
             entry.permit.take_if(|it| *it == Permit::Create && last.is_some());
             entry.permit.take_if(|_| missing_anchor.is_some_and(|it| it != topic.as_str()));
-            let refusal = entry.refusal(self.node, last);
+            let is_anchor = self.anchor == Some(topic.as_str());
+            let refusal = entry.refusal(self.node, last, is_anchor);
+            let refusal = refusal.filter(|_| !is_anchor || repair != Some(Repair::Claim));
             entry.is_sent = refusal.is_none();
             match refusal {
                 None => drop(record.topics.insert(topic.clone(), entry.claim.clone())),
@@ -295,7 +351,13 @@ impl Arbiter {
                 Some(refusal) => entry.standing = refusal,
             }
         }
-        if self.remove_evicted(&mut record) || self.entries.values().any(|it| it.is_sent) {
+        let changes = [
+            self.remove_evicted(&mut record),
+            self.apply_list(&mut record),
+            self.make_room(&mut record),
+            repair.is_some(),
+        ];
+        if changes.contains(&true) || self.entries.values().any(|it| it.is_sent) {
             record.generation = self.memory.generation.saturating_add(1);
             record.nonce = random;
             record.stored.insert(self.node, self.stored);
@@ -310,6 +372,8 @@ impl Arbiter {
         };
         self.memory.generation = record.generation;
         self.topics = record.topics;
+        self.deleted.retain(|it| self.topics.contains_key(it));
+        self.on_list_written(record.list);
         for entry in self.entries.values_mut().filter(|it| it.is_sent) {
             (entry.standing, entry.permit, entry.is_missing) = (Standing::Granted, None, false);
         }
@@ -357,6 +421,8 @@ impl Arbiter {
     }
 }
 
+#[cfg(test)]
+mod anchor_tests;
 #[cfg(test)]
 mod search;
 #[cfg(test)]

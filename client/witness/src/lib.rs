@@ -11,4 +11,5 @@ pub mod store;
 pub mod watch;
 
 pub use confdb::witness::{Address, AddressError, Kind};
+pub use quorum::register as register_rule;
 pub use quorum::witness as rule;

@@ -18,7 +18,7 @@ pub enum StoreError {
     Conflict,
     #[error("it refuses the credentials: {0}")]
     Denied(String),
-    #[error("its record is signed with another key, or damaged")]
+    #[error("its record is of another cluster, signed with another key, or damaged")]
     Foreign,
     #[error("the record is larger than the limit of {MAX_RECORD} bytes")]
     TooLarge,
@@ -26,6 +26,8 @@ pub enum StoreError {
     Throttled,
     #[error("it does not implement conditional writes")]
     NoConditions,
+    #[error("it is {0}, which replies before it has synced a write")]
+    Unsynced(&'static str),
     /// A session refuses to write. No register returns this.
     #[error("node {0} has found another record at the same address")]
     Split(u32),
@@ -44,4 +46,9 @@ pub trait Register: Send + Sync + 'static {
         content: Vec<u8>,
         replaces: Option<Version>,
     ) -> impl Future<Output = Result<(), StoreError>> + Send;
+
+    /// The public key that has signed the reply to the last read, if the store signs its replies.
+    fn server_key(&self) -> Option<String> {
+        None
+    }
 }

@@ -7,6 +7,9 @@
 //! key too, so that an eavesdropper cannot hand a record over to itself.
 //!
 //! The first line names the hash of the text that it replaces, so a server refuses a replay.
+//!
+//! A node of release 0.5 drops the fields that it does not know, but keeps all topics. So the list
+//! of the register, the id of the cluster and the key of the server are topics that begin with `#`.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -18,10 +21,15 @@ use ring::{digest, hkdf};
 use serde::{Deserialize, Serialize};
 
 use super::register::{MAX_RECORD, StoreError};
+use super::register_rule::List;
 use super::rule::{Claim, Copies, Memory, Record};
 
 /// Number of this format. A node refuses a record of a later one.
 const FORMAT: u32 = 1;
+
+const LIST: &str = "#register/";
+const CLUSTER: &str = "#cluster/";
+const SERVER: &str = "#server/";
 
 /// A secret that signs records. It does not reveal the cluster key.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -47,6 +55,20 @@ impl Key {
     pub fn public(&self) -> String {
         BASE64.encode(self.pair().public_key())
     }
+
+    /// The public key and its signature of a message.
+    #[must_use]
+    pub fn sign(&self, message: &str) -> String {
+        format!("{} {}", self.public(), BASE64.encode(self.pair().sign(message.as_bytes())))
+    }
+}
+
+/// The public key in a result of [`Key::sign`], if it has signed this message.
+#[must_use]
+pub fn signer<'a>(line: &'a str, message: &str) -> Option<&'a str> {
+    let (key, signature) = line.split_once(' ')?;
+    let public = UnparsedPublicKey::new(&ED25519, BASE64.decode(key).ok()?);
+    public.verify(message.as_bytes(), &BASE64.decode(signature).ok()?).ok().map(|()| key)
 }
 
 impl fmt::Debug for Key {
@@ -88,15 +110,19 @@ pub fn seal(
     key: &Key,
     earlier: Option<&Key>,
 ) -> Result<Vec<u8>, StoreError> {
-    let Record { generation, nonce, topics, stored } = record;
+    let Record { generation, nonce, mut topics, stored, list, cluster, server } = record;
+    let list = list.map(|List { era, id, term, copies }| {
+        (format!("{LIST}{era}/{id}"), Claim { term, copies })
+    });
+    let names =
+        [cluster.map(|it| format!("{CLUSTER}{it:032x}")), server.map(|it| format!("{SERVER}{it}"))];
+    topics.extend(names.into_iter().flatten().map(|it| (it, Claim::default())).chain(list));
     let topic = |(name, Claim { term, copies })| (name, Topic { term, copies });
     let topics = topics.into_iter().map(topic).collect();
     let stored = stored.into_iter().map(|(node, it)| (node, (it.id, it.generation))).collect();
     let body = Body { format: FORMAT, replaces, generation, nonce, topics, stored };
     let body = serde_json::to_string(&body).expect("all keys are strings or numbers");
-    let line = |key: &Key, message: &str| {
-        format!("{} {}\n", key.public(), BASE64.encode(key.pair().sign(message.as_bytes())))
-    };
+    let line = |key: &Key, message: &str| key.sign(message) + "\n";
     let earlier = earlier.filter(|it| *it != key);
     let third = earlier.map(|it| line(it, &handover(&body, &key.public())));
     let text = format!("{body}\n{}{}", line(key, &body), third.unwrap_or_default()).into_bytes();
@@ -130,11 +156,6 @@ impl<'a> Signed<'a> {
         }
         let mut lines = str::from_utf8(text).ok()?.lines();
         let body = lines.next()?;
-        let signer = |line: &'a str, message: &str| {
-            let (key, signature) = line.split_once(' ')?;
-            let public = UnparsedPublicKey::new(&ED25519, BASE64.decode(key).ok()?);
-            public.verify(message.as_bytes(), &BASE64.decode(signature).ok()?).ok().map(|()| key)
-        };
         let key = signer(lines.next()?, body)?;
         let earlier_key = match lines.next() {
             Some(line) => Some(signer(line, &handover(body, key))?),
@@ -157,9 +178,26 @@ pub fn open<'k>(text: &[u8], keys: &'k [Key]) -> Result<(Record, &'k Key), Store
     let Body { generation, nonce, topics, stored, .. } = body.ok_or_else(later)?;
     let claim = |(name, Topic { term, copies })| (name, Claim { term, copies });
     let memory = |(node, (id, generation))| (node, Memory { id, generation });
-    let topics = topics.into_iter().map(claim).collect();
+    let mut topics: BTreeMap<String, Claim> = topics.into_iter().map(claim).collect();
+    let mut take = |prefix: &str| {
+        let name = topics.keys().find(|it| it.starts_with(prefix))?.clone();
+        Some((name.strip_prefix(prefix)?.to_owned(), topics.remove(&name)?))
+    };
+    let list = take(LIST).and_then(|(name, Claim { term, copies })| {
+        let (era, id) = name.split_once('/')?;
+        Some(List { era: era.parse().ok()?, id: id.parse().ok()?, term, copies })
+    });
+    let cluster = take(CLUSTER).and_then(|it| u128::from_str_radix(&it.0, 16).ok());
+    let server = take(SERVER).map(|it| it.0);
     let stored = stored.into_iter().map(memory).collect();
-    Ok((Record { generation, nonce, topics, stored }, key))
+    Ok((Record { generation, nonce, topics, stored, list, cluster, server }, key))
+}
+
+/// The [`Record::server`] of a text. This checks no signature.
+#[must_use]
+pub fn server_of(text: &[u8]) -> Option<String> {
+    let body: Body = serde_json::from_slice(text.split(|it| *it == b'\n').next()?).ok()?;
+    body.topics.keys().find_map(|it| it.strip_prefix(SERVER)).map(str::to_owned)
 }
 
 #[cfg(test)]
@@ -169,7 +207,19 @@ mod tests {
     fn record() -> Record {
         let claim = Claim { term: 4, copies: [(1, u64::MAX)].into() };
         let stored = [(1, Memory { id: 5, generation: 6 })].into();
-        Record { generation: 7, nonce: 8, topics: [("a\nb".to_owned(), claim)].into(), stored }
+        let list = Some(List { era: 1, id: 2, term: 3, copies: [(4, 5)].into() });
+        let (topics, server) = ([("a\nb".to_owned(), claim)].into(), Some("key".to_owned()));
+        Record { generation: 7, nonce: 8, topics, stored, list, cluster: Some(9), server }
+    }
+
+    #[test]
+    fn a_record_has_only_the_fields_that_the_last_release_keeps() {
+        let text = seal(record(), None, &Key::derive("web", b""), None).unwrap();
+        let body = Signed::verify(&text).unwrap().body;
+        let fields: BTreeMap<String, serde_json::Value> = serde_json::from_str(body).unwrap();
+        let known = ["format", "generation", "nonce", "replaces", "stored", "topics"];
+        assert!(fields.keys().eq(known) && fields["format"] == 1, "{body}");
+        assert_eq!(server_of(&text).as_deref(), Some("key"));
     }
 
     #[test]

@@ -7,6 +7,7 @@
 //! **Two stores.** While a peer is known to reach another store, each access fails after its read.
 //! So no topic is written, and the backoff repeats the read that can end the split.
 
+mod saved;
 mod split;
 
 use std::convert::Infallible;
@@ -14,11 +15,11 @@ use std::io;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tracing::{info, warn};
 
+use self::saved::Saved;
 pub use self::split::{Detector, Stamp};
 use super::register::{Register, StoreError, Version};
 use super::rule::{Arbiter, Claim, Memory, Record, Request, Standing};
@@ -33,6 +34,9 @@ pub const PROBE_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The same interval while a claim waits because its topic is missing.
 const MISSING_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Interval of the reads of [`Session::set_watched`].
+pub const WATCH_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Backoff after the first failure. It doubles up to [`MAX_BACKOFF`].
 const MIN_BACKOFF: Duration = Duration::from_millis(50);
@@ -62,29 +66,6 @@ pub enum Health {
     Failing(StoreError),
 }
 
-#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
-struct Saved {
-    id: u64,
-    generation: u64,
-    keys: Vec<Key>,
-    /// See [`Detector::peer`].
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    split: Option<u32>,
-}
-
-impl Saved {
-    /// JSON with a checksum. With a damaged generation, a valid record would count as missing.
-    fn text(&self) -> Vec<u8> {
-        let state = serde_json::to_vec(self).expect("it has only numbers");
-        serde_json::to_vec(&(self, seal::hash(&state))).expect("it has only numbers and a string")
-    }
-
-    fn parse(text: &[u8]) -> Option<Self> {
-        let (saved, checksum): (Self, String) = serde_json::from_slice(text).ok()?;
-        (seal::hash(&serde_json::to_vec(&saved).ok()?) == checksum).then_some(saved)
-    }
-}
-
 /// The state of a session.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct State {
@@ -103,6 +84,8 @@ pub struct State {
     present: usize,
     /// The key of the last record that was read or written.
     signer: Option<Key>,
+    cluster: Option<u128>,
+    is_watched: bool,
 }
 
 impl State {
@@ -115,18 +98,28 @@ impl State {
     fn set_keys(&mut self, signing: Key, others: Vec<Key>) {
         let earlier = std::mem::replace(&mut self.keys, vec![signing]);
         let add = |keys: &mut Vec<Key>, key| {
-            if !keys.contains(&key) && keys.len() < MAX_KEYS {
+            if !keys.contains(&key) {
                 keys.push(key);
             }
         };
         others.into_iter().for_each(|key| add(&mut self.keys, key));
         self.present = self.keys.len();
         earlier.into_iter().for_each(|key| add(&mut self.keys, key));
+        // The record has one of the oldest keys, unless a peer has just written it.
+        while self.keys.len() > MAX_KEYS.max(self.present) {
+            self.keys.remove(self.present.max(MAX_KEYS / 2));
+        }
     }
 
     fn saved(&self) -> Saved {
         let Memory { id, generation } = self.arbiter.memory();
-        Saved { id, generation, keys: self.keys.clone(), split: self.split.peer }
+        Saved {
+            id,
+            generation,
+            keys: self.keys.clone(),
+            split: self.split.peer,
+            cluster: self.cluster,
+        }
     }
 
     fn probe_interval(&self) -> Duration {
@@ -158,6 +151,7 @@ struct Found {
     version: Version,
     hash: String,
     key: Key,
+    server: Option<String>,
 }
 
 impl Session {
@@ -165,13 +159,26 @@ impl Session {
     /// is none or it is damaged, the node is a new copy with the id `random`.
     #[must_use]
     pub fn new(node: u32, saved: Option<&[u8]>, key: Key, random: u64) -> Self {
-        let parsed = saved.and_then(Saved::parse);
+        Self::of_cluster(None, node, saved, key, random)
+    }
+
+    /// Like [`Session::new`], for a cluster with this id. The state of another cluster counts as
+    /// none, and its record as foreign.
+    #[must_use]
+    pub fn of_cluster(
+        cluster: Option<u128>,
+        node: u32,
+        saved: Option<&[u8]>,
+        key: Key,
+        random: u64,
+    ) -> Self {
+        let parsed = saved.and_then(Saved::parse).filter(|it| it.cluster == cluster);
         if saved.is_some() && parsed.is_none() {
-            warn!("the state for the witness is damaged, so this node counts as new");
+            warn!("the state for the witness is damaged or of another cluster: this node is new");
         }
         let stored_id = parsed.as_ref().map(|it| it.id);
-        let Saved { id, generation, keys, split } =
-            parsed.unwrap_or(Saved { id: random, generation: 0, keys: Vec::new(), split: None });
+        let Saved { id, generation, keys, split, .. } =
+            parsed.unwrap_or_else(|| Saved { id: random, ..Saved::default() });
         let arbiter = Arbiter::new(node, Memory { id, generation });
         let health = Health::Unknown;
         let mut state = State {
@@ -184,6 +191,8 @@ impl Session {
             keys,
             present: 0,
             signer: None,
+            cluster,
+            is_watched: false,
         };
         state.set_keys(key, Vec::new());
         let changes = watch::Sender::new(());
@@ -214,6 +223,12 @@ impl Session {
     pub fn probe(&self) {
         self.lock().arbiter.probe();
         self.0.work.notify_one();
+    }
+
+    /// Sets whether the record is read every [`WATCH_INTERVAL`]. A side that depends on its grant
+    /// then notices within seconds that the store has gone back.
+    pub fn set_watched(&self, is_watched: bool) {
+        self.lock().is_watched = is_watched;
     }
 
     /// Handles the [`Detector::found`] of a peer. Only a peer with a grant can cause a split.
@@ -255,6 +270,20 @@ impl Session {
             biased;
             never = self.save(&environment) => never,
             never = self.serve(&register, &environment) => never,
+            never = self.watch(&register) => never,
+        }
+    }
+
+    async fn watch(&self, register: &impl Register) -> Infallible {
+        loop {
+            sleep(WATCH_INTERVAL).await;
+            // After a failure, the backoff repeats the read.
+            if self.read(|it| it.is_watched && it.health == Health::Working)
+                && let Ok((record, _)) = self.fetch(register).await
+                && self.read(|it| it.arbiter.differs(&record.unwrap_or_default()))
+            {
+                self.probe();
+            }
         }
     }
 
@@ -319,7 +348,7 @@ impl Session {
     async fn access(&self, register: &impl Register, random: u64) -> Result<(), StoreError> {
         let expected = self.lock().split.expected();
         let (record, found) = self.fetch(register).await?;
-        let (record, keys) = {
+        let (mut record, keys) = {
             let mut state = self.lock();
             let Memory { id, generation } = state.arbiter.memory();
             state.signer = found.as_ref().map(|it| it.key.clone());
@@ -340,6 +369,9 @@ impl Session {
             }
         };
         self.0.changes.send_replace(());
+        record.cluster = self.lock().cluster;
+        let server = found.as_ref().and_then(|it| it.server.clone());
+        record.server = server.or_else(|| register.server_key());
         let (hash, earlier) = found.as_ref().map(|it| (it.hash.clone(), &it.key)).unzip();
         let stamp = Stamp::of(&record);
         let text = seal::seal(record, hash, &keys[0], earlier)?;
@@ -363,7 +395,11 @@ impl Session {
         };
         let keys = self.lock().keys.clone();
         let (record, key) = seal::open(&text, &keys)?;
-        Ok((Some(record), Some(Found { version, hash: seal::hash(&text), key: key.clone() })))
+        if record.cluster != self.lock().cluster {
+            return Err(StoreError::Foreign);
+        }
+        let (hash, server) = (seal::hash(&text), record.server.clone());
+        Ok((Some(record), Some(Found { version, hash, key: key.clone(), server })))
     }
 
     /// Publishes the result of an access, and returns whether it has succeeded.

@@ -1,6 +1,8 @@
 //! The real witnesses: buckets through `object_store`, and `cluster-witness serve`.
 
 mod bucket;
+mod google;
+pub mod receipt;
 mod resolver;
 mod server;
 mod transport;
@@ -89,6 +91,13 @@ impl Register for Store {
         match &self.0 {
             Client::Server(server) => server.write(content, replaces).await,
             Client::Bucket(bucket) => bucket.write(content, replaces).await,
+        }
+    }
+
+    fn server_key(&self) -> Option<String> {
+        match &self.0 {
+            Client::Server(server) => server.key(),
+            Client::Bucket(_) => None,
         }
     }
 }

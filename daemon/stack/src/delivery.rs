@@ -73,7 +73,7 @@ impl Stack {
         configuration: &Configuration,
         judged: BTreeMap<NodeId, Votes>,
     ) {
-        self.members.on_services_informed();
+        self.members.on_services_informed(configuration);
         self.announce_ring(now, configuration, judged);
         for (from, body) in self.members.catch_up(&mut self.outbox) {
             let result = self.on_version(now, from, body);

@@ -39,6 +39,8 @@ pub(crate) struct Voting {
     is_leased: bool,
     /// Whether outputs are held back until all changes are processed.
     muted: bool,
+    /// See [`Voting::bridge`].
+    is_bridged: bool,
     /// Ring that the members use.
     ring: Option<RingId>,
     /// The ring has lost a node, a member of the cluster or not, and no exchange has followed yet.
@@ -81,6 +83,7 @@ impl Voting {
             device: None,
             is_leased: false,
             muted: false,
+            is_bridged: false,
             ring: None,
             has_shrunk: false,
             confirmations: None,
@@ -158,8 +161,23 @@ impl Voting {
         self.muted = true;
     }
 
+    /// Like [`Voting::mute`], but only [`Voting::end_bridge`] ends it.
+    pub(crate) const fn bridge(&mut self) {
+        (self.muted, self.is_bridged) = (true, true);
+    }
+
+    /// Publishes the outputs that [`Voting::bridge`] has held back, if it was called.
+    pub(crate) fn end_bridge(&mut self, outbox: &mut Outbox) {
+        if std::mem::take(&mut self.is_bridged) {
+            self.unmute(outbox);
+        }
+    }
+
     /// Publishes the outputs that were held back, with only the last of several verdicts.
     pub(crate) fn unmute(&mut self, outbox: &mut Outbox) {
+        if self.is_bridged {
+            return self.publish(outbox);
+        }
         self.muted = false;
         let outputs: Vec<Output> = std::iter::from_fn(|| self.quorum.poll()).collect();
         let last = outputs.iter().rposition(|output| matches!(output, Output::VerdictChanged(_)));

@@ -36,7 +36,8 @@ pub enum Request {
     /// Replaces the claim for a topic other than [`VOTE`], and returns the view. Claims end with
     /// the program.
     Claim { topic: String, claim: Claim },
-    /// Ends the claim for a topic other than [`VOTE`], and returns the view.
+    /// Ends the claim for a topic other than [`VOTE`], and returns the view. The topic leaves the
+    /// record.
     Release { topic: String },
     /// Lets this claim create its topic, if it is the present one and the topic is missing. Returns
     /// the view.
@@ -72,6 +73,9 @@ pub struct WitnessView {
     pub claims: BTreeMap<String, ClaimState>,
     /// The topics of the last record that this node has read or written.
     pub recorded: BTreeMap<String, Claim>,
+    /// The URLs of former witnesses whose record this node has not emptied yet.
+    #[serde(default)]
+    pub former: Vec<String>,
 }
 
 impl WitnessView {

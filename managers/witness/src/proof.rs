@@ -1,7 +1,7 @@
 //! `cluster-witness test`: proves from this host that a store has compare-and-swap.
 //!
 //! Some stores and proxies ignore the condition of a write, or check it without a lock. With such
-//! a witness, both halves of a cluster could win. The proof uses only the object `test`. It counts
+//! a witness, both halves of a cluster could win. The proof never touches the record. It counts
 //! only explicit refusals: every other error fails it.
 
 use std::io::{self, Write};
@@ -16,7 +16,7 @@ use witness::credentials::Credentials;
 use witness::register::{Register, StoreError, Version};
 use witness::session::in_time;
 use witness::store::{Object, Store};
-use witness::{Address, AddressError};
+use witness::{Address, AddressError, Kind};
 
 /// Number of writers in a race. Each has a connection of its own.
 const WRITERS: usize = 8;
@@ -61,6 +61,11 @@ pub(crate) enum Fault {
          run one test at a time, or use another store"
     )]
     NoWinner,
+    #[error(
+        "it accepted the replacement of a missing object, as MinIO does before October 2025; \
+         upgrade the store, or use another one"
+    )]
+    ReplacesMissing,
     #[error("a read did not return the last write; run one test at a time, and use no cache")]
     StaleRead,
 }
@@ -70,7 +75,9 @@ const fn remedy(error: &StoreError) -> &'static str {
         StoreError::Conflict => "run one test at a time",
         StoreError::Denied(_) => "check the file of --credentials, and its rights in the bucket",
         StoreError::Foreign | StoreError::TooLarge => "check that the address is that of a witness",
-        StoreError::NoConditions => "use another store, or cluster-witness serve",
+        StoreError::NoConditions | StoreError::Unsynced(_) => {
+            "use another store, or cluster-witness serve"
+        }
         StoreError::Throttled => "repeat the test later",
         StoreError::Split(_) | StoreError::Unavailable(_) => {
             "check the address, the network and the store"
@@ -105,7 +112,14 @@ pub(crate) fn run(options: &Options) -> Result<(), ProofError> {
     let proof = async {
         let connect = |_| Store::new(&address, Object::Test, &credentials).map(Arc::new);
         let writers = (0..WRITERS).map(connect).collect::<Result<_, _>>()?;
-        Proof { writers }.run(options.expect.as_deref()).await
+        let proof = Proof { writers };
+        let token = proof.run(options.expect.as_deref()).await?;
+        if address.kind != Kind::Server {
+            let path = format!("{}/missing-{token}", address.path);
+            let missing = Address { path, ..address.clone() };
+            proof.check_missing(Store::new(&missing, Object::Test, &credentials)?.into()).await?;
+        }
+        Ok::<_, Fault>(token)
     };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(ProofError::Start)?;
@@ -179,6 +193,15 @@ impl<R: Register> Proof<R> {
         }
         self.read_back(Some(token.as_bytes())).await?;
         Ok(token)
+    }
+
+    /// Checks that a late write cannot fill an emptied store. `missing` has never been written.
+    async fn check_missing(&self, missing: Arc<R>) -> Result<(), Fault> {
+        let (_, version) = in_time(self.writers[0].read()).await?.ok_or(Fault::StaleRead)?;
+        // Stores refuse this with different codes, so the read decides.
+        let written = write_token(Arc::clone(&missing), Some(version)).await;
+        let found = in_time(missing.read()).await?;
+        if written.is_ok() || found.is_some() { Err(Fault::ReplacesMissing) } else { Ok(()) }
     }
 
     /// Runs a request on all connections at once.

@@ -5,8 +5,10 @@
 //! loop: the session, the settings, the process group and the managers have tasks of their own.
 
 mod device;
+mod former;
 mod group;
 mod policy;
+mod register;
 mod report;
 mod requests;
 mod services;
@@ -32,7 +34,7 @@ use witness::session;
 
 use self::device::Device;
 use self::policy::{Hello, Vote};
-use self::settings::{KeyError, Loaded, Settings};
+use self::settings::{Client, KeyError, Loaded, Settings};
 use self::voter::{StateError, Voter};
 
 /// Delay before the next attempt to reach the daemon, or to read a file.
@@ -81,6 +83,8 @@ struct Node {
     loaded: watch::Receiver<Loaded>,
     /// `None` while the configuration has no witness.
     settings: Option<Settings>,
+    client: Option<Client>,
+    former: watch::Sender<former::Pending>,
     voter: Option<Voter>,
     /// Why there is no voter although there is a witness.
     problem: Option<String>,
@@ -114,7 +118,7 @@ async fn serve() -> Result<(), Box<dyn StdError>> {
             notice = optional(device.as_ref().map(|it| it.daemon.next())) => Event::Notice(notice),
             Ok(()) = loaded.changed() => Event::Settings,
             Some((from, hello)) = hellos.recv() => Event::Hello(from, hello),
-            Ok(()) = optional(voter.as_mut().map(|it| it.changes.changed())) => Event::Session,
+            () = optional(voter.as_mut().map(Voter::changed)) => Event::Session,
             Some(request) = requests.recv() => Event::Request(request),
             () = tokio::time::sleep(sleep) => Event::Time,
         };
@@ -163,6 +167,8 @@ impl Node {
             running,
             loaded,
             settings: None,
+            client: None,
+            former: watch::Sender::default(),
             voter: None,
             problem: None,
             services,
@@ -239,20 +245,27 @@ impl Node {
         let (settings, client) = self.loaded.borrow_and_update().clone().unzip();
         let address = settings.as_ref().map(|it| &it.address);
         if address != self.settings.as_ref().map(|it| &it.address) {
-            (self.voter, self.cast, self.logged) = (None, None, Vote::Undecided);
+            // After a restart of the daemon, the host may be in another cluster.
+            let has_moved = self.voter.take().is_some();
+            (self.cast, self.logged) = (None, Vote::Undecided);
             match address {
                 Some(address) => info!("using the witness {address}"),
                 None => info!("the configuration has no witness any more"),
             }
+            if let Some((last, client)) = self.settings.take().zip(self.client.take())
+                && has_moved
+            {
+                former::start(last, client, self.loaded.clone(), self.former.clone());
+            }
         }
+        self.client.clone_from(&client);
         let applied = settings.as_ref().zip(client).map_or(Ok(()), |(settings, client)| {
             let (key, others) = settings.keys.clone()?;
             if let (None, Some(Device { me, .. })) = (&self.voter, &self.device)
                 && self.running.borrow().as_ref() == Some(&settings.running)
             {
-                let Settings { address, .. } = settings;
                 self.voter =
-                    Some(Voter::start(&self.paths, *me, address, key.clone(), client.clone())?);
+                    Some(Voter::start(&self.paths, *me, settings, key.clone(), client.clone())?);
             }
             let voter = self.voter.as_ref().ok_or(Unusable::NoDaemon)?;
             voter.session.set_keys(key, others);
@@ -298,6 +311,9 @@ impl Node {
         let Some(voter) = &mut self.voter else { return Ok(()) };
         voter.policy.set_split(voter.session.read(|it| it.split.peer.is_some()));
         voter.session.change(|it| voter.policy.step(self.start.elapsed(), it));
+        voter.relay.step(&voter.session);
+        let needs_vote = voter.policy.ring().is_some_and(policy::Ring::needs_vote);
+        voter.session.set_watched(needs_vote && voter.policy.grant().is_some());
         // The session shares this thread, so it writes no new claim before the file has changed.
         voter.keep_grant();
         let (vote, hello) = voter.session.read(|it| {
@@ -343,7 +359,7 @@ impl Node {
     fn publish(&mut self) {
         let mut view = match &self.voter {
             Some(Voter { session, policy, .. }) => session.read(|it| WitnessView {
-                identities: policy.identities(&it.arbiter),
+                identities: policy.announced(&it.arbiter),
                 ..requests::view(it)
             }),
             None => {
@@ -356,6 +372,7 @@ impl Node {
         view.identities.retain(|node, _| Some(*node) == me || present.contains(node));
         drop(present);
         view.url = self.settings.as_ref().map(|it| it.address.url.clone());
+        view.former = self.former.borrow().values().cloned().collect();
         view.votes = self.cast.is_some_and(|(_, yes)| yes);
         if let Some(Voter { session, requests, .. }) = &mut self.voter {
             requests.step(self.start.elapsed(), session, &view);

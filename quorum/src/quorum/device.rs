@@ -156,6 +156,12 @@ impl Quorum {
         self.config.sync_timeout
     }
 
+    /// A shorter time for the configured witness, which counts from the start of the new ring.
+    #[must_use]
+    pub fn vote_timeout(&self) -> Option<Duration> {
+        self.config.witness().map(|_| self.config.vote_timeout)
+    }
+
     /// Waits for the witness to vote on a new membership. Its heartbeat timeout is suspended until
     /// then.
     pub const fn await_witness(&mut self) {

@@ -68,7 +68,8 @@ fn quorum_disk_seeds() -> Seeds {
 fn record() -> Record {
     let claim = Claim { term: 4, copies: [(1, 2)].into() };
     let stored = [(1, Memory { id: 5, generation: 6 })].into();
-    Record { generation: 7, nonce: 8, topics: [("a".to_owned(), claim)].into(), stored }
+    let topics = [("a".to_owned(), claim)].into();
+    Record { generation: 7, nonce: 8, topics, stored, cluster: Some(9), ..Record::default() }
 }
 
 fn witness_record(data: &[u8]) -> bool {

@@ -276,6 +276,62 @@ async fn a_record_with_another_key_is_never_replaced() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_state_and_the_record_of_another_cluster_are_not_believed() {
+    let [a, b] = cluster().await;
+    b.task.abort();
+    let saved = b.host.disk.lock().unwrap().clone();
+    let session = Session::of_cluster(Some(u128::MAX), 2, saved.as_deref(), key("old"), 7);
+    assert_eq!(session.read(|it| it.arbiter.memory()), Memory { id: 7, generation: 0 });
+    let task = tokio::spawn(session.clone().run(b.host.clone(), b.host.clone()));
+    let other = Node { host: b.host, session, task };
+    seconds(1).await;
+    assert_eq!(other.health(), Health::Failing(StoreError::Foreign));
+    a.host.store().text = None;
+    other.claim(9, &[&other]);
+    other.session.change(|it| it.permit(TOPIC, Some(Permit::Create)));
+    seconds(1).await;
+    a.session.probe();
+    seconds(1).await;
+    assert_eq!(
+        [a.health(), other.health()],
+        [Health::Failing(StoreError::Foreign), Health::Working]
+    );
+    let saved = Saved::parse(other.host.disk.lock().unwrap().as_ref().unwrap()).unwrap();
+    assert_eq!(saved.cluster, Some(u128::MAX));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_lone_node_repairs_a_store_that_has_gone_back_within_seconds() {
+    let [a, b] = cluster().await;
+    let earlier = a.host.store().text.clone();
+    b.session.change(|it| it.set_anchor(TOPIC));
+    b.session.set_watched(true);
+    b.claim(2, &[&b]);
+    seconds(10).await;
+    a.host.store().text = earlier;
+    seconds(3).await;
+    a.claim(2, &[&a]);
+    seconds(1).await;
+    assert_eq!(
+        [a.standing(), b.standing()],
+        [Standing::Outdated([b.copy()].into()), Standing::Granted]
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_key_of_the_record_outlasts_many_rotations_without_the_store() {
+    let [a, _b] = cluster().await;
+    a.host.store().is_full = true;
+    for number in 0..3 * MAX_KEYS {
+        a.session.set_keys(key(&number.to_string()), Vec::new());
+        seconds(1).await;
+    }
+    a.host.store().is_full = false;
+    seconds(10).await;
+    assert!(a.health() == Health::Working && a.session.read(State::is_key_current));
+}
+
+#[tokio::test(start_paused = true)]
 async fn each_damage_of_the_state_makes_a_new_copy() {
     let [a, _b] = cluster().await;
     let saved = a.host.disk.lock().unwrap().clone().unwrap();

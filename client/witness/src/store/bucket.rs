@@ -9,6 +9,7 @@ use object_store::gcp::GoogleCloudStorageBuilder;
 use object_store::path::Path;
 use object_store::{Error, GetOptions, ObjectStore, PutMode, RetryConfig, UpdateVersion};
 
+use super::google::GoogleInstance;
 use super::transport::Transport;
 use super::{Object, cause, one_line};
 use crate::credentials::{Credentials, SERVICE_ACCOUNT};
@@ -44,9 +45,13 @@ fn s3(
         .with_bucket_name(&address.authority)
         .with_http_connector(http)
         .with_retry(no_retry());
+    let is_virtual = credentials.named("addressing_style").any(|it| it == "virtual");
+    builder = builder.with_virtual_hosted_style_request(is_virtual);
+    let host = if is_virtual { format!("://{}.", address.authority) } else { "://".to_owned() };
+    let endpoint = address.endpoint.as_ref().map(|it| it.replacen("://", &host, 1));
     type Setter = fn(AmazonS3Builder, String) -> AmazonS3Builder;
     let settings: [(Option<&str>, Setter); 5] = [
-        (address.endpoint.as_deref(), AmazonS3Builder::with_endpoint),
+        (endpoint.as_deref(), AmazonS3Builder::with_endpoint),
         (address.region.as_deref(), AmazonS3Builder::with_region),
         (credentials.get("aws_access_key_id"), AmazonS3Builder::with_access_key_id),
         (credentials.get("aws_secret_access_key"), AmazonS3Builder::with_secret_access_key),
@@ -60,6 +65,13 @@ fn s3(
     Ok(Box::new(builder.build()?))
 }
 
+/// The storage account: that of the file, or else that of an endpoint `https://ACCOUNT.blob.…`.
+fn azure_account<'a>(address: &'a Address, credentials: &'a Credentials) -> Option<&'a str> {
+    let of_endpoint =
+        || Some(address.endpoint.as_ref()?.split_once("://")?.1.split_once(".blob.")?.0);
+    credentials.get("azure_storage_account").or_else(of_endpoint)
+}
+
 fn azure(
     address: &Address,
     credentials: &Credentials,
@@ -71,7 +83,7 @@ fn azure(
         .with_retry(no_retry());
     for (value, key) in [
         (address.endpoint.as_deref(), AzureConfigKey::Endpoint),
-        (credentials.get("azure_storage_account"), AzureConfigKey::AccountName),
+        (azure_account(address, credentials), AzureConfigKey::AccountName),
         (credentials.get("azure_storage_key"), AzureConfigKey::AccessKey),
         (credentials.get("azure_storage_sas_token"), AzureConfigKey::SasKey),
     ] {
@@ -85,17 +97,19 @@ fn azure(
 fn google(
     address: &Address,
     credentials: &Credentials,
-    http: impl HttpConnector,
+    http: &(impl HttpConnector + Clone),
 ) -> Result<Box<dyn ObjectStore>, Error> {
     let mut builder = GoogleCloudStorageBuilder::new()
         .with_bucket_name(&address.authority)
-        .with_http_connector(http)
+        .with_http_connector(http.clone())
         .with_retry(no_retry());
     if let Some(endpoint) = &address.endpoint {
         builder = builder.with_base_url(endpoint);
     }
     if let Some(key) = credentials.get(SERVICE_ACCOUNT) {
         builder = builder.with_service_account_key(key);
+    } else {
+        builder = builder.with_credentials(Arc::new(GoogleInstance::new(http)?));
     }
     Ok(Box::new(builder.build()?))
 }
@@ -127,14 +141,15 @@ fn check_place(address: &Address, credentials: &Credentials) -> Result<(), Store
         (address.kind == Kind::S3).then(|| address.region.as_deref().unwrap_or("us-east-1"));
     let differs =
         |name, own| credentials.named(name).any(|it| Some(it.trim_end_matches('/')) != own);
-    let account = credentials.get("azure_storage_account");
+    let account = azure_account(address, credentials);
     let is_account = |it: &str| it.bytes().all(|it| it.is_ascii_alphanumeric());
     Err(StoreError::Denied(String::from(if differs("endpoint", address.endpoint.as_deref()) {
         "their file has an endpoint that the witness lacks: give it with --endpoint"
     } else if region.is_some() && differs("region", region) {
         "their file has a region that the witness lacks: give it with --region"
     } else if address.kind == Kind::Azure && !account.is_some_and(is_account) {
-        "their file needs AZURE_STORAGE_ACCOUNT, with letters and digits"
+        "their file needs AZURE_STORAGE_ACCOUNT, with letters and digits, or the witness needs \
+         --endpoint https://ACCOUNT.blob.core.windows.net"
     } else {
         return Ok(());
     })))
@@ -147,9 +162,12 @@ fn failure(error: &Error, credentials: &Credentials) -> StoreError {
     let (cause, line) = (cause(error), |reason: &str| one_line(&credentials.hide(reason)));
     match cause.downcast_ref() {
         Some(StoreError::Denied(reason)) => StoreError::Denied(line(reason)),
-        Some(why @ (StoreError::TooLarge | StoreError::Throttled | StoreError::NoConditions)) => {
-            why.clone()
-        }
+        Some(
+            why @ (StoreError::TooLarge
+            | StoreError::Throttled
+            | StoreError::NoConditions
+            | StoreError::Unsynced(_)),
+        ) => why.clone(),
         _ => StoreError::Unavailable(line(&cause.to_string())),
     }
 }
@@ -186,7 +204,7 @@ impl Bucket {
         }
         let store = match address.kind {
             Kind::Azure => azure(address, credentials, self.http.clone()),
-            Kind::Google => google(address, credentials, self.http.clone()),
+            Kind::Google => google(address, credentials, &self.http),
             Kind::S3 | Kind::Server => s3(address, credentials, self.http.clone()),
         };
         let invalid = |why: Error| one_line(&credentials.hide(&cause(&why).to_string()));

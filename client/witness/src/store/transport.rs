@@ -11,12 +11,16 @@ use object_store::ClientOptions;
 use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService,
 };
+use reqwest::header::SERVER;
 use reqwest::{NoProxy, Proxy, StatusCode};
 
 use super::http_client;
 use crate::Address;
 use crate::credentials::Credentials;
 use crate::register::{MAX_RECORD, StoreError};
+
+/// Stores that lose confirmed writes with their power, by the start of their header `Server`.
+const UNSYNCED: [&str; 1] = ["SeaweedFS"];
 
 #[derive(Clone, Debug)]
 pub(super) struct Transport(pub(super) HttpClient);
@@ -36,6 +40,10 @@ impl Transport {
     async fn send(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
         let failed = |why| HttpError::new(HttpErrorKind::Unknown, why);
         let (head, body) = self.0.execute(request).await?.into_parts();
+        let server = head.headers.get(SERVER).and_then(|it| it.to_str().ok()).unwrap_or_default();
+        if let Some(name) = UNSYNCED.into_iter().find(|it| server.starts_with(it)) {
+            return Err(failed(StoreError::Unsynced(name)));
+        }
         let body = match Limited::new(body, MAX_RECORD).collect().await {
             Ok(body) => body.to_bytes(),
             Err(why) if why.is::<LengthLimitError>() => return Err(failed(StoreError::TooLarge)),

@@ -140,13 +140,16 @@ impl Members {
         }
         let joining = members.iter().map(|(id, _)| *id).collect();
         let candidates = Candidates { hellos: members, joining };
-        let Some(voting) = self.admit(now, candidates, outbox) else { return };
+        let Some(voting) = self.admit(now, candidates, outbox) else {
+            return self.voting.end_bridge(outbox);
+        };
         self.voting.mute();
         // A node that takes no part has no votes to count.
         if !voting.is_empty() {
             self.voting.on_synced(now, &voting, outbox);
         }
         self.announce(now, outbox);
+        self.voting.end_bridge(outbox);
         self.voting.unmute(outbox);
     }
 

@@ -11,7 +11,8 @@
 //! The old vote cannot cause any action in the meantime: the node sends no messages on the ring,
 //! not even for the synchronization barrier, so no member completes the state exchange. The timeout
 //! starts at the end of the last ring that was announced to the services, and further ring changes
-//! do not extend it.
+//! do not extend it. With a configured witness it ends a few seconds after the start of the ring,
+//! because another partition may have won the vote by then.
 //!
 //! All members wait for the slowest one, as at every barrier, because there is one total order of
 //! messages. A node without a device whose quorum depends on the device vote of others waits until
@@ -103,6 +104,7 @@ impl Members {
     ) -> Configuration {
         outbox.report(Report::RingLost(configuration.change.cause));
         self.sync.abandon();
+        self.voting.end_bridge(outbox);
         self.device_delay.pass(configuration, self.nodes.survivors())
     }
 
@@ -146,7 +148,10 @@ impl Members {
         outbox: &mut Outbox,
     ) {
         outbox.report(Report::AwaitsDevice(configuration.ring));
-        self.device_delay.until.get_or_insert(now + self.voting.quorum().sync_timeout());
+        let quorum = self.voting.quorum();
+        let until = self.device_delay.until.unwrap_or(now + quorum.sync_timeout());
+        self.device_delay.until =
+            Some(quorum.vote_timeout().map_or(until, |it| until.min(now + it)));
         self.device_delay.own = judges.contains(&self.nodes.me());
         self.device_delay.ring = Some(Unknown { configuration, judges });
         self.voting.await_device();
@@ -201,7 +206,15 @@ impl Members {
     }
 
     /// Ends the delay, because the services are being informed of the current ring.
-    pub(in super::super) fn on_services_informed(&mut self) {
+    ///
+    /// A witness that fails must stop nothing while all members run. So if each lost member is on
+    /// this ring again, the verdict is published only after the state exchange has counted it.
+    pub(in super::super) fn on_services_informed(&mut self, ring: &Configuration) {
+        let gone = self.nodes.departing(self.nodes.survivors()).gone;
+        let has_witness = self.voting.quorum().config().witness().is_some();
+        if has_witness && !gone.is_empty() && gone.is_subset(&ring.members) && self.is_quorate() {
+            self.voting.bridge();
+        }
         self.device_delay.ring = None;
         self.device_delay.until = None;
         self.device_delay.evidence.clear();

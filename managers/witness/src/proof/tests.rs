@@ -136,3 +136,13 @@ async fn only_the_last_token_of_the_same_store_is_accepted() {
     one.run(Some(&token)).await.unwrap();
     assert_eq!(one.run(Some(&token)).await, Err(Fault::OtherStore));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_store_that_replaces_a_missing_object_fails_the_proof() {
+    let empty = |defect| Arc::new(Fake { defect, history: Mutex::default() });
+    let proof = proof(Defect::None);
+    assert_eq!(proof.check_missing(empty(Defect::None)).await, Ok(()));
+    for defect in [Defect::OnlyLocks, Defect::WritesWhatItRefuses] {
+        assert_eq!(proof.check_missing(empty(defect)).await, Err(Fault::ReplacesMissing));
+    }
+}

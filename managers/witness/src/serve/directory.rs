@@ -3,22 +3,27 @@
 //! Nothing is cached, so an operator can remove the record of a cluster while the server runs.
 //! An operation holds the lock of its name until it has ended, also if its client has gone. So no
 //! read sees a write before that is on the disk.
+//!
+//! A file that was restored from a backup counts as missing, which is safe. So does each file after
+//! the loss of `.key`, with which the server signs its replies.
 
 use std::collections::BTreeSet;
 use std::fs::{self, DirEntry, File};
-use std::io::{self, ErrorKind, Read};
+use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, PoisonError};
 
 use os::file;
+use ring::rand::{SystemRandom, generate};
 use rustix::fs::{FlockOperation, flock};
 use rustix::io::Errno;
 use tokio::sync::Mutex;
 use witness::register::MAX_RECORD;
-use witness::seal::{Signed, hash};
+use witness::seal::{Key, Signed, hash};
 use witness::store::Object;
 
 use super::log;
+use crate::bound::{self, Content};
 
 /// Number of operations that run at a time, each for other names.
 pub(super) const THREADS: usize = 4;
@@ -74,6 +79,7 @@ pub(super) struct Directory {
     shards: [Arc<Mutex<Unsynced>>; THREADS],
     /// Held from counting the files to creating one.
     creation: std::sync::Mutex<()>,
+    pub(super) key: Key,
     _lock: File,
 }
 
@@ -88,10 +94,11 @@ impl Directory {
             Err(Errno::WOULDBLOCK) => return Err(io::Error::other("another server uses it")),
             other => other?,
         }
+        let key = load_key(&path.join(".key"))?;
         // The previous server may have been killed between a rename and its sync.
         File::open(&path)?.sync_all()?;
         let (shards, creation) = Default::default();
-        Ok(Self { path, max_clusters, shards, creation, _lock: lock })
+        Ok(Self { path, max_clusters, shards, creation, key, _lock: lock })
     }
 
     pub(super) async fn read(self: &Arc<Self>, entry: Entry) -> Result<Option<Vec<u8>>, Failure> {
@@ -146,7 +153,7 @@ impl Directory {
 
     fn load(&self, entry: &Entry, unsynced: &mut Unsynced) -> Result<Option<Vec<u8>>, Failure> {
         let path = self.path.join(entry.file());
-        let Some(text) = content(&path)? else {
+        let Some(text) = self.content(&path)? else {
             // A directory that has vanished is no proof that the record is missing.
             return fs::metadata(&self.path).map(|_| None).map_err(Failure::Disk);
         };
@@ -162,13 +169,24 @@ impl Directory {
 
     fn store(&self, entry: &Entry, text: &[u8], unsynced: &mut Unsynced) -> Result<(), Failure> {
         let path = self.path.join(entry.file());
-        let result = file::replace(&path, file::PRIVATE, text);
+        let result = bound::replace(&path, &self.key.public(), text);
         if result.is_ok() {
             unsynced.remove(&path);
-        } else if content(&path).map_or(true, |it| it.as_deref() == Some(text)) {
+        } else if self.content(&path).map_or(true, |it| it.as_deref() == Some(text)) {
             unsynced.insert(path);
         }
         Ok(result?)
+    }
+
+    fn content(&self, path: &Path) -> io::Result<Option<Vec<u8>>> {
+        Ok(match bound::read(path, &self.key.public())? {
+            Content::Original(text) => Some(text),
+            Content::Missing => None,
+            Content::Restored => {
+                log::limited(format_args!("ignored {}, which is a restored copy", path.display()));
+                None
+            }
+        })
     }
 
     /// Checks the limit of clusters, also for a test: that predicts whether a record is accepted.
@@ -196,15 +214,18 @@ impl Directory {
     }
 }
 
-/// Reads a file. One that is longer than any record is cut off.
-fn content(path: &Path) -> io::Result<Option<Vec<u8>>> {
-    let file = match File::open(path) {
-        Err(why) if why.kind() == ErrorKind::NotFound => return Ok(None),
+/// Reads the key of the server. Creates it if it is missing or damaged.
+fn load_key(path: &Path) -> io::Result<Key> {
+    let stored = match fs::read(path) {
+        Err(why) if why.kind() == ErrorKind::NotFound => Vec::new(),
         other => other?,
     };
-    let mut text = Vec::new();
-    file.take(MAX_RECORD.try_into().unwrap_or(u64::MAX)).read_to_end(&mut text)?;
-    Ok(Some(text))
+    let secret = <[u8; 32]>::try_from(stored).or_else(|_| {
+        let random = generate(&SystemRandom::new()).expect("the kernel has random numbers");
+        let secret: [u8; 32] = random.expose();
+        file::replace(path, file::PRIVATE, &secret).map(|()| secret)
+    })?;
+    Ok(Key::derive("server", &secret))
 }
 
 /// Whether the key of the stored record has signed `text` as its successor. The first record may

@@ -12,6 +12,7 @@ use hyper::header::{CACHE_CONTROL, CONTENT_TYPE, ETAG, IF_MATCH, IF_NONE_MATCH};
 use hyper::{HeaderMap, Method, Request, Response, StatusCode};
 use tokio::time::timeout;
 use witness::seal::hash;
+use witness::store::receipt::{NONCE, Receipt, SIGNATURE};
 use witness::store::{EMPTY_PAGE, Object};
 
 use super::directory::{Directory, Entry, Failure};
@@ -21,6 +22,12 @@ const BODY_TIMEOUT: Duration = Duration::from_secs(5);
 
 type Refusal = (StatusCode, String);
 
+enum Outcome {
+    Found(Vec<u8>),
+    Empty,
+    Written,
+}
+
 pub(super) async fn answer(
     directory: &Arc<Directory>,
     request: Request<Incoming>,
@@ -29,29 +36,42 @@ pub(super) async fn answer(
     let reply =
         reply.header(CONTENT_TYPE, "text/plain").header("x-content-type-options", "nosniff");
     let reply = match execute(directory, request).await {
-        Ok(Some(text)) => reply.header(ETAG, format!("\"{}\"", hash(&text))).body(text.into()),
-        Ok(None) => reply.status(StatusCode::NO_CONTENT).body(Full::default()),
+        Ok((outcome, signature)) => {
+            let reply = reply.header(SIGNATURE, signature);
+            match outcome {
+                Outcome::Found(text) => {
+                    reply.header(ETAG, format!("\"{}\"", hash(&text))).body(text.into())
+                }
+                Outcome::Empty => reply.status(StatusCode::NOT_FOUND).body(EMPTY_PAGE.into()),
+                Outcome::Written => reply.status(StatusCode::NO_CONTENT).body(Full::default()),
+            }
+        }
         Err((status, reason)) => reply.status(status).body(format!("{reason}\n").into()),
     };
-    reply.expect("a hash is a valid header")
+    reply.expect("Base64 is valid in a header")
 }
 
-/// Returns the content after a read, and `None` after a write.
+/// Returns the outcome with its signature.
 async fn execute(
     directory: &Arc<Directory>,
     request: Request<Incoming>,
-) -> Result<Option<Vec<u8>>, Refusal> {
+) -> Result<(Outcome, String), Refusal> {
     let (head, body) = request.into_parts();
     let usage = "this is a witness of clusters; it serves /NAME/record and /NAME/test";
     let entry = entry(head.uri.path()).ok_or((StatusCode::BAD_REQUEST, usage.to_owned()))?;
+    let nonce = head.headers.get(NONCE).and_then(|it| it.to_str().ok()).unwrap_or_default();
+    let (name, is_write) = (entry.name.clone(), head.method == Method::PUT);
+    let receipt = Receipt { nonce, name: &name, object: entry.object, is_write };
     if head.method == Method::GET {
         let text = directory.read(entry).await.map_err(|it| refusal(&it))?;
-        text.map(Some).ok_or((StatusCode::NOT_FOUND, EMPTY_PAGE.trim_end().to_owned()))
-    } else if head.method == Method::PUT {
+        let signature = directory.key.sign(&receipt.message(text.as_deref().unwrap_or_default()));
+        Ok((text.map_or(Outcome::Empty, Outcome::Found), signature))
+    } else if is_write {
         let late = (StatusCode::REQUEST_TIMEOUT, "the request arrived too slowly".to_owned());
         let text = timeout(BODY_TIMEOUT, receive(body, entry.max_size())).await.or(Err(late))??;
+        let message = receipt.message(&text);
         directory.write(entry, condition(&head.headers)?, text).await.map_err(|it| refusal(&it))?;
-        Ok(None)
+        Ok((Outcome::Written, directory.key.sign(&message)))
     } else {
         Err((StatusCode::NOT_IMPLEMENTED, "only GET and PUT are supported".to_owned()))
     }

@@ -64,6 +64,7 @@ impl Device {
             admitted: admitted.fold(0, u32::saturating_add).min(counted),
             total: settings.nodes.keys().map(votes).fold(0, u32::saturating_add),
             needed: status.quorum.needed,
+            is_unstored: !settings.is_stored,
             is_ready: is_admitted && is_stored && status.generation == view.generation,
         }))
     }

@@ -2,8 +2,9 @@
 //!
 //! The term of a claim is the generation of the ring. Its copies are this node, and the members
 //! that have announced their identity and have been members ever since. A node announces itself
-//! when it has the configuration of the cluster on its disk. Timers only select the winner of a
-//! partition: that there is at most one follows from `quorum::witness`.
+//! when it has the configuration of the cluster on its disk, and withdraws if it cannot store a
+//! later one. Timers only select the winner of a partition: that there is at most one follows from
+//! `quorum::witness`.
 //!
 //! A grant ends with its ring, because another copy may have won in between. Only a grant that is
 //! exclusive outlasts the ring: no other node can be current, so none can write.
@@ -32,6 +33,9 @@ const CREATE_INTERVAL: Duration = Duration::from_secs(5);
 /// Time for joining nodes to be admitted, before a missing record ends the vote of the last ring.
 const ADMISSION_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// Time for the daemon to store a new configuration, before this node withdraws its identity.
+const STORE_TIMEOUT: Duration = Duration::from_secs(1);
+
 /// The side of this node.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(super) struct Ring {
@@ -51,6 +55,8 @@ pub(super) struct Ring {
     pub(super) needed: u32,
     /// This node is admitted on the ring, and has stored the configuration.
     pub(super) is_ready: bool,
+    /// This node would start with an earlier configuration than the one that it uses.
+    pub(super) is_unstored: bool,
 }
 
 impl Ring {
@@ -70,6 +76,8 @@ pub(super) struct Hello {
     pub(super) generation: u64,
     /// `None` until the sender has everything.
     pub(super) id: Option<u64>,
+    /// The identity of a sender that must not be current, because it lacks the configuration.
+    pub(super) withdrawn: Option<u64>,
     /// The copies of its granted claim.
     pub(super) granted: Option<Copies>,
     /// The highest generation of the record that the sender has seen.
@@ -119,6 +127,8 @@ pub(super) enum Refusal {
     /// Only these nodes are current, in a state that no member has. The `replaced` ones are members
     /// with another identity.
     Outdated { absent: Vec<u32>, replaced: Vec<u32> },
+    /// This node is not current, because it cannot store the configuration.
+    Unstored,
     /// The record is from a later ring.
     Superseded,
 }
@@ -128,6 +138,7 @@ pub(super) enum Refusal {
 struct Announced {
     id: u64,
     generation: u64,
+    is_withdrawn: bool,
 }
 
 /// An attempt to create the record.
@@ -170,6 +181,9 @@ pub(super) struct Policy {
     attempt: Option<Attempt>,
     questions: BTreeMap<u32, Question>,
     is_split: bool,
+    /// Set while the configuration is not stored.
+    withdraw_at: Option<Duration>,
+    is_withdrawn: bool,
 }
 
 impl Policy {
@@ -213,7 +227,8 @@ impl Policy {
             self.grant.take_if(|it| it.claim.term != generation);
             self.questions.clear();
             let granted = self.grant.iter().flat_map(|it| &it.claim.copies);
-            self.peers.extend(granted.map(|(node, id)| (*node, Announced { id: *id, generation })));
+            let announced = |id: &u64| Announced { id: *id, generation, is_withdrawn: false };
+            self.peers.extend(granted.map(|(node, id)| (*node, announced(id))));
             self.grace_until = if self.grant.is_some() { now } else { now + GRACE };
             let count = |node: &u32| self.services.get(node).copied().unwrap_or(0);
             let lost = self.ring.iter().flat_map(|last| last.members.difference(&ring.members));
@@ -230,6 +245,8 @@ impl Policy {
             let has_stayed = it.generation == generation || !ring.left.contains(node);
             it.generation > generation || ring.members.contains(node) && has_stayed
         });
+        let withdraw_at = self.withdraw_at.unwrap_or(now + STORE_TIMEOUT);
+        self.withdraw_at = ring.is_unstored.then_some(withdraw_at);
         self.ring = Some(ring);
     }
 
@@ -258,7 +275,8 @@ impl Policy {
             arbiter.release(VOTE);
             self.attempt.iter_mut().for_each(|it| it.is_permitted = false);
         }
-        self.peers.extend(hello.id.map(|id| (from, Announced { id, generation })));
+        let (id, is_withdrawn) = (hello.withdrawn.or(hello.id), hello.withdrawn.is_some());
+        self.peers.extend(id.map(|id| (from, Announced { id, generation, is_withdrawn })));
         let Some((copies, (_, standing))) = hello.granted.as_ref().zip(claim_of(arbiter)) else {
             return false;
         };
@@ -267,10 +285,22 @@ impl Policy {
     }
 
     /// The identities of this node, and of the members that have announced theirs.
-    pub(super) fn identities(&self, arbiter: &Arbiter) -> Copies {
+    pub(super) fn announced(&self, arbiter: &Arbiter) -> Copies {
         let is_member = |node: &u32| self.ring.as_ref().is_some_and(|it| it.members.contains(node));
         let peers = self.peers.iter().filter(|(node, _)| is_member(node));
         peers.map(|(node, it)| (*node, it.id)).chain([(self.me, arbiter.memory().id)]).collect()
+    }
+
+    /// The same without the members that have withdrawn. If this node has too, it leaves out only
+    /// those that are not current: it has no better configuration.
+    fn identities(&self, arbiter: &Arbiter) -> Copies {
+        let mut copies = self.announced(arbiter);
+        let listed = arbiter.topics().get(VOTE).filter(|_| self.withdraw_at.is_some());
+        copies.retain(|node, id| {
+            !self.peers.get(node).is_some_and(|it| it.is_withdrawn)
+                || listed.is_some_and(|it| it.copies.get(node) == Some(&*id))
+        });
+        copies
     }
 
     /// The ring, if the vote would make it quorate or it is quorate.
@@ -282,10 +312,11 @@ impl Policy {
     /// Updates the claim. Call it after each event, and at the [`Policy::deadline`].
     pub(super) fn step(&mut self, now: Duration, arbiter: &mut Arbiter) {
         self.joining_until.take_if(|it| now >= *it);
-        let copies = self.identities(arbiter);
+        self.is_withdrawn = self.withdraw_at.is_some_and(|it| now >= it);
+        let (copies, announced) = (self.identities(arbiter), self.announced(arbiter).len());
         let is_due = |ring: &&Ring| {
             now >= self.hold_until
-                && (copies.len() == ring.members.len() || now >= self.grace_until)
+                && (announced == ring.members.len() || now >= self.grace_until)
         };
         let Some(ring) = self.eligible().filter(is_due) else {
             self.attempt = None;
@@ -355,7 +386,11 @@ impl Policy {
     }
 
     pub(super) fn deadline(&self, now: Duration) -> Option<Duration> {
-        [self.hold_until, self.grace_until].into_iter().filter(|at| *at > now).min()
+        [self.hold_until, self.grace_until]
+            .into_iter()
+            .chain(self.withdraw_at)
+            .filter(|at| *at > now)
+            .min()
     }
 
     /// `stored_id` is the identity that is on the disk.
@@ -367,6 +402,7 @@ impl Policy {
         Some(Hello {
             generation: ring.generation,
             id: stored_id.filter(|id| ring.is_ready && *id == arbiter.memory().id),
+            withdrawn: self.is_withdrawn.then(|| arbiter.memory().id),
             granted: granted.filter(is_recorded).map(|it| it.copies.clone()),
             seen: arbiter.memory().generation,
             found: None,
@@ -394,8 +430,9 @@ impl Policy {
             _ if is_repeated => Vote::No(Refusal::Unconfirmed),
             _ if is_missing && ring.is_majority() => Vote::No(Refusal::Creating),
             _ if is_missing => Vote::No(Refusal::Missing),
+            (_, Some(Standing::Outdated(_))) if self.is_withdrawn => Vote::No(Refusal::Unstored),
             (_, Some(Standing::Outdated(current))) => {
-                let mut here = self.identities(arbiter);
+                let mut here = self.announced(arbiter);
                 let (replaced, absent): (Vec<u32>, Vec<u32>) =
                     current.keys().copied().partition(|node| here.contains_key(node));
                 here.retain(|node, id| current.get(node) == Some(id));

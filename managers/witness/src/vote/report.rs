@@ -47,6 +47,10 @@ pub(super) fn log(vote: &Vote, settings: &Settings) {
                 hosts.join(" or ")
             );
         }
+        Vote::No(Refusal::Unstored) => warn!(
+            "no vote: this node is not current until it has stored the configuration. Make \
+             cluster.conf and its directory writable"
+        ),
         Vote::No(Refusal::Superseded) => warn!(
             "no vote: the witness has recorded a later membership. If this lasts and no other \
              node runs, {ACCEPT}"

@@ -6,15 +6,14 @@ use runtime::control::PendingRequest;
 use runtime::witness::{Claim, ClaimState, Health, Reply, Request, Standing, VOTE, WitnessView};
 use tokio::sync::oneshot;
 use witness::register::StoreError;
-use witness::rule::{self, Arbiter, Permit};
+use witness::rule::{self, Arbiter, MAX_TOPICS_SIZE, Permit};
 use witness::session::{self, Session, State};
 
 /// Time after which a consent is withdrawn.
 const CONSENT_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// Limits of requests that wait for the witness, of claims, and of the bytes of a topic.
+/// Limits of requests that wait for the witness, and of the bytes of a topic.
 const MAX_WAITING: usize = 64;
-const MAX_CLAIMS: usize = 256;
 const MAX_TOPIC: usize = 255;
 
 /// The event that a request waits for.
@@ -76,18 +75,20 @@ fn begin(now: Duration, session: &Session, request: Request) -> Result<Awaited, 
         Request::Claim { topic, .. }
         | Request::Release { topic }
         | Request::Create { topic, .. }
-            if topic == VOTE || topic.len() > MAX_TOPIC =>
+            if topic == VOTE || topic.starts_with('#') || topic.len() > MAX_TOPIC =>
         {
-            return Err(format!("a topic has at most {MAX_TOPIC} bytes, and is not \"{VOTE}\""));
+            return Err(format!(
+                "a topic has at most {MAX_TOPIC} bytes, and is not a reserved one"
+            ));
         }
         Request::Claim { topic, claim } => {
-            let others = |it: &State| it.arbiter.claims().filter(|it| it.0 != topic).count();
-            if session.read(others) >= MAX_CLAIMS {
-                return Err(format!("this node already has {MAX_CLAIMS} claims"));
+            let claim = of_rule(claim);
+            if !session.read(|it| it.arbiter.has_room(&topic, &claim)) {
+                return Err(format!("the claims of a node have at most {MAX_TOPICS_SIZE} bytes"));
             }
-            session.change(|it| it.claim(&topic, of_rule(claim)));
+            session.change(|it| it.claim(&topic, claim));
         }
-        Request::Release { topic } => session.change(|it| it.release(&topic)),
+        Request::Release { topic } => session.change(|it| it.delete(&topic)),
         Request::Create { topic, claim } => {
             session.read(|it| check_permit(&it.arbiter, &topic))?;
             session.change(|it| {
@@ -198,6 +199,9 @@ pub(super) fn view(state: &State) -> WitnessView {
         session::Health::Failing(StoreError::Split(peer)) => Health::Split(*peer),
         session::Health::Failing(StoreError::Denied(why)) => Health::Denied(why.clone()),
         session::Health::Failing(StoreError::Foreign) => Health::Foreign,
+        session::Health::Failing(why @ StoreError::Unsynced(_)) => {
+            Health::Unavailable(format!("{why}, so the witness must move to another store"))
+        }
         session::Health::Failing(why) => Health::Unavailable(why.to_string()),
     };
     let recorded = state.arbiter.topics().iter().map(|(topic, it)| (topic.clone(), of_view(it)));

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use client::configuration::Running;
@@ -34,6 +34,8 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 pub(super) struct Settings {
     pub(super) running: Running,
     pub(super) address: Address,
+    /// The id of the cluster, if it has one.
+    pub(super) cluster: Option<u128>,
     /// Name and votes of each node.
     pub(super) nodes: BTreeMap<u32, (String, u32)>,
     /// Time for which the daemon counts a vote.
@@ -60,9 +62,12 @@ pub(super) enum KeyError {
 /// The client of the store, which is replaced when the credentials change.
 #[derive(Clone)]
 pub(super) struct Client {
-    address: Address,
+    pub(super) address: Address,
     credentials: Result<Credentials, StoreError>,
-    store: Result<Arc<Store>, StoreError>,
+    pub(super) store: Result<Arc<Store>, StoreError>,
+    /// The last client for this address whose read has succeeded. A move of the witness replaces
+    /// the credentials before the address.
+    proven: Arc<Mutex<Option<Arc<Store>>>>,
 }
 
 /// All that was read; `None` without a witness.
@@ -112,6 +117,7 @@ fn read(running: &Running, lib_dir: &Path) -> Option<Settings> {
     Some(Settings {
         running: running.clone(),
         address,
+        cluster: cluster.uuid.map(|it| it.0),
         nodes: nodes.collect(),
         device_timeout: cluster.voting.device_timeout.unwrap_or(cluster.ring.timers.token),
         keys: keys(&cluster, lib_dir),
@@ -188,13 +194,18 @@ impl Client {
                 read.map_err(|why| StoreError::Denied(format!("{}: {why}", path.display())))
             }
         };
-        if let Some(last) =
-            last.filter(|it| it.address == *address && it.credentials == credentials)
-        {
-            return (last, false);
-        }
+        let proven = match last.filter(|it| it.address == *address) {
+            Some(last) if last.credentials == credentials => return (last, false),
+            last => last.map(|it| it.proven).unwrap_or_default(),
+        };
         let store = credentials.clone().and_then(|it| Store::new(address, Object::Record, &it));
-        (Self { address: address.clone(), credentials, store: store.map(Arc::new) }, true)
+        (Self { address: address.clone(), credentials, store: store.map(Arc::new), proven }, true)
+    }
+
+    /// The client that is most likely to work.
+    pub(super) fn best(&self) -> Result<Arc<Store>, StoreError> {
+        let proven = self.proven.lock().expect("no holder has panicked").clone();
+        proven.map_or_else(|| self.store.clone(), Ok)
     }
 
     pub(super) fn has_credentials_of(&self, other: &Self) -> bool {
@@ -207,12 +218,19 @@ pub(super) struct Latest(pub(super) watch::Receiver<Client>);
 
 impl Register for Latest {
     async fn read(&self) -> Result<Option<(Vec<u8>, Version)>, StoreError> {
-        let store = self.0.borrow().store.clone()?;
-        store.read().await
+        let Client { store, proven, .. } = self.0.borrow().clone();
+        let store = store?;
+        let found = store.read().await?;
+        *proven.lock().expect("no holder has panicked") = Some(store);
+        Ok(found)
     }
 
     async fn write(&self, content: Vec<u8>, replaces: Option<Version>) -> Result<(), StoreError> {
         let store = self.0.borrow().store.clone()?;
         store.write(content, replaces).await
+    }
+
+    fn server_key(&self) -> Option<String> {
+        self.0.borrow().store.as_ref().ok()?.server_key()
     }
 }

@@ -16,8 +16,10 @@ use witness::seal::Key;
 use witness::session::{Environment, Session};
 
 use super::policy::{Grant, Policy};
+use super::register::Relay;
 use super::requests::Requests;
-use super::settings::{Client, Latest};
+use super::settings::{Client, Latest, Settings};
+use crate::bound::{self, Content};
 
 /// File in the state directory.
 const STATE: &str = "witness.json";
@@ -36,9 +38,10 @@ pub(super) struct StateError {
 pub(super) struct Voter {
     address: Address,
     pub(super) session: Session,
-    pub(super) changes: witness::watch::Receiver<()>,
+    changes: witness::watch::Receiver<()>,
     pub(super) policy: Policy,
     pub(super) requests: Requests,
+    pub(super) relay: Relay,
     client: watch::Sender<Client>,
     grant_file: PathBuf,
     /// The content of that file.
@@ -51,16 +54,13 @@ impl Voter {
     pub(super) fn start(
         paths: &HostPaths,
         me: u32,
-        address: &Address,
+        settings: &Settings,
         key: Key,
         client: Client,
     ) -> Result<Self, StateError> {
         let (disk, grant_file) = (Disk(paths.lib_dir.join(STATE)), paths.run_dir.join(GRANT));
-        let saved = match fs::read(&disk.0) {
-            Err(why) if why.kind() == io::ErrorKind::NotFound => None,
-            read => Some(read.map_err(|source| StateError { path: disk.0.clone(), source })?),
-        };
-        let session = Session::new(me, saved.as_deref(), key, disk.random());
+        let Settings { address, cluster, .. } = settings;
+        let session = Session::of_cluster(*cluster, me, disk.load()?.as_deref(), key, random());
         session.change(|it| it.set_anchor(VOTE));
         let stored: Option<(String, Option<String>, u64, Copies, bool)> =
             fs::read(&grant_file).ok().and_then(|text| serde_json::from_slice(&text).ok());
@@ -69,7 +69,7 @@ impl Voter {
             claim: Claim { term, copies },
             is_exclusive,
         });
-        let policy = Policy::new(me, kept.clone(), disk.random());
+        let policy = Policy::new(me, kept.clone(), random());
         let (client, mut task) = (watch::Sender::new(client), JoinSet::new());
         task.spawn(session.clone().run(Latest(client.subscribe()), disk));
         let (address, changes, requests) =
@@ -80,11 +80,20 @@ impl Voter {
             changes,
             policy,
             requests,
+            relay: Relay::start(&paths.socket),
             client,
             grant_file,
             kept,
             _task: task,
         })
+    }
+
+    /// Waits for a change of the session or of the register. Cancel safe.
+    pub(super) async fn changed(&mut self) {
+        tokio::select! {
+            Ok(()) = self.changes.changed() => {}
+            () = self.relay.changed() => {}
+        }
     }
 
     pub(super) fn set_client(&self, client: Client) {
@@ -120,14 +129,32 @@ impl Voter {
 /// The path of [`STATE`].
 struct Disk(PathBuf);
 
+pub(super) fn random() -> u64 {
+    let bytes = generate(&SystemRandom::new()).expect("the kernel has random numbers");
+    u64::from_le_bytes(bytes.expose())
+}
+
+impl Disk {
+    fn load(&self) -> Result<Option<Vec<u8>>, StateError> {
+        let content = bound::read(&self.0, STATE);
+        Ok(match content.map_err(|source| StateError { path: self.0.clone(), source })? {
+            Content::Original(state) => Some(state),
+            Content::Missing => None,
+            Content::Restored => {
+                warn!("{} is a restored copy, so this node counts as new", self.0.display());
+                None
+            }
+        })
+    }
+}
+
 impl Environment for Disk {
     fn random(&self) -> u64 {
-        let bytes = generate(&SystemRandom::new()).expect("the kernel has random numbers");
-        u64::from_le_bytes(bytes.expose())
+        random()
     }
 
     async fn save(&self, state: Vec<u8>) -> io::Result<()> {
         let path = self.0.clone();
-        spawn_blocking(move || os::file::replace(&path, 0o600, &state)).await?
+        spawn_blocking(move || bound::replace(&path, STATE, &state)).await?
     }
 }

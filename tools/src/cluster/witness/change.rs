@@ -1,14 +1,15 @@
 //! Plans how a running cluster gets a witness with a URL, moves to it, or loses it.
 //!
 //! All nodes must be members. Their own votes are then a majority, so the quorum never depends on
-//! the old witness or the new one. The old one is cleaned up only when the new one votes.
+//! the old witness or the new one. The old one is cleaned up only when the new one votes,
+//! except that `cluster-witness` empties a former record by itself.
 
 use confdb::Configuration;
 use confdb::load::configuration;
 use confdb::witness::{Address, Kind};
 
 use super::Switch;
-use super::record::Voters;
+use super::record::{Voters, await_emptied};
 use super::store::{self, Store};
 use super::{corosync, vote};
 use crate::cluster::access::AccessList;
@@ -72,6 +73,8 @@ impl Session<'_, '_, '_> {
             Voters { remote: remote.clone(), members: nodes.clone(), address: address.clone() };
         plan.steps.push(voters.await_record_or(back));
         plan.steps.push(Step::Tasks(wait_for_members(&nodes, &nodes, true)));
+        let is_moved = old.is_some_and(|it| it != *address);
+        plan.steps.extend(is_moved.then(|| await_emptied(Some(address.url.clone()))));
         if address.kind == Kind::Server {
             plan.steps.push(store::erase(&store::holders(remote, hosts)));
         }
@@ -85,14 +88,14 @@ impl Session<'_, '_, '_> {
         Ok(change)
     }
 
-    /// The state of the nodes stays, so that they recognize their record if they return to it.
-    /// With `keeps_own`, so do the credentials of this host.
+    /// The state of the nodes stays. With `keeps_own`, so do the credentials of this host.
     pub(super) fn plan_no_store(&self, keeps_own: bool) -> Checked<NodeChange> {
         let (here, mut change) =
             self.inspect_members(|name| format!("cluster {name} has no witness"))?;
         let NodeChange { plan, conf, hosts, .. } = &mut change;
         if store::address(conf).is_some() {
             plan.steps = switch(&here, conf, None)?.forth;
+            plan.steps.push(await_emptied(None));
         }
         // The credentials of this host are erased last, so they show that a run was interrupted.
         let (own, others): (Vec<Host>, Vec<Host>) =

@@ -24,6 +24,9 @@ const SETTLE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Time for a node that has just joined to become current.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// Time for a node to empty a former record. It covers a request that gets no reply.
+const EMPTY_TIMEOUT: Duration = Duration::from_secs(15);
+
 const POLL_INTERVAL: Duration = Duration::from_millis(300);
 
 /// Why a node cannot rely on the witness.
@@ -135,6 +138,22 @@ fn repeat(
             result => return result,
         }
     }
+}
+
+/// The step that ends when this host uses the witness `present`, and has emptied the former record.
+/// It only warns, because a witness is often replaced for being lost.
+pub(super) fn await_emptied(present: Option<String>) -> Step {
+    Step::call("empty the record of the former witness".to_owned(), move || {
+        let check = || {
+            let view = ask(&Request::Status).ok();
+            let is_done = view.is_some_and(|it| it.url == present && it.former.is_empty());
+            is_done.then_some(()).ok_or((String::new(), Lack::Undecided))
+        };
+        let what = "the former witness was not emptied, so a restored host can get its vote";
+        let warning = Finding::new(what, "delete its record, or keep that store off");
+        let result = repeat(EMPTY_TIMEOUT, check);
+        Ok(Vec::from_iter(result.err().map(|_| Step::Warn(warning.into_warning()))))
+    })
 }
 
 /// The members of a cluster with a witness.

@@ -57,8 +57,17 @@ impl Stub {
     }
 
     fn bucket(&self, url: &str, file: &str) -> Result<Bucket, StoreError> {
+        self.bucket_at(url, None, file)
+    }
+
+    fn bucket_at(
+        &self,
+        url: &str,
+        endpoint: Option<&str>,
+        file: &str,
+    ) -> Result<Bucket, StoreError> {
         let credentials = Credentials::read_from(file.as_bytes()).unwrap();
-        let address = Address::new(url, None, None).unwrap();
+        let address = Address::new(url, endpoint, None).unwrap();
         Bucket::over(
             Transport(HttpClient::new(self.clone())),
             &address,
@@ -99,6 +108,35 @@ async fn no_set_of_lines_reaches_a_metadata_address_without_the_request() {
     let stub = Stub::new(500, "");
     stub.bucket("s3://b/web", "instance_credentials=yes").unwrap().read().await.unwrap_err();
     assert_eq!(stub.hosts(), ["169.254.169.254"]);
+}
+
+#[tokio::test]
+async fn each_cloud_takes_the_identity_of_the_instance() {
+    let (file, account) = ("instance_credentials=yes", "https://me.blob.core.windows.net");
+    let refusal = Stub::new(200, "").bucket("az://b/web", file).unwrap_err().to_string();
+    assert!(refusal.contains("--endpoint https://ACCOUNT.blob.core.windows.net"), "{refusal}");
+    for (url, endpoint, host) in [
+        ("az://b/web", Some(account), "me.blob.core.windows.net"),
+        ("gs://b/web", None, "storage.googleapis.com"),
+    ] {
+        let stub = Stub::new(200, r#"{"access_token": "abc", "expires_on": "99999999999"}"#);
+        stub.bucket_at(url, endpoint, file).unwrap().read().await.unwrap();
+        assert_eq!(stub.hosts(), ["169.254.169.254", host]);
+        assert_eq!(stub.requests.lock().unwrap()[1].headers()["authorization"], "Bearer abc");
+    }
+}
+
+#[tokio::test]
+async fn the_bucket_is_in_the_host_name_only_on_request() {
+    for (line, url) in [
+        ("", "https://s3.example.org/b/web/record"),
+        ("addressing_style = virtual", "https://b.s3.example.org/web/record"),
+    ] {
+        let (stub, file) = (Stub::new(200, "a"), format!("{AWS}{line}"));
+        let bucket = stub.bucket_at("s3://b/web", Some("https://s3.example.org"), &file);
+        bucket.unwrap().read().await.unwrap();
+        assert_eq!(stub.requests.lock().unwrap()[0].uri().to_string(), url);
+    }
 }
 
 #[tokio::test]

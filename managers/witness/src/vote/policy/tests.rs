@@ -59,6 +59,7 @@ impl Bench {
             total: self.total,
             needed: (self.total + 3) / 2,
             is_ready: true,
+            is_unstored: false,
         };
         self.policy.on_ring(self.now, ring);
         self.wait(Duration::ZERO);
@@ -365,4 +366,23 @@ fn only_a_stored_identity_is_announced() {
     let it = Bench::complete(2);
     let announced = |stored| it.policy.hello(&it.arbiter, stored).unwrap().id;
     assert_eq!([None, Some(9), Some(10)].map(announced), [None, None, Some(10)]);
+}
+
+#[test]
+fn a_member_that_cannot_store_the_configuration_is_not_current() {
+    let withdrawal = Hello { generation: 4, withdrawn: Some(20), ..Hello::default() };
+    let mut it = Bench::complete(2);
+    it.receive(2, &withdrawal);
+    assert_eq!(it.serve(), Vote::Yes(copies(&[1])));
+    it.announce(2, 4);
+    assert_eq!(it.serve(), Vote::Yes(copies(&[1, 2])));
+
+    let ring = Ring { is_unstored: true, ..it.policy.ring().unwrap().clone() };
+    it.policy.on_ring(it.now, ring);
+    it.wait(STORE_TIMEOUT / 2);
+    assert_eq!(it.hello().withdrawn, None);
+    it.wait(STORE_TIMEOUT);
+    assert_eq!(it.hello().withdrawn, Some(10));
+    it.receive(2, &withdrawal);
+    assert_eq!(it.serve(), Vote::Yes(copies(&[1, 2])), "neither has the configuration");
 }

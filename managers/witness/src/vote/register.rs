@@ -1,0 +1,58 @@
+//! Performs the claims of the cluster's register at the witness, and reports the answers.
+
+use std::path::Path;
+
+use client::register::{Answer, Claim, Evidence, Purpose};
+use runtime::register::{Link, Update};
+use witness::register_rule as rule;
+use witness::session::Session;
+
+pub(super) struct Relay {
+    link: Link,
+    /// The last answer, with the number of accesses before it. Each access and each view repeats
+    /// it, because a report is a single attempt.
+    reported: Option<(Claim, Answer, u64)>,
+}
+
+fn of_rule(claim: &Claim) -> rule::Claim {
+    let purpose = match claim.purpose {
+        Purpose::Look => rule::Purpose::Look,
+        Purpose::Create => rule::Purpose::Create,
+        Purpose::Keep => rule::Purpose::Keep,
+        Purpose::Reduce => rule::Purpose::Reduce,
+    };
+    let Claim { era, list, term, .. } = *claim;
+    rule::Claim { purpose, era, list, term, copies: claim.copies.clone() }
+}
+
+impl Relay {
+    pub(super) fn start(socket: &Path) -> Self {
+        // No key has this prefix, so the views carry no values.
+        Self { link: Link::start(socket, "cluster-witness", "witness/"), reported: None }
+    }
+
+    /// Waits for the next view of the register. Cancel safe.
+    pub(super) async fn changed(&mut self) {
+        if let Update::View(_) = self.link.next().await {
+            self.reported = None;
+        }
+    }
+
+    /// Passes the present claim to the session, and its answer to the daemon.
+    pub(super) fn step(&mut self, session: &Session) {
+        let claim = self.link.view().claim;
+        session.change(|it| it.claim_list(claim.as_ref().map(of_rule)));
+        let (answer, accesses) =
+            session.read(|it| (it.arbiter.list_answer().map(|it| it.1), it.accesses));
+        let Some((claim, answer)) = claim.zip(answer) else { return };
+        let answer = match answer {
+            rule::Answer::Granted => Answer::Granted,
+            rule::Answer::Refused => Answer::Refused,
+            rule::Answer::Missing => Answer::Missing,
+        };
+        let report = Some((claim.clone(), answer, accesses));
+        if std::mem::replace(&mut self.reported, report) != self.reported {
+            self.link.give_evidence(Evidence::Witness { claim, answer });
+        }
+    }
+}
