@@ -1,20 +1,27 @@
 //! The key that the nodes agree on if the configuration names none, as each node stores it. The
 //! daemon writes the file, and the witness signs its record with the keys in it.
 //!
-//! The file has one item in each line. Names and secrets are hexadecimal, and `-` is an empty list.
+//! The file has one item in each line. Names, secrets and fingerprints are hexadecimal.
 //!
 //! ```text
 //! cluster NAME
-//! current SECRET random|authkey secret|exposed HOLDERS JOINED
-//! next SECRET random|authkey secret|exposed HOLDERS JOINED
+//! identity SECRET
+//! current SECRET random|authkey GENERATION
+//! next SECRET random|authkey GENERATION
 //! earlier SECRET
+//! version NUMBER
+//! seat SEAT NODE EPOCH dropped MARK|vacant|held HOST
 //! sha256 DIGEST
 //! ```
+
+mod roster;
 
 use std::collections::BTreeSet;
 use std::fmt;
 
 use sha2::{Digest, Sha256};
+
+pub use self::roster::{HostId, MAX_SEATS, Roster, SeatId, Tenancy};
 
 /// Name of the file in the state directory.
 pub const FILE: &str = "agreed_key";
@@ -23,7 +30,7 @@ pub const FILE: &str = "agreed_key";
 pub const MAX_LEN: usize = 64 << 10;
 
 /// Maximum number of earlier keys that a node stores.
-pub const MAX_EARLIER: usize = 8;
+pub const MAX_EARLIER: usize = 32;
 
 /// Maximum number of ids in a list: twice the size of a ring.
 pub const MAX_IDS: usize = 256;
@@ -50,6 +57,10 @@ impl Secret {
         &self.0
     }
 
+    fn encode(&self) -> String {
+        const_hex::encode(&self.0)
+    }
+
     fn decode(hex: &str) -> Option<Self> {
         Self::new(const_hex::decode(hex).ok()?)
     }
@@ -61,71 +72,28 @@ impl fmt::Debug for Secret {
     }
 }
 
-/// A key, and the nodes that have it. The lists only grow, so nodes merge them by their union.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct AgreedKey {
     pub secret: Secret,
     /// The secret is that of Corosync's `authkey`, which only the administrator changes.
     pub is_authkey: bool,
-    /// The host of a node that is still configured was replaced, and may have the key.
-    pub is_exposed: bool,
-    /// Nodes that may have the key.
-    pub holders: Ids,
-    /// Nodes that have used it in a ring. Empty if this node has not met the others yet.
-    pub joined: Ids,
+    /// A later key has a higher one. For a random key, it is the [`Roster::generation`] at its
+    /// creation.
+    pub generation: u64,
 }
 
 impl AgreedKey {
-    /// A key whose holders are not known yet.
-    #[must_use]
-    pub const fn new(secret: Secret, is_authkey: bool) -> Self {
-        Self { secret, is_authkey, is_exposed: false, holders: Ids::new(), joined: Ids::new() }
-    }
-
     fn encode(&self) -> String {
-        let secret = const_hex::encode(self.secret.bytes());
         let origin = if self.is_authkey { "authkey" } else { "random" };
-        let state = if self.is_exposed { "exposed" } else { "secret" };
-        let [holders, joined] = [&self.holders, &self.joined].map(encode_ids);
-        format!("{secret} {origin} {state} {holders} {joined}")
+        format!("{} {origin} {}", self.secret.encode(), self.generation)
     }
 
     fn decode(text: &str) -> Option<Self> {
         let words: Vec<&str> = text.split(' ').collect();
-        let [
-            secret,
-            origin @ ("random" | "authkey"),
-            state @ ("secret" | "exposed"),
-            holders,
-            joined,
-        ] = words[..]
-        else {
-            return None;
-        };
-        Some(Self {
-            secret: Secret::decode(secret)?,
-            is_authkey: origin == "authkey",
-            is_exposed: state == "exposed",
-            holders: decode_ids(holders)?,
-            joined: decode_ids(joined)?,
-        })
+        let [secret, origin @ ("random" | "authkey"), generation] = words[..] else { return None };
+        let (secret, generation) = (Secret::decode(secret)?, generation.parse().ok()?);
+        Some(Self { secret, is_authkey: origin == "authkey", generation })
     }
-}
-
-fn encode_ids(ids: &Ids) -> String {
-    if ids.is_empty() {
-        "-".to_owned()
-    } else {
-        Vec::from_iter(ids.iter().map(u32::to_string)).join(",")
-    }
-}
-
-fn decode_ids(text: &str) -> Option<Ids> {
-    if text == "-" {
-        return Some(Ids::new());
-    }
-    let ids: Ids = text.split(',').map(|id| id.parse().ok()).collect::<Option<_>>()?;
-    (ids.len() <= MAX_IDS).then_some(ids)
 }
 
 /// The keys of one node.
@@ -133,12 +101,16 @@ fn decode_ids(text: &str) -> Option<Ids> {
 pub struct KeyRecord {
     /// Name of the cluster.
     pub cluster: String,
+    /// The private key of this host, which never leaves it.
+    pub identity: Option<Secret>,
     /// `None` while the node uses the key that is derived from that name.
     pub current: Option<AgreedKey>,
     /// A key that other nodes may use already.
     pub next: Option<AgreedKey>,
-    /// Keys that the cluster has replaced, newest first. They identify a host that returns.
+    /// Keys that the cluster has replaced, newest first. With them, this node proves
+    /// itself to a host that returns, and does not know it.
     pub earlier: Vec<Secret>,
+    pub roster: Roster,
 }
 
 impl KeyRecord {
@@ -151,10 +123,11 @@ impl KeyRecord {
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         let mut lines = vec![format!("cluster {}\n", const_hex::encode(&self.cluster))];
+        lines.extend(self.identity.iter().map(|it| format!("identity {}\n", it.encode())));
         lines.extend(self.current.iter().map(|key| format!("current {}\n", key.encode())));
         lines.extend(self.next.iter().map(|key| format!("next {}\n", key.encode())));
-        let earlier = self.earlier.iter().map(|secret| const_hex::encode(secret.bytes()));
-        lines.extend(earlier.map(|secret| format!("earlier {secret}\n")));
+        lines.extend(self.earlier.iter().map(|it| format!("earlier {}\n", it.encode())));
+        lines.extend(self.roster.encode());
         with_checksum(&lines.concat())
     }
 
@@ -171,6 +144,9 @@ impl KeyRecord {
                 ("cluster", name) => {
                     record.cluster = String::from_utf8(const_hex::decode(name).ok()?).ok()?;
                 }
+                ("identity", secret) => record.identity = Some(Secret::decode(secret)?),
+                ("version", number) => record.roster.version = number.parse().ok()?,
+                ("seat", seat) => record.roster.decode_seat(seat)?,
                 ("current", key) => record.current = Some(AgreedKey::decode(key)?),
                 ("next", key) => record.next = Some(AgreedKey::decode(key)?),
                 ("earlier", secret) => record.earlier.push(Secret::decode(secret)?),
@@ -195,14 +171,18 @@ mod tests {
     #[test]
     fn a_record_is_read_back_unless_a_byte_is_changed_or_lost() {
         let secret = |byte| Secret::new(vec![byte; 32]).unwrap();
-        let (holders, joined) = ([1, 2, u32::MAX].into(), [2].into());
-        let current =
-            AgreedKey { holders, joined, is_exposed: true, ..AgreedKey::new(secret(1), false) };
+        let mut roster = Roster::default();
+        roster.version = 9;
+        roster.advance(SeatId(1), 1, Tenancy::Held(HostId(u128::MAX)));
+        roster.advance(SeatId(2), 2, Tenancy::Vacant);
+        roster.revoke(SeatId(u64::MAX), u32::MAX, Tenancy::Dropped { mark: 3 });
         let record = KeyRecord {
             cluster: "a b\n".to_owned(),
-            current: Some(current),
-            next: Some(AgreedKey::new(secret(2), true)),
+            identity: Some(secret(5)),
+            current: Some(AgreedKey { secret: secret(1), is_authkey: false, generation: 1 }),
+            next: Some(AgreedKey { secret: secret(2), is_authkey: true, generation: 2 }),
             earlier: vec![secret(3), secret(4)],
+            roster,
         };
         let content = record.encode();
         assert_eq!(KeyRecord::decode(&content), Some(record));

@@ -5,8 +5,8 @@
 //!
 //! - its address in the configuration in use, or one that its name resolves to now;
 //! - the address of any configured node, if the id is unknown: the log then reports the wrong id;
-//! - its address in a configuration that an operator has tried to activate on this node, since new
-//!   nodes may have to start first;
+//! - its address in a configuration that an operator has tried to activate, other than in a dry
+//!   run, since new nodes may have to start first;
 //! - any address, once, if another admitted node reports in a join that it receives this node,
 //!   and this daemon has never received it. A node that missed a version of the configuration
 //!   could not join its ring otherwise.

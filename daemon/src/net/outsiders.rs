@@ -1,7 +1,6 @@
 //! Datagrams of the key agreement, and the packets with an unknown key that cause them.
 //!
-//! Nothing authenticates their sender. So they count only if they come from an address that a
-//! configuration lists for that node.
+//! Nothing authenticates their sender, so the stack also gets the node that has their address.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
@@ -11,32 +10,36 @@ use totem::seal::SealError;
 
 use super::Net;
 use crate::stack::KeyDatagram;
+use crate::stack::effect::KeyPeer;
 
 /// Maximum number of queued events. The senders repeat those that are dropped.
-const MAX_EVENTS: usize = 64;
+const MAX_EVENTS: usize = 128;
+
+/// Maximum number of stored sources.
+const MAX_SOURCES: usize = 512;
 
 #[derive(Debug)]
 pub(crate) enum OutsiderEvent {
-    /// A packet of this node has a key that this one does not accept.
-    UnknownKey(NodeId),
+    /// A packet has a key that this node does not accept.
+    UnknownKey,
     Datagram(KeyDatagram),
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Outsiders {
-    events: VecDeque<OutsiderEvent>,
-    /// Link and source of the last event of each listed node.
-    sources: BTreeMap<NodeId, (usize, SocketAddr)>,
+    events: VecDeque<(KeyPeer, OutsiderEvent)>,
+    /// Link and source of the last event of each peer.
+    sources: BTreeMap<KeyPeer, (usize, SocketAddr)>,
 }
 
 impl Net {
-    pub(crate) fn next_outsider_event(&mut self) -> Option<OutsiderEvent> {
+    pub(crate) fn next_outsider_event(&mut self) -> Option<(KeyPeer, OutsiderEvent)> {
         self.outsiders.events.pop_front()
     }
 
-    /// Sends a datagram to the source of the last event of a node.
-    pub(crate) fn reply_to_outsider(&mut self, node: NodeId, datagram: &[u8]) {
-        if let Some(&(link, source)) = self.outsiders.sources.get(&node)
+    /// Sends a datagram to the source of the last event of a peer.
+    pub(crate) fn reply_to_outsider(&mut self, peer: KeyPeer, datagram: &[u8]) {
+        if let Some(&(link, source)) = self.outsiders.sources.get(&peer)
             && let Some(link) = self.links.get_mut(link)
         {
             link.send(datagram, source);
@@ -52,16 +55,26 @@ impl Net {
         if let SealError::UnknownKey { sender, .. } | SealError::Forged { sender } = why
             && let Some(node) = NodeId::new(sender)
         {
-            self.note_outsider(node, source, OutsiderEvent::UnknownKey(node));
+            self.note_outsider(node, source, OutsiderEvent::UnknownKey);
         }
     }
 
-    fn note_outsider(&mut self, node: NodeId, source: Option<SocketAddr>, event: OutsiderEvent) {
-        if let Some(source) = source.filter(|source| self.is_listed(node, source.ip()))
-            && self.outsiders.events.len() < MAX_EVENTS
-        {
-            self.outsiders.sources.insert(node, (self.port.0, source));
-            self.outsiders.events.push_back(event);
+    fn note_outsider(&mut self, claimed: NodeId, source: Option<SocketAddr>, event: OutsiderEvent) {
+        let Some(source) = source.filter(|_| self.outsiders.events.len() < MAX_EVENTS) else {
+            return;
+        };
+        // A host that was off may have missed a change of its id.
+        let by_address = || self.links.iter().find_map(|it| it.config.addresses.node(source.ip()));
+        let listed = self.is_listed(claimed, source.ip()).then_some(claimed).or_else(by_address);
+        if listed == Some(self.addresses().me()) {
+            return;
         }
+        let (peer, Outsiders { events, sources }) =
+            (KeyPeer { claimed, listed }, &mut self.outsiders);
+        if sources.len() >= MAX_SOURCES {
+            sources.retain(|peer, _| events.iter().any(|(queued, _)| queued == peer));
+        }
+        sources.insert(peer, (self.port.0, source));
+        events.push_back((peer, event));
     }
 }

@@ -71,8 +71,11 @@ impl Shell {
         let Some(keys) = owner.initial.take() else { return };
         match owner.name_key(&keys) {
             Some(name_key) => {
-                let setup =
-                    owner.setup(files::read(&owner.lib_dir, &owner.cluster), name_key, keys);
+                let record = files::read(&owner.lib_dir, &owner.cluster);
+                if record.current.is_some() {
+                    self.sources.key_files.ask(Job::Keep(record.clone()));
+                }
+                let setup = owner.setup(record, name_key, keys);
                 self.stack.start_key_agreement(now, setup, &mut self.sources.net);
             }
             None => self.review_holders(&keys.current, false),
@@ -131,6 +134,8 @@ impl Shell {
 
     pub(super) fn key_job(&mut self, job: KeyJob) {
         match job {
+            // The version that has ended the agreement has also changed the record.
+            KeyJob::Store(_) if self.stack.configured_keys().is_none() => {}
             KeyJob::Store(record) => self.sources.key_files.ask(Job::Store(*record)),
             KeyJob::Reply { to, datagram } => self.sources.net.reply_to_outsider(to, &datagram),
         }
@@ -142,6 +147,7 @@ impl Shell {
         owner.trouble = None;
         match done {
             Done::Stored(record) => self.stack.key_stored(now, record),
+            Done::Kept => {}
             Done::Failed(why) => owner.trouble = Some(format!("its disk, to store the key: {why}")),
             Done::Former(names) => owner.former = names,
         }
@@ -150,10 +156,10 @@ impl Shell {
 
     /// Passes on the datagrams of nodes that have another key.
     pub(super) fn follow_outsiders(&mut self, now: Instant) {
-        while let Some(event) = self.sources.net.next_outsider_event() {
+        while let Some((peer, event)) = self.sources.net.next_outsider_event() {
             match event {
-                OutsiderEvent::UnknownKey(node) => self.stack.on_unknown_key(now, node),
-                OutsiderEvent::Datagram(datagram) => self.stack.on_key_datagram(now, datagram),
+                OutsiderEvent::UnknownKey => self.stack.on_unknown_key(now, peer),
+                OutsiderEvent::Datagram(it) => self.stack.on_key_datagram(now, peer, it),
             }
         }
     }

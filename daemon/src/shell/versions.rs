@@ -18,9 +18,10 @@ impl Shell {
     /// Handles the result of a job on a text of the configuration.
     pub(super) fn reloaded(&mut self, done: Done) {
         let now = self.clock.now();
-        if let Done::Tried(_, Ok(new)) | Done::Staged(_, Ok(new)) = &done {
+        // A dry run admits nobody.
+        if let Done::Staged(_, Ok(new)) = &done {
             self.sources.net.expect_nodes(&new.settings.nodes);
-            self.stack.expect_nodes(now, &new.settings.nodes);
+            self.stack.expect_nodes(now, &Reload::reconfiguration(new));
         }
         self.faults.protect_after(now, &done);
         match done {

@@ -17,7 +17,7 @@ pub use super::api::faults::{NodeFaults, ProgramFaults};
 pub use super::api::groups::{
     Address, GroupList, GroupNotice, GroupReason, GroupView, Part, RingView,
 };
-pub use super::api::keys::{KeyEvent, KeyJob, KeyStatus};
+pub use super::api::keys::{KeyEvent, KeyJob, KeyPeer, KeyStatus};
 pub use super::api::links::{LinkReport, NodeLinks};
 pub use super::api::managers::{ClusterView, Counting, ViewPart};
 pub use super::api::map::{Admitted, Found, KeyChange, KeyRefused};

@@ -1,28 +1,33 @@
 //! Agreement on a secret key, for a cluster whose configuration names none.
 //!
+//! **Invariant: a host gets the current key if and only if it holds a seat.** Each host has a key
+//! pair of its own, and the roster binds it to the name of its node (`confdb::agreed_key`). Only a
+//! drop of that name or `cluster key admit` revokes a seat, and each revocation changes the key.
+//! So it does not matter which key a host has, how long it was away, or what its id is. A change
+//! of the key waits for no absent node, and cannot lock one out.
+//!
 //! The key that is derived from the cluster's name only lets the nodes meet. When all configured
 //! nodes are members, the lowest one proposes a random key, or the `authkey` that all hosts have.
-//! With the same steps, a quorate cluster replaces a random key after a node was dropped:
+//! A quorate ring changes its key with the same steps, without an interruption (`round.rs`):
 //!
 //! 1. Each node sends an ephemeral public key, and the leader replies with the new key, sealed to
 //!    it. So a host that can read the ring does not learn the key.
 //! 2. Each node syncs the key to its disk as the next one, accepts packets with it, and confirms.
-//! 3. After the last confirmation, the nodes encrypt with it. A node that has missed this switches
-//!    with the first such packet, also after a power loss.
+//! 3. After the last confirmation, the nodes encrypt with it.
 //!
-//! A node that has never joined with the key gets it on request (`outsiders.rs`). The first meeting
-//! and these requests trust the address of a node.
+//! Every other host asks for the key (`outsiders.rs`). Keys are ordered, so nodes that have made
+//! different ones end with the same. Only the first meeting and a vacant seat trust the address of
+//! a node (`seating.rs`).
 
 mod keys;
 mod message;
 mod outsiders;
 mod round;
+mod seating;
 mod shell_interface;
 
-use std::collections::BTreeMap;
-
-use confdb::agreed_key::Ids;
-use confdb::diff::changes_address;
+use confdb::agreed_key::{Ids, SeatId};
+use confdb::replica::version;
 use totem::{Configuration, Features, Kind, NodeId, NodeSet, Ring};
 
 use self::keys::Keys;
@@ -30,6 +35,7 @@ pub use self::message::KeyDatagram;
 use self::message::Message;
 use self::outsiders::Outsiders;
 use self::round::Round;
+use self::seating::Seating;
 use super::api::keys::KeyEvent;
 use super::api::membership::MembershipEvent;
 use super::command::NodeEntry;
@@ -48,8 +54,7 @@ pub(super) struct KeyAgreement {
     /// `None` between two rings.
     round: Option<Round>,
     outsiders: Outsiders,
-    /// Names of the configured nodes.
-    names: BTreeMap<NodeId, String>,
+    seating: Seating,
     /// Whether anything has happened since the last [`KeyAgreement::advance`].
     has_news: bool,
     /// Whether that call could not send on the ring.
@@ -61,26 +66,37 @@ pub(super) struct KeyAgreement {
 /// The nodes of the cluster, as this one sees them.
 struct View {
     me: u32,
+    seat: SeatId,
+    /// The [`ordinal`] of the configuration.
+    version: u64,
     configured: Ids,
     members: Ids,
     is_quorate: bool,
 }
 
 impl View {
-    fn of(members: &Members) -> Self {
+    fn of(members: &Members, seating: &Seating) -> Self {
         let nodes = &members.nodes;
         let configured = nodes.configured().map(NodeId::get).collect();
-        let is_quorate = members.is_quorate();
-        Self { me: nodes.me().get(), configured, members: ids(&nodes.admitted()), is_quorate }
+        Self {
+            me: nodes.me().get(),
+            seat: seating.own,
+            version: ordinal(nodes.cluster().config_version),
+            configured,
+            members: ids(&nodes.admitted()),
+            is_quorate: members.is_quorate(),
+        }
     }
+}
+
+/// A number that is higher for a later version, also if that has a revision.
+const fn ordinal(version: u64) -> u64 {
+    let (number, revision) = version::rank(version);
+    (number << 32) | revision
 }
 
 fn ids(nodes: &NodeSet) -> Ids {
     nodes.iter().map(|node| node.get()).collect()
-}
-
-fn names(nodes: &[NodeEntry]) -> BTreeMap<NodeId, String> {
-    nodes.iter().map(|node| (node.id, node.name.clone())).collect()
 }
 
 impl Service for KeyAgreement {
@@ -109,7 +125,7 @@ impl Service for KeyAgreement {
     ) -> Result<(), MessageError> {
         let (ring, content) = Message::decode(message.body)?;
         if let Some(round) = self.round.as_mut().filter(|round| round.ring.seq.get() == ring) {
-            let view = View::of(context.members);
+            let view = View::of(context.members, &self.seating);
             let local = self.keys.as_mut().map(|keys| (keys, &view));
             round.on_message(message.from, content, local, context.outbox);
             self.has_news = true;
@@ -117,25 +133,11 @@ impl Service for KeyAgreement {
         Ok(())
     }
 
-    /// Invites the host of a node that this version adds or renames. A node that catches up does
-    /// not, because that host may have joined in the meantime.
     fn on_reconfigured(&mut self, new: &Reconfiguration, context: &mut Context<'_>) {
-        let before = std::mem::replace(&mut self.names, names(&new.nodes));
-        let nodes = &context.members.nodes;
-        for NodeEntry { id, name, .. } in &new.nodes {
-            let is_same =
-                before.get(id).is_some_and(|old| old == name || changes_address(old, name));
-            let has_new_id = !is_same && before.values().any(|old| old == name);
-            if let Some(keys) = self.keys.as_mut().filter(|_| has_new_id) {
-                // The host may be off, and return with its old id. So a new key waits for it.
-                keys.add_holder(id.get());
-            }
-            if !is_same && nodes.is_admitted(nodes.me()) {
-                self.invite(*id);
-            }
-        }
-        self.outsiders.invited.retain(|id| new.nodes.iter().any(|node| node.id.get() == *id));
-        self.keys.iter_mut().for_each(|keys| keys.guests.clear());
+        let view =
+            View { version: ordinal(new.version), ..View::of(context.members, &self.seating) };
+        let keys = self.keys.as_mut().filter(|_| view.members.contains(&view.me));
+        self.seating.reconfigure(&new.nodes, &view, keys);
         // The next offer aborts a proposal that was made for other nodes.
         self.round.iter_mut().for_each(|round| round.sent = None);
         self.has_news = true;
@@ -143,12 +145,12 @@ impl Service for KeyAgreement {
 }
 
 impl KeyAgreement {
-    pub(super) fn new(nodes: &[NodeEntry]) -> Self {
+    pub(super) fn new(me: NodeId, nodes: &[NodeEntry]) -> Self {
         Self {
             keys: None,
             round: None,
             outsiders: Outsiders::default(),
-            names: names(nodes),
+            seating: Seating::new(me, nodes),
             has_news: false,
             is_blocked: false,
             is_excluded: false,
@@ -176,7 +178,9 @@ impl KeyAgreement {
         if let Some(keys) = &mut self.keys {
             let mut present = Ids::new();
             if let Some(round) = self.round.as_mut().filter(|_| may_send) {
-                round.advance(keys, &View::of(members), outbox);
+                let view = View::of(members, &self.seating);
+                self.seating.update(round, &view, keys);
+                round.advance(&self.seating, keys, &view, outbox);
                 present.extend(round.offers_with(keys).iter().map(|(node, _)| *node));
                 if let Some(by) = round.dropped_by.take() {
                     outbox.report(Report::Key(KeyEvent::Dropped));
@@ -194,54 +198,19 @@ impl KeyAgreement {
         true
     }
 
-    /// Handles the request to let a reinstalled node get the key.
+    /// Handles the request to let another host take the place of an absent node.
     pub(super) fn admit(&mut self, node: NodeId) -> Reply {
-        if !self.names.contains_key(&node) {
+        if self.seating.seat(node).is_none() {
             return Reply::Refused(Refusal::UnknownNode(node));
         }
-        if self.keys.as_ref().is_none_or(|keys| keys.record.current.is_none()) {
+        let Some(keys) = self.keys.as_mut().filter(|keys| keys.record.current.is_some()) else {
             return Reply::Refused(Refusal::NoAgreedKey);
-        }
-        self.invite(node);
-        Reply::Done
-    }
-
-    fn is_holder(&self, node: NodeId) -> bool {
-        let key = self.keys.as_ref().and_then(|keys| keys.record.current.as_ref());
-        key.is_some_and(|key| key.holders.contains(&node.get()))
-    }
-
-    fn is_on_ring(&self, node: NodeId) -> bool {
-        self.round.as_ref().is_some_and(|round| round.nodes.contains(&node.get()))
-    }
-
-    /// Lets another host take the place of an absent node. A random key changes after it has
-    /// joined.
-    fn invite(&mut self, node: NodeId) {
-        if self.is_on_ring(node) {
-            return;
-        }
-        let is_holder = self.is_holder(node);
-        if let Some(key) = self.keys.as_mut().and_then(|keys| keys.record.current.as_mut()) {
-            key.is_exposed |= is_holder && !key.is_authkey;
-            self.outsiders.invited.insert(node.get());
+        };
+        if !self.round.as_ref().is_some_and(|round| round.nodes.contains(&node.get())) {
+            self.seating.admit(node, &mut keys.record.roster);
             self.has_news = true;
         }
-    }
-
-    /// Whether a node may get the key. Only a quorum, or all holders together, can tell that it has
-    /// never joined.
-    fn is_invited(&self, node: NodeId, members: &Members) -> bool {
-        let (view, node) = (View::of(members), node.get());
-        let is_new = || {
-            let (keys, round) = (self.keys.as_ref()?, self.round.as_ref()?);
-            let joined = &keys.record.current.as_ref()?.joined;
-            let is_informed = !joined.is_empty()
-                && view.members.iter().all(|member| round.offers.contains_key(member))
-                && (view.is_quorate || (joined & &view.configured).is_subset(&view.members));
-            Some(!joined.contains(&node) && (is_informed || keys.guests.contains(&node)))
-        };
-        self.outsiders.invited.contains(&node) || is_new() == Some(true)
+        Reply::Done
     }
 }
 

@@ -47,7 +47,7 @@ impl Services {
             managers: Managers::default(),
             history: History::default(),
             links: Links::new(me),
-            key: KeyAgreement::new(&config.nodes),
+            key: KeyAgreement::new(me, &config.nodes),
             faults: Faults::new(me),
         }
     }

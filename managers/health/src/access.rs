@@ -54,7 +54,7 @@ pub(crate) fn refusals(picture: &Picture) -> List {
     let admit = |node: &str| format!("cluster key admit {}", operand(node));
     let own = (key.refused_by != 0).then(|| Found {
         predicate: "no quorum here, because this node lacks the key of the cluster".to_owned(),
-        why: "the nodes have agreed on a key, and this host was reinstalled or restored since"
+        why: "the nodes have agreed on a key, and this host was reinstalled or replaced since"
             .to_owned(),
         remedy: format!("on {}: {}", quote(&name(picture, key.refused_by)), admit(&me.name)),
         ..Found::default()
@@ -62,7 +62,7 @@ pub(crate) fn refusals(picture: &Picture) -> List {
     let others = key.refused.iter().map(|id| name(picture, *id)).map(|name| Found {
         predicate: "is refused".to_owned(),
         why: "the host at its address lacks the key that the nodes have agreed on".to_owned(),
-        remedy: format!("if you have reinstalled or restored it: {}", admit(&name)),
+        remedy: format!("if you have reinstalled or replaced it: {}", admit(&name)),
         name,
         since: None,
     });
@@ -75,8 +75,8 @@ fn exposed_key(picture: &Picture) -> Option<Found> {
     let former: Vec<&str> = key.former_nodes.iter().map(String::as_str).collect();
     let (why, remedy) = if key.changing {
         (
-            "the key changes when all nodes are members, and have quorum".to_owned(),
-            "start or remove the missing nodes",
+            "the key changes when a quorum uses the latest configuration".to_owned(),
+            "start the missing nodes; if the files were set back, activate a higher version",
         )
     } else if former.is_empty() {
         return None;

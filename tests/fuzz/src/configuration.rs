@@ -21,8 +21,8 @@ pub(crate) const TARGETS: &[Target] = &[
     Target { name: "agreed-key", run: agreed_key, seeds: || texts(&[AGREED_KEY]) },
 ];
 
-const AGREED_KEY: &str =
-    "cluster 61\ncurrent 0102 random secret 1,2 1\nnext 03 authkey exposed - -\nearlier 04\n";
+const AGREED_KEY: &str = "cluster 61\nidentity 05\ncurrent 0102 random 1\nnext 03 authkey 2\n\
+                          earlier 04\nversion 5\nseat a 1 0 held b\nseat c 2 1 dropped d\n";
 
 const SAMPLE: &str = include_str!("../samples/cluster.conf");
 const THREE: &str = include_str!("../../../confdb/src/load/testdata/three.conf");

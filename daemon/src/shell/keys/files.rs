@@ -1,5 +1,6 @@
 //! The files about the key in the state directory. A task writes them in the order of the requests,
-//! so that a slow disk does not delay the ring.
+//! so that a slow disk does not delay the ring. It also writes the agreed key again if its file is
+//! deleted or damaged.
 
 use std::fs;
 use std::io::{self, ErrorKind};
@@ -11,12 +12,16 @@ use nix::sys::statfs::{OVERLAYFS_SUPER_MAGIC, TMPFS_MAGIC, statfs};
 use os::file::{PRIVATE, replace};
 use tokio::sync::mpsc;
 use tokio::task::spawn_blocking;
+use tokio::time::timeout;
 use tracing::{error, warn};
 
 use super::holders;
 
 /// Delay between two attempts to store the key.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
+
+/// Interval at which the file is compared with the key in use.
+const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Maximum number of queued jobs. Each version of the configuration causes one.
 const MAX_JOBS: usize = 1024;
@@ -27,6 +32,8 @@ const RAMFS_MAGIC: u32 = 0x8584_58f6;
 #[derive(Clone, Debug)]
 pub(in crate::shell) enum Job {
     Store(KeyRecord),
+    /// Write this record again, unless the file has it.
+    Keep(KeyRecord),
     /// Remove the agreed key, because the configuration has got a key.
     Remove,
     /// Note the nodes of this configuration as holders of the configured key with this mark.
@@ -40,6 +47,8 @@ pub(in crate::shell) enum Job {
 #[derive(Debug)]
 pub(in crate::shell) enum Done {
     Stored(KeyRecord),
+    /// The file has the record again.
+    Kept,
     /// The record is not stored yet. The task tries again.
     Failed(String),
     /// Former nodes that have the configured key.
@@ -78,11 +87,27 @@ impl KeyFiles {
 }
 
 async fn run(lib_dir: PathBuf, mut queue: mpsc::Receiver<Job>, results: mpsc::Sender<Done>) {
-    while let Some(job) = queue.recv().await {
+    let (mut check, mut has_failed) = (None, false);
+    loop {
+        let job = match (timeout(CHECK_INTERVAL, queue.recv()).await, &check) {
+            (Ok(Some(job)), _) => job,
+            (Ok(None), _) => return,
+            (Err(_), Some(record)) => Job::Keep(KeyRecord::clone(record)),
+            (Err(_), None) => continue,
+        };
+        match &job {
+            Job::Store(record) | Job::Keep(record) => {
+                check = record.current.is_some().then(|| record.clone());
+            }
+            Job::Remove => check = None,
+            Job::Review { .. } => {}
+        }
         loop {
             let (lib_dir, job) = (lib_dir.clone(), job.clone());
-            let Ok(Some(done)) = spawn_blocking(move || work(&lib_dir, job)).await else { break };
-            let has_failed = matches!(done, Done::Failed(_));
+            let Ok(done) = spawn_blocking(move || work(&lib_dir, job)).await else { break };
+            // Somebody else may have put the file back.
+            let Some(done) = done.or(has_failed.then_some(Done::Kept)) else { break };
+            has_failed = matches!(done, Done::Failed(_));
             // Only the end of the agreement adds a job while a record is being stored.
             if results.send(done).await.is_err() || !has_failed || !queue.is_empty() {
                 break;
@@ -94,14 +119,24 @@ async fn run(lib_dir: PathBuf, mut queue: mpsc::Receiver<Job>, results: mpsc::Se
 
 fn work(lib_dir: &Path, job: Job) -> Option<Done> {
     let path = lib_dir.join(FILE);
+    let failed = |why| Done::Failed(format!("cannot write {}: {why}", path.display()));
     match job {
-        Job::Store(record) => Some(match write(&path, &record.encode()) {
-            Ok(()) => Done::Stored(record),
-            Err(why) => Done::Failed(format!("cannot write {}: {why}", path.display())),
-        }),
+        Job::Store(record) => {
+            Some(write(&path, &record.encode()).map_or_else(failed, |()| Done::Stored(record)))
+        }
+        Job::Keep(record) => {
+            let content = record.encode();
+            if text::read_file(&path, MAX_LEN).is_ok_and(|it| it == content) {
+                return None;
+            }
+            Some(write(&path, &content).map_or_else(failed, |()| {
+                warn!(target: "MAIN", "{} was deleted or damaged: wrote it again", path.display());
+                Done::Kept
+            }))
+        }
         Job::Remove => {
             // A file that stays is not read, since the configuration has a key.
-            let _ = fs::remove_file(path);
+            let _ = fs::remove_file(&path);
             None
         }
         Job::Review { text, mark, is_member } => {

@@ -23,7 +23,7 @@ pub struct KeySetup {
     pub crypto: Box<dyn Crypto>,
 }
 
-/// The operations that need random numbers. They return `None` if the system has none.
+/// Random numbers and public-key cryptography. `None` is a failure of the system.
 pub trait Crypto: Debug + Send + Sync {
     fn new_secret(&mut self) -> Option<Secret>;
 
@@ -32,6 +32,13 @@ pub trait Crypto: Debug + Send + Sync {
     /// Encrypts a message for one recipient. The `shared` secret authenticates the sender, and does
     /// not suffice to decrypt the message.
     fn seal(&mut self, public_key: &[u8], shared: &Secret, message: &[u8]) -> Option<Vec<u8>>;
+
+    /// The public key that verifies the signatures of an `identity`, which is a new secret.
+    fn public_key(&self, identity: &Secret) -> Option<Vec<u8>>;
+
+    fn sign(&self, identity: &Secret, message: &[u8]) -> Option<Vec<u8>>;
+
+    fn verify(&self, public_key: &[u8], message: &[u8], signature: &[u8]) -> bool;
 }
 
 /// The key pair for one message of [`Crypto::seal`].
@@ -41,13 +48,22 @@ pub trait Recipient: Debug + Send + Sync {
     fn open(self: Box<Self>, shared: &Secret, sealed: &[u8]) -> Option<Vec<u8>>;
 }
 
+/// The sender of a datagram that nothing has authenticated.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub struct KeyPeer {
+    /// The id that it claims, which may be outdated.
+    pub claimed: NodeId,
+    /// The node that has its address, according to this one.
+    pub listed: Option<NodeId>,
+}
+
 /// An action of the shell for the key agreement.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum KeyJob {
     /// Write the record to stable storage, then call `Stack::key_stored`.
     Store(Box<KeyRecord>),
-    /// Send a datagram, without further encryption, to the source of the last one of this node.
-    Reply { to: NodeId, datagram: Vec<u8> },
+    /// Send a datagram, without further encryption, to the source of the last one of this peer.
+    Reply { to: KeyPeer, datagram: Vec<u8> },
 }
 
 /// An event of the key agreement, for the log.
@@ -70,7 +86,7 @@ pub enum KeyEvent {
 pub struct KeyStatus {
     /// This node uses an agreed key, and has stored that.
     pub is_agreed: bool,
-    /// A former host may have the key, which changes when all holders are members.
+    /// A former host may have the key, which changes when the members have quorum.
     pub is_changing: bool,
     /// Former nodes that have the `authkey` in use.
     pub former: Ids,

@@ -1,10 +1,11 @@
 //! The keys of this node: their record, its copy on the disk, and the keys for the packets.
 
-use confdb::agreed_key::{AgreedKey, Ids, KeyRecord, MAX_EARLIER, MAX_IDS, Secret};
+use bytes::Bytes;
+use confdb::agreed_key::{AgreedKey, HostId, KeyRecord, MAX_EARLIER, Secret};
 use totem::seal::cipher::Cipher;
 use totem::seal::{ClusterKey, Keyring, Seal};
 
-use super::message::Offer;
+use super::message::{Rank, Signature};
 use crate::api::keys::{Crypto, KeyEvent, KeyJob, KeySetup};
 use crate::effect::{Effect, Report};
 use crate::outbox::Outbox;
@@ -24,24 +25,24 @@ pub(super) fn proof(secret: &Secret) -> u64 {
     packet_key(secret).mark(u32::MAX, 1)
 }
 
-fn add(ids: &mut Ids, others: &Ids) {
-    let room = MAX_IDS.saturating_sub(ids.len());
-    let new: Vec<u32> = others.difference(ids).take(room).copied().collect();
-    ids.extend(new);
-}
-
 #[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub(super) struct Keys {
     pub(super) record: KeyRecord,
     /// The record as it was written last.
     pub(super) stored: KeyRecord,
     is_writing: bool,
-    name_key: Secret,
+    /// A node that has never needed its identity has no file.
+    pub(super) has_file: bool,
+    pub(super) needs_file: bool,
+    /// The mark of the key in use.
+    pub(super) mark: u64,
+    pub(super) host: HostId,
+    public_key: Bytes,
+    pub(super) name_key: Secret,
     pub(super) authkey: Option<Secret>,
     pub(super) configured_next: Option<ClusterKey>,
     pub(super) is_in_memory: bool,
-    /// Nodes of a configuration that an operator has tried, and that may have to join first.
-    pub(super) guests: Ids,
     /// The next key that the seal has got last.
     next_in_seal: Option<ClusterKey>,
     may_differ_from_seal: bool,
@@ -49,33 +50,40 @@ pub(super) struct Keys {
 }
 
 impl Keys {
-    /// The keys of node `me`, whose configuration has these nodes.
-    pub(super) fn new(setup: KeySetup, me: u32, configured: &Ids) -> Self {
-        let KeySetup { mut record, name_key, authkey, configured_next, is_in_memory, crypto } =
+    /// The keys of a node whose configuration has this many `nodes`. `None` if the system has no
+    /// random numbers for its first identity.
+    pub(super) fn new(setup: KeySetup, nodes: usize) -> Option<Self> {
+        let KeySetup { mut record, name_key, authkey, configured_next, is_in_memory, mut crypto } =
             setup;
         // Hosts that have each run as a cluster of one, as after an installation, must still meet.
-        let is_only_here =
-            |key: &AgreedKey| key.holders.iter().eq([&me]) && key.joined == key.holders;
-        if configured.len() > 1 && record.current.as_ref().is_some_and(is_only_here) {
+        if nodes > 1 && record.roster.seats().count() == 1 {
             record = KeyRecord::new(&record.cluster);
         }
         if record.current.is_none() && record.next.is_none() {
             // The others may have agreed on it.
-            record.next = authkey.clone().map(|secret| AgreedKey::new(secret, true));
+            let key = |secret| AgreedKey { secret, is_authkey: true, generation: 1 };
+            record.next = authkey.clone().map(key);
         }
-        Self {
+        let has_file = record.identity.is_some();
+        record.identity = record.identity.or_else(|| crypto.new_secret());
+        let public_key = Bytes::from(crypto.public_key(record.identity.as_ref()?)?);
+        Some(Self {
+            mark: mark(record.current.as_ref().map_or(&name_key, |key| &key.secret)),
             stored: record.clone(),
             record,
             is_writing: false,
+            has_file,
+            needs_file: false,
+            host: HostId::of(&public_key),
+            public_key,
             name_key,
             authkey,
             configured_next,
             is_in_memory,
-            guests: Ids::new(),
             next_in_seal: None,
             may_differ_from_seal: true,
             crypto,
-        }
+        })
     }
 
     /// The secret in use.
@@ -83,11 +91,34 @@ impl Keys {
         self.record.current.as_ref().map_or(&self.name_key, |key| &key.secret)
     }
 
-    /// The secrets that the cluster does not use any more.
-    pub(super) fn outdated(&self) -> impl Iterator<Item = &Secret> {
-        let all = std::iter::once(&self.name_key).chain(&self.record.earlier);
+    pub(super) fn rank(&self) -> Rank {
+        let generation = self.record.current.as_ref().map_or(0, |key| key.generation);
+        Rank { generation, mark: self.mark }
+    }
+
+    /// The secret with this mark, if the cluster does not use it any more.
+    pub(super) fn outdated(&self, with_mark: u64) -> Option<&Secret> {
+        let mut all = std::iter::once(&self.name_key).chain(&self.record.earlier);
+        let found = all.find(|secret| mark(secret) == with_mark);
         // An administrator can return to an earlier `authkey`.
-        all.filter(|it| *it != self.secret() && Some(*it) != self.stored_next())
+        found.filter(|it| *it != self.secret() && Some(*it) != self.stored_next())
+    }
+
+    /// Whether a host may have the random key in use, although its seat was revoked.
+    pub(super) fn is_exposed(&self) -> bool {
+        let KeyRecord { current, roster, .. } = &self.record;
+        current.as_ref().is_some_and(|key| !key.is_authkey && key.generation < roster.generation())
+    }
+
+    pub(super) fn sign(&self, parts: &[&[u8]]) -> Option<Signature> {
+        let bytes = self.crypto.sign(self.record.identity.as_ref()?, &parts.concat())?;
+        Some(Signature { public_key: self.public_key.clone(), bytes: bytes.into() })
+    }
+
+    /// The host that has made a signature, if that is valid.
+    pub(super) fn signer(&self, parts: &[&[u8]], signature: &Signature) -> Option<HostId> {
+        let Signature { public_key, bytes } = signature;
+        self.crypto.verify(public_key, &parts.concat(), bytes).then(|| HostId::of(public_key))
     }
 
     /// The next key, once it is on the disk.
@@ -96,57 +127,32 @@ impl Keys {
         wanted.filter(|_| wanted == stored).map(|key| &key.secret)
     }
 
-    pub(super) fn offer(&self) -> Offer {
-        let current = self.record.current.as_ref();
-        Offer {
-            mark: mark(self.secret()),
-            authkey: self.authkey.as_ref().map_or(0, mark),
-            is_in_memory: self.is_in_memory,
-            is_paused: self.configured_next.is_some(),
-            is_exposed: current.is_some_and(|key| key.is_exposed),
-            holders: current.map(|key| key.holders.clone()).unwrap_or_default(),
-            joined: current.map(|key| key.joined.clone()).unwrap_or_default(),
-            guests: self.guests.clone(),
-        }
+    /// The content of a grant. No node gets a key without the revocations that caused it.
+    pub(super) fn for_other_node(&self, key: AgreedKey) -> Vec<u8> {
+        let (earlier, roster) = (self.record.earlier.clone(), self.record.roster.clone());
+        KeyRecord { current: Some(key), earlier, roster, ..KeyRecord::default() }.encode()
     }
 
-    /// Merges the offers of the nodes that use the same key.
-    pub(super) fn merge(&mut self, offers: &[(u32, &Offer)], configured: &Ids) {
-        let Some(key) = &mut self.record.current else { return };
-        for (_, offer) in offers {
-            key.is_exposed |= offer.is_exposed;
-            add(&mut key.holders, &offer.holders);
-            add(&mut key.joined, &offer.joined);
+    /// Makes the key of a grant the next one.
+    pub(super) fn accept(&mut self, granted: KeyRecord) {
+        let KeyRecord { current, next, earlier, roster, .. } = &mut self.record;
+        match current {
+            Some(_) => roster.merge(&granted.roster),
+            // The seats of a first key that was never used are void.
+            None => *roster = granted.roster,
         }
-        let present: Ids = offers.iter().map(|(node, _)| *node).collect();
-        // An incomplete list would pass absent nodes off as new ones.
-        if !key.joined.is_empty() || configured.is_subset(&present) {
-            add(&mut key.holders, &present);
-            add(&mut key.joined, &present);
-        }
-    }
-
-    /// Adds a node that will get the key. Returns whether that is on the disk.
-    pub(super) fn add_holder(&mut self, node: u32) -> bool {
-        if let Some(key) = &mut self.record.current {
-            add(&mut key.holders, &[node].into());
-        }
-        let stored = self.stored.current.as_ref();
-        stored.is_some_and(|key| key.secret == *self.secret() && key.holders.contains(&node))
-    }
-
-    /// The nodes that a new key must not lock out.
-    pub(super) fn required(&self, configured: &Ids) -> Ids {
-        match self.record.current.as_ref().filter(|key| !key.joined.is_empty()) {
-            Some(key) => configured & &key.holders,
-            None => configured.clone(),
-        }
+        let own = std::mem::replace(earlier, granted.earlier);
+        let missing = Vec::from_iter(own.into_iter().filter(|it| !earlier.contains(it)));
+        earlier.extend(missing);
+        earlier.truncate(MAX_EARLIER);
+        *next = granted.current;
     }
 
     /// Makes the next key the current one.
     pub(super) fn commit(&mut self, outbox: &mut Outbox) {
         let Some(next) = self.record.next.take() else { return };
         outbox.report(Report::Key(KeyEvent::Agreed { is_authkey: next.is_authkey }));
+        self.mark = mark(&next.secret);
         let KeyRecord { current, earlier, .. } = &mut self.record;
         if let Some(old) = current.replace(next).filter(|old| !earlier.contains(&old.secret)) {
             earlier.insert(0, old.secret);
@@ -157,14 +163,14 @@ impl Keys {
     /// Passes changes on to the disk and to the seal.
     pub(super) fn flush(&mut self, outbox: &mut Outbox) {
         self.may_differ_from_seal = true;
-        if !self.is_writing && self.record != self.stored {
+        if !self.is_writing && (self.record != self.stored || self.needs_file && !self.has_file) {
             self.is_writing = true;
             outbox.push(Effect::Key(KeyJob::Store(Box::new(self.record.clone()))));
         }
     }
 
     pub(super) fn on_stored(&mut self, record: KeyRecord) {
-        (self.stored, self.is_writing) = (record, false);
+        (self.stored, self.is_writing, self.has_file) = (record, false, true);
     }
 
     /// The keys as the configuration names them.

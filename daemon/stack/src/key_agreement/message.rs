@@ -1,10 +1,12 @@
 //! Wire formats of the key agreement: messages on the ring, and datagrams for nodes outside of it.
 //!
-//! A *mark* is a fingerprint that reveals nothing about its key. A list of ids begins with its
+//! A *mark* is a fingerprint that reveals nothing about its key. A list begins with its
 //! size in bytes, as a number of 16 bits.
 
+use std::collections::BTreeSet;
+
 use bytes::Bytes;
-use confdb::agreed_key::{Ids, MAX_EARLIER, MAX_IDS};
+use confdb::agreed_key::{HostId, Ids, KeyRecord, MAX_IDS, Roster, SeatId};
 use totem::{NodeId, RingId};
 
 use crate::wire::{MessageError, Reader, ServiceId, put_long, put_short};
@@ -12,20 +14,88 @@ use crate::wire::{MessageError, Reader, ServiceId, put_long, put_short};
 /// First bytes of a datagram. Those of an encrypted packet are `0x546d`.
 const MAGIC: [u8; 2] = [0x54, 0x6b];
 
-/// The state of one node.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub(super) struct Offer {
-    /// Mark of the key in use.
+/// The order of keys. Of two nodes that meet, the one with the lower rank asks for the other's key.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(super) struct Rank {
+    /// 0 for the key that is derived from the cluster's name.
+    pub(super) generation: u64,
     pub(super) mark: u64,
+}
+
+impl Rank {
+    fn put(self, bytes: &mut Vec<u8>) {
+        bytes.extend([self.generation, self.mark].into_iter().flat_map(u64::to_be_bytes));
+    }
+
+    fn read(reader: &mut Reader) -> Result<Self, MessageError> {
+        Ok(Self { generation: reader.u64()?, mark: reader.u64()? })
+    }
+}
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(super) struct Signature {
+    pub(super) public_key: Bytes,
+    pub(super) bytes: Bytes,
+}
+
+impl Signature {
+    fn put(&self, bytes: &mut Vec<u8>) {
+        put_short(bytes, &self.public_key);
+        put_short(bytes, &self.bytes);
+    }
+
+    fn read(reader: &mut Reader) -> Result<Self, MessageError> {
+        Ok(Self { public_key: reader.short()?, bytes: reader.short()? })
+    }
+}
+
+/// The state of one node.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(super) struct Offer {
+    /// The key in use.
+    pub(super) rank: Rank,
     /// Mark of the `authkey` of the host, or 0.
     pub(super) authkey: u64,
     pub(super) is_in_memory: bool,
     /// The configuration is changing to a key of its own.
     pub(super) is_paused: bool,
-    pub(super) is_exposed: bool,
-    pub(super) holders: Ids,
-    pub(super) joined: Ids,
-    pub(super) guests: Ids,
+    pub(super) host: HostId,
+    pub(super) seat: SeatId,
+    /// Fingerprint of the seats that its configuration lists.
+    pub(super) listed: u64,
+    pub(super) guests: BTreeSet<SeatId>,
+    pub(super) roster: Roster,
+}
+
+impl Offer {
+    fn put(&self, bytes: &mut Vec<u8>) {
+        self.rank.put(bytes);
+        bytes.extend([self.is_in_memory, self.is_paused].map(u8::from));
+        bytes.extend(self.host.0.to_be_bytes());
+        bytes.extend([self.seat.0, self.listed].into_iter().flat_map(u64::to_be_bytes));
+        let guests = self.guests.iter().take(MAX_IDS).flat_map(|seat| seat.0.to_be_bytes());
+        put_long(bytes, &Vec::from_iter(guests));
+        put_long(
+            bytes,
+            &KeyRecord { roster: self.roster.clone(), ..KeyRecord::default() }.encode(),
+        );
+    }
+
+    fn read(authkey: u64, reader: &mut Reader) -> Result<Self, MessageError> {
+        Ok(Self {
+            authkey,
+            rank: Rank::read(reader)?,
+            is_in_memory: reader.u8()? != 0,
+            is_paused: reader.u8()? != 0,
+            host: HostId((u128::from(reader.u64()?) << 64) | u128::from(reader.u64()?)),
+            seat: SeatId(reader.u64()?),
+            listed: reader.u64()?,
+            guests: list(reader, |it| it.u64().map(SeatId))?,
+            roster: KeyRecord::decode(&reader.long()?)
+                .ok_or_else(|| reader.bad("roster", 0_u8))?
+                .roster,
+        })
+    }
 }
 
 /// A message on the ring. The proposals of a ring are numbered in the order of their delivery.
@@ -62,12 +132,8 @@ impl Message {
         };
         match self {
             Self::Offer(offer) => {
-                begin(1, &offer.mark);
-                bytes.extend(offer.authkey.to_be_bytes());
-                bytes.extend([offer.is_in_memory, offer.is_paused, offer.is_exposed].map(u8::from));
-                for ids in [&offer.holders, &offer.joined, &offer.guests] {
-                    put_ids(&mut bytes, ids);
-                }
+                begin(1, &offer.authkey);
+                offer.put(&mut bytes);
             }
             Self::Proposal { base, nodes } => {
                 begin(2, base);
@@ -92,17 +158,8 @@ impl Message {
         let mut reader = Reader::new("key message", body);
         let (ring, kind, number) = (reader.u64()?, reader.u8()?, reader.u64()?);
         let message = match kind {
-            1 => Self::Offer(Offer {
-                mark: number,
-                authkey: reader.u64()?,
-                is_in_memory: reader.u8()? != 0,
-                is_paused: reader.u8()? != 0,
-                is_exposed: reader.u8()? != 0,
-                holders: ids(&mut reader)?,
-                joined: ids(&mut reader)?,
-                guests: ids(&mut reader)?,
-            }),
-            2 => Self::Proposal { base: number, nodes: ids(&mut reader)? },
+            1 => Self::Offer(Offer::read(number, &mut reader)?),
+            2 => Self::Proposal { base: number, nodes: list(&mut reader, Reader::u32)? },
             3 => Self::Request { proposal: number, public_key: reader.short()? },
             4 => Self::Grant { proposal: number, to: reader.u32()?, sealed: reader.long()? },
             5 => Self::Stored { proposal: number },
@@ -117,33 +174,72 @@ fn put_ids(bytes: &mut Vec<u8>, ids: &Ids) {
     put_long(bytes, &ids);
 }
 
-fn ids(reader: &mut Reader) -> Result<Ids, MessageError> {
-    let (mut list, mut ids) = (Reader::new("list of nodes", reader.long()?), Ids::new());
+fn list<T: Ord>(
+    reader: &mut Reader,
+    item: impl Fn(&mut Reader) -> Result<T, MessageError>,
+) -> Result<BTreeSet<T>, MessageError> {
+    let (mut list, mut items) = (Reader::new("list of nodes", reader.long()?), BTreeSet::new());
     while !list.is_empty() {
-        if ids.len() == MAX_IDS {
+        if items.len() == MAX_IDS {
             return Err(MessageError::TooMany { what: "nodes", most: MAX_IDS });
         }
-        ids.insert(list.u32()?);
+        items.insert(item(&mut list)?);
     }
-    Ok(ids)
+    Ok(items)
+}
+
+/// A host asks for the key.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(super) struct Request {
+    /// The key that it uses.
+    pub(super) rank: Rank,
+    /// Whether its identity is on its disk.
+    pub(super) is_stored: bool,
+    /// The ephemeral key for the grant.
+    pub(super) public_key: Bytes,
+    pub(super) signature: Signature,
+}
+
+/// The key for one request. It travels in fragments.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(super) struct Grant {
+    /// Whether the envelope is made with the key of the recipient, and not with that of the name.
+    pub(super) knows_key: bool,
+    pub(super) signature: Signature,
+    pub(super) sealed: Bytes,
+}
+
+impl Grant {
+    pub(super) fn encode(&self) -> Vec<u8> {
+        let mut bytes = vec![u8::from(self.knows_key)];
+        self.signature.put(&mut bytes);
+        put_long(&mut bytes, &self.sealed);
+        bytes
+    }
+
+    pub(super) fn decode(bytes: Bytes) -> Result<Self, MessageError> {
+        let mut reader = Reader::new("grant of the key", bytes);
+        let (knows_key, signature) = (reader.u8()? != 0, Signature::read(&mut reader)?);
+        let sealed = reader.long()?;
+        reader.end().map(|()| Self { knows_key, signature, sealed })
+    }
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum Datagram {
-    /// The sender uses the key with this `mark`. It has a proof for each key that is outdated.
+    /// The key that the sender uses.
+    Hello(Rank),
+    Request(Request),
+    /// The key of the recipient is outdated. It gets the current one soon if it `is_invited`.
     Refusal {
-        mark: u64,
+        proof: u64,
         is_invited: bool,
-        proofs: Vec<u64>,
     },
-    /// The sender uses the outdated key with this `mark`.
-    Request {
-        mark: u64,
-        public_key: Bytes,
-    },
-    Grant {
-        public_key: Bytes,
-        sealed: Bytes,
+    /// A part of a [`Grant`].
+    Fragment {
+        index: u8,
+        is_last: bool,
+        bytes: Bytes,
     },
 }
 
@@ -151,19 +247,23 @@ impl Datagram {
     pub(super) fn encode(&self, from: NodeId) -> Vec<u8> {
         let mut bytes = [&MAGIC[..], &from.get().to_be_bytes()].concat();
         match self {
-            Self::Refusal { mark, is_invited, proofs } => {
-                bytes.extend([1, u8::from(*is_invited)]);
-                bytes.extend([mark].into_iter().chain(proofs).flat_map(|it| it.to_be_bytes()));
+            Self::Hello(rank) => {
+                bytes.push(1);
+                rank.put(&mut bytes);
             }
-            Self::Request { mark, public_key } => {
-                bytes.push(2);
-                bytes.extend(mark.to_be_bytes());
+            Self::Request(Request { rank, is_stored, public_key, signature }) => {
+                bytes.extend([2, u8::from(*is_stored)]);
+                rank.put(&mut bytes);
                 put_short(&mut bytes, public_key);
+                signature.put(&mut bytes);
             }
-            Self::Grant { public_key, sealed } => {
-                bytes.push(3);
-                put_short(&mut bytes, public_key);
-                put_long(&mut bytes, sealed);
+            Self::Refusal { proof, is_invited } => {
+                bytes.extend([3, u8::from(*is_invited)]);
+                bytes.extend(proof.to_be_bytes());
+            }
+            Self::Fragment { index, is_last, bytes: part } => {
+                bytes.extend([4, *index, u8::from(*is_last)]);
+                put_long(&mut bytes, part);
             }
         }
         bytes
@@ -171,15 +271,19 @@ impl Datagram {
 
     fn decode(mut reader: Reader) -> Result<Self, MessageError> {
         let datagram = match reader.u8()? {
-            1 => {
-                let (is_invited, mark, mut proofs) = (reader.u8()? != 0, reader.u64()?, Vec::new());
-                while !reader.is_empty() && proofs.len() <= MAX_EARLIER {
-                    proofs.push(reader.u64()?);
-                }
-                Self::Refusal { mark, is_invited, proofs }
-            }
-            2 => Self::Request { mark: reader.u64()?, public_key: reader.short()? },
-            3 => Self::Grant { public_key: reader.short()?, sealed: reader.long()? },
+            1 => Self::Hello(Rank::read(&mut reader)?),
+            2 => Self::Request(Request {
+                is_stored: reader.u8()? != 0,
+                rank: Rank::read(&mut reader)?,
+                public_key: reader.short()?,
+                signature: Signature::read(&mut reader)?,
+            }),
+            3 => Self::Refusal { is_invited: reader.u8()? != 0, proof: reader.u64()? },
+            4 => Self::Fragment {
+                index: reader.u8()?,
+                is_last: reader.u8()? != 0,
+                bytes: reader.long()?,
+            },
             unknown => return Err(reader.bad("kind", unknown)),
         };
         reader.end().map(|()| datagram)

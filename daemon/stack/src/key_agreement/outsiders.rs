@@ -1,49 +1,61 @@
-//! Nodes outside of the ring whose key is outdated: new ones, reinstalled ones, and those that
-//! return with an earlier key.
+//! Two hosts with different keys: the one with the lower rank asks for the key of the other.
 //!
 //! ```text
-//! outsider                              node with the current key
-//!   any packet of the ring       ──▶    cannot be decrypted
-//!   gives up its quorum          ◀──    refusal, with a proof for each outdated key
-//!   request, with a public key   ──▶    only for an invited node: stores it as a holder
-//!   stores the key as the next   ◀──    grant, sealed to that public key
+//! lower rank                            higher rank
+//!   any packet, or a hello       ──▶    cannot be decrypted
+//!                                ◀──    hello, with the rank
+//!   request, signed by the host  ──▶    has the host a seat, or may it take a vacant one?
+//!   uses the key                 ◀──    yes: grant, sealed to the request
+//!   gives up its quorum          ◀──    no: refusal, with a proof that the key is outdated
 //! ```
 //!
-//! Every step is repeated with the next packet, so none needs a timer. A refusal has no effect on a
-//! node with the current key, because nobody else can compute the proof of that one.
+//! A node accepts a grant from a host that has a seat, or that knows the key which it replaces.
+//! Addresses matter only for a vacant seat, a refusal, and a node without a key. Every step is
+//! repeated with the next packet, so none needs a timer.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use confdb::agreed_key::{AgreedKey, Ids, KeyRecord};
+use confdb::agreed_key::{Ids, KeyRecord, MAX_IDS, MAX_LEN, SeatId, Tenancy};
 use totem::{Instant, NodeId};
 
 use super::keys::{Keys, mark, proof};
-use super::message::Datagram;
-use crate::api::keys::{KeyEvent, Recipient};
+use super::message::{Datagram, Grant, Rank, Request};
+use crate::api::keys::{KeyEvent, KeyPeer, Recipient};
 use crate::effect::Report;
 use crate::outbox::Outbox;
 
-/// Minimum interval between two refusals, or two grants, for one node.
+/// Minimum interval between two replies of one kind to one peer.
 const MIN_REPLY_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A refused node counts as stopped after this time without a request.
 const FORGET_DELAY: Duration = Duration::from_secs(10);
 
-/// The maps have only nodes that a configuration lists.
+/// Bytes of a grant in one datagram, which then fits the minimum MTU of IPv6.
+const FRAGMENT_LEN: usize = 1100;
+
+/// Prefixes of signed messages.
+const REQUEST: &[u8] = b"key request";
+const GRANT: &[u8] = b"key grant";
+
 #[derive(Debug, Default)]
 pub(super) struct Outsiders {
-    /// Nodes that may get the key although they have joined before.
-    pub(super) invited: Ids,
-    last_refusal: BTreeMap<NodeId, Instant>,
-    last_grant: BTreeMap<NodeId, Instant>,
-    /// Time of the last request of each node that was not invited.
+    hellos: RateLimit,
+    requests: RateLimit,
+    decisions: RateLimit,
+    /// Time of the last refused request of each listed node.
     denied: BTreeMap<NodeId, Instant>,
     /// Set while this node is an outsider itself.
     pub(super) refusal: Option<Refusal>,
-    /// The key pairs of this node's requests.
-    recipients: BTreeMap<NodeId, Box<dyn Recipient>>,
+    pending: BTreeMap<KeyPeer, Pending>,
+}
+
+/// A request of this node, and the fragments of its grant so far.
+#[derive(Debug)]
+struct Pending {
+    recipient: Box<dyn Recipient>,
+    grant: Vec<u8>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -59,21 +71,33 @@ pub(super) struct Refusal {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Arrival {
     pub(super) now: Instant,
-    pub(super) from: NodeId,
-    /// Whether the sender may get the key.
-    pub(super) is_invited: bool,
+    pub(super) from: KeyPeer,
+    /// The seat that any host at this address may take.
+    pub(super) vacancy: Option<SeatId>,
 }
 
-/// Rate limit for the replies to a node.
-fn is_due(times: &mut BTreeMap<NodeId, Instant>, node: NodeId, now: Instant) -> bool {
-    times.retain(|_, last| now.since(*last) < MIN_REPLY_INTERVAL);
-    !times.contains_key(&node) && times.insert(node, now).is_none()
+#[derive(Debug, Default)]
+struct RateLimit(BTreeMap<KeyPeer, Instant>);
+
+impl RateLimit {
+    fn allows(&mut self, now: Instant, peer: KeyPeer) -> bool {
+        let Self(times) = self;
+        times.retain(|_, last| now.since(*last) < MIN_REPLY_INTERVAL);
+        times.len() < MAX_IDS && !times.contains_key(&peer) && times.insert(peer, now).is_none()
+    }
+}
+
+/// Nothing but the address vouches for a peer of a node without a key.
+const fn is_heard(peer: KeyPeer, keys: &Keys) -> bool {
+    keys.record.current.is_some() || peer.listed.is_some()
 }
 
 impl Outsiders {
-    /// Whether to refuse a packet of this node now.
-    pub(super) fn refuses(&mut self, now: Instant, node: NodeId) -> bool {
-        is_due(&mut self.last_refusal, node, now)
+    /// The reply to a peer whose key is unknown, or has a lower rank. Both sides send it, because
+    /// only one node of a ring sends packets to others.
+    pub(super) fn hello(&mut self, now: Instant, to: KeyPeer, keys: &Keys) -> Option<Datagram> {
+        let is_due = is_heard(to, keys) && self.hellos.allows(now, to);
+        is_due.then(|| Datagram::Hello(keys.rank()))
     }
 
     pub(super) fn denied(&self, now: Instant) -> Ids {
@@ -81,81 +105,158 @@ impl Outsiders {
         running.map(|(node, _)| node.get()).collect()
     }
 
-    /// Ends the invitations and refusals of nodes that use the key of this one.
+    /// Ends the refusals of nodes that use the key of this one.
     pub(super) fn on_present(&mut self, present: &Ids, keys: &Keys) {
-        self.invited.retain(|node| !present.contains(node));
         self.denied.retain(|node, _| !present.contains(&node.get()));
-        self.refusal.take_if(|it| present.contains(&it.by.get()) || it.mark != mark(keys.secret()));
-        if self.refusal.is_none() {
-            self.recipients.clear();
-        }
+        self.refusal.take_if(|it| present.contains(&it.by.get()) || it.mark != keys.mark);
     }
 
-    /// Handles a datagram, and returns the reply.
+    /// Handles a datagram, and returns the replies.
     pub(super) fn on_datagram(
         &mut self,
-        Arrival { now, from, is_invited }: Arrival,
+        arrival: Arrival,
         datagram: Datagram,
         keys: &mut Keys,
         outbox: &mut Outbox,
-    ) -> Option<Datagram> {
+    ) -> Vec<Datagram> {
+        let Arrival { now, from, .. } = arrival;
+        if !is_heard(from, keys) {
+            return Vec::new();
+        }
         match datagram {
-            Datagram::Refusal { proofs, .. } if !proofs.contains(&proof(keys.secret())) => None,
-            Datagram::Refusal { mark: current, .. }
-                if keys.stored_next().map(mark) == Some(current) =>
-            {
+            Datagram::Hello(rank) if rank.mark == keys.mark => {}
+            Datagram::Hello(rank) if keys.stored_next().map(mark) == Some(rank.mark) => {
                 keys.commit(outbox);
-                None
             }
-            Datagram::Refusal { is_invited, .. } => self.on_refused(from, is_invited, keys, outbox),
-            Datagram::Request { mark: its, public_key } => {
-                let shared = keys.outdated().find(|secret| mark(secret) == its)?.clone();
-                if !is_invited {
-                    if !self.denied(now).contains(&from.get()) {
-                        outbox.report(Report::Key(KeyEvent::Refused(from)));
-                    }
-                    self.denied.insert(from, now);
-                    return None;
-                }
-                if !keys.add_holder(from.get()) || !is_due(&mut self.last_grant, from, now) {
-                    return None;
-                }
-                let sealed = keys.crypto.seal(&public_key, &shared, &for_outsider(&keys.record))?;
-                outbox.report(Report::Key(KeyEvent::Granted(from)));
-                Some(Datagram::Grant { public_key, sealed: sealed.into() })
+            Datagram::Hello(rank) if rank < keys.rank() => {
+                return Vec::from_iter(self.hello(now, from, keys));
             }
-            Datagram::Grant { public_key, sealed } => {
-                self.recipients.get(&from).filter(|it| public_key == it.public_key())?;
-                let content = self.recipients.remove(&from)?.open(keys.secret(), &sealed)?;
-                let KeyRecord { current, earlier, .. } = KeyRecord::decode(&content)?;
-                (keys.record.next, keys.record.earlier) = (current, earlier);
-                None
+            Datagram::Hello(_) => return Vec::from_iter(self.request(now, from, keys)),
+            Datagram::Request(request) => {
+                return self.on_request(arrival, &request, keys, outbox).unwrap_or_default();
+            }
+            Datagram::Refusal { proof: shown, is_invited } => {
+                if let Some(by) = from.listed.filter(|_| shown == proof(keys.secret())) {
+                    self.on_refused(Refusal { by, mark: keys.mark, is_invited }, outbox);
+                }
+            }
+            Datagram::Fragment { index, is_last, bytes } => {
+                if self.collect(from, index, &bytes)
+                    && is_last
+                    && let Some(granted) = self.pending.remove(&from).and_then(|it| it.open(keys))
+                {
+                    keys.accept(granted);
+                    keys.commit(outbox);
+                }
             }
         }
+        Vec::new()
     }
 
-    fn on_refused(
+    fn request(&mut self, now: Instant, to: KeyPeer, keys: &mut Keys) -> Option<Datagram> {
+        if !self.requests.allows(now, to) {
+            return None;
+        }
+        if !self.pending.contains_key(&to) {
+            if self.pending.len() >= MAX_IDS {
+                self.pending.pop_first();
+            }
+            let recipient = keys.crypto.new_recipient()?;
+            self.pending.insert(to, Pending { recipient, grant: Vec::new() });
+        }
+        keys.needs_file = true;
+        let public_key = Bytes::copy_from_slice(self.pending.get(&to)?.recipient.public_key());
+        let signature = keys.sign(&[REQUEST, &public_key])?;
+        let (rank, is_stored) = (keys.rank(), keys.has_file);
+        Some(Datagram::Request(Request { rank, is_stored, public_key, signature }))
+    }
+
+    /// A host gets the key when both sides have stored what entitles it.
+    fn on_request(
         &mut self,
-        by: NodeId,
-        is_invited: bool,
+        Arrival { now, from, vacancy }: Arrival,
+        request: &Request,
         keys: &mut Keys,
         outbox: &mut Outbox,
-    ) -> Option<Datagram> {
-        let mark = mark(keys.secret());
-        if self.refusal.is_none() && !is_invited {
-            outbox.report(Report::Key(KeyEvent::RefusedBy(by)));
+    ) -> Option<Vec<Datagram>> {
+        if request.rank >= keys.rank() || !self.decisions.allows(now, from) {
+            return None;
         }
-        self.refusal.get_or_insert(Refusal { by, mark, is_invited }).is_invited |= is_invited;
-        let recipient = self.recipients.remove(&by).or_else(|| keys.crypto.new_recipient())?;
-        let public_key = Bytes::copy_from_slice(recipient.public_key());
-        self.recipients.insert(by, recipient);
-        Some(Datagram::Request { mark, public_key })
+        let host = keys.signer(&[REQUEST, &request.public_key], &request.signature)?;
+        let (node, roster) = (from.listed.unwrap_or(from.claimed), &mut keys.record.roster);
+        if let Some(seat) = vacancy.filter(|_| request.is_stored && !roster.has_host(host)) {
+            roster.advance(seat, node.get(), Tenancy::Held(host));
+        }
+        let has_seat = roster.has_host(host);
+        if has_seat && keys.stored.roster.has_host(host) {
+            outbox.report(Report::Key(KeyEvent::Granted(node)));
+            return grant(request, keys);
+        }
+        // An unlisted host may be part of a running cluster that this node was dropped from.
+        let (node, outdated) = (from.listed?, keys.outdated(request.rank.mark)?);
+        let is_invited = has_seat || vacancy.is_some() && !request.is_stored;
+        if is_invited {
+            self.denied.remove(&node);
+        } else {
+            if !self.denied(now).contains(&node.get()) {
+                outbox.report(Report::Key(KeyEvent::Refused(node)));
+            }
+            self.denied.insert(node, now);
+        }
+        Some(vec![Datagram::Refusal { proof: proof(outdated), is_invited }])
+    }
+
+    fn on_refused(&mut self, new: Refusal, outbox: &mut Outbox) {
+        if self.refusal.is_none() && !new.is_invited {
+            outbox.report(Report::Key(KeyEvent::RefusedBy(new.by)));
+        }
+        let known = self.refusal.get_or_insert(new);
+        known.is_invited = new.is_invited || known.is_invited && known.by != new.by;
+    }
+
+    /// Adds a fragment of a grant. Returns whether it is the one that was due.
+    fn collect(&mut self, from: KeyPeer, index: u8, bytes: &[u8]) -> bool {
+        let Some(Pending { grant, .. }) = self.pending.get_mut(&from) else { return false };
+        if index == 0 {
+            grant.clear();
+        }
+        let is_due = grant.len() == usize::from(index) * FRAGMENT_LEN && grant.len() < MAX_LEN;
+        if is_due {
+            grant.extend(bytes);
+        }
+        is_due
     }
 }
 
-/// The content of a grant. The lists of nodes follow on the ring.
-fn for_outsider(record: &KeyRecord) -> Vec<u8> {
-    let current =
-        record.current.as_ref().map(|it| AgreedKey::new(it.secret.clone(), it.is_authkey));
-    KeyRecord { current, earlier: record.earlier.clone(), ..KeyRecord::default() }.encode()
+/// The fragments of the grant for a request.
+fn grant(request: &Request, keys: &mut Keys) -> Option<Vec<Datagram>> {
+    let known = keys.outdated(request.rank.mark);
+    let (knows_key, shared) = (known.is_some(), known.unwrap_or(&keys.name_key).clone());
+    let content = keys.for_other_node(keys.record.current.clone()?);
+    let sealed = Bytes::from(keys.crypto.seal(&request.public_key, &shared, &content)?);
+    let signature = keys.sign(&[GRANT, &request.public_key, &sealed])?;
+    let whole = Grant { knows_key, signature, sealed }.encode();
+    let count = whole.len().div_ceil(FRAGMENT_LEN);
+    let fragments = whole.chunks(FRAGMENT_LEN).zip(0..=u8::MAX).map(|(part, index)| {
+        let (is_last, bytes) = (usize::from(index) + 1 == count, Bytes::copy_from_slice(part));
+        Datagram::Fragment { index, is_last, bytes }
+    });
+    Some(fragments.collect())
+}
+
+impl Pending {
+    /// The content of the complete grant, if its sender is trusted and its key has a higher rank.
+    fn open(self, keys: &Keys) -> Option<KeyRecord> {
+        let Grant { knows_key, signature, sealed } = Grant::decode(self.grant.into()).ok()?;
+        let shared = if knows_key {
+            keys.secret()
+        } else {
+            let host = keys.signer(&[GRANT, self.recipient.public_key(), &sealed], &signature)?;
+            keys.record.roster.has_host(host).then_some(&keys.name_key)?
+        };
+        let granted = KeyRecord::decode(&self.recipient.open(shared, &sealed)?)?;
+        let key = granted.current.as_ref()?;
+        let rank = Rank { generation: key.generation, mark: mark(&key.secret) };
+        (rank > keys.rank()).then_some(granted)
+    }
 }

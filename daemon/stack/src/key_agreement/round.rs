@@ -6,12 +6,13 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use confdb::agreed_key::{AgreedKey, Ids, KeyRecord, Secret};
+use confdb::agreed_key::{AgreedKey, Ids, KeyRecord, Roster, SeatId, Secret, Tenancy};
 use totem::{NodeId, RingId};
 
 use super::View;
 use super::keys::{Keys, mark};
 use super::message::{Message, Offer};
+use super::seating::Seating;
 use crate::api::keys::Recipient;
 use crate::outbox::Outbox;
 
@@ -23,8 +24,8 @@ pub(super) struct Round {
     pub(super) offers: BTreeMap<u32, Offer>,
     /// The offer that this node has sent last.
     pub(super) sent: Option<Offer>,
-    /// The key of this node's proposal, until that is delivered.
-    draft: Option<AgreedKey>,
+    /// The key of this node's proposal with its roster, until that is delivered.
+    draft: Option<KeyRecord>,
     /// Number of proposals so far.
     count: u64,
     proposal: Option<Proposal>,
@@ -72,22 +73,30 @@ impl Round {
 
     /// The offers of the nodes that use the key of this node.
     pub(super) fn offers_with(&self, keys: &Keys) -> Vec<(u32, &Offer)> {
-        let own = mark(keys.secret());
-        let same = self.offers.iter().filter(|(_, offer)| offer.mark == own);
+        let same = self.offers.iter().filter(|(_, offer)| offer.rank.mark == keys.mark);
         same.map(|(node, offer)| (*node, offer)).collect()
     }
 
-    /// The nodes that may have the key: the configured ones, and the guests of any node.
-    pub(super) fn entitled(&self, keys: &Keys, view: &View) -> Ids {
-        let guests = self.offers.values().flat_map(|offer| &offer.guests).chain(&keys.guests);
-        view.configured.iter().chain(guests).copied().collect()
+    /// Merges the rosters of the nodes that use the key of this node.
+    pub(super) fn merge_offers(&self, keys: &mut Keys) {
+        let offers = self.offers_with(keys);
+        let KeyRecord { current: Some(key), roster, .. } = &mut keys.record else { return };
+        for (_, offer) in offers {
+            roster.merge(&offer.roster);
+            // A host that began with the `authkey` does not know its generation.
+            key.generation = key.generation.max(offer.rank.generation);
+        }
     }
 
     /// Sends the messages that are due.
-    pub(super) fn advance(&mut self, keys: &mut Keys, view: &View, outbox: &mut Outbox) {
-        let same = self.offers_with(keys);
-        keys.merge(&same, &view.configured);
-        let offer = keys.offer();
+    pub(super) fn advance(
+        &mut self,
+        seating: &Seating,
+        keys: &mut Keys,
+        view: &View,
+        outbox: &mut Outbox,
+    ) {
+        let offer = seating.offer(keys);
         if self.sent.as_ref() != Some(&offer) {
             self.send(&Message::Offer(offer.clone()), outbox);
             self.sent = Some(offer);
@@ -99,35 +108,54 @@ impl Round {
                 self.send(&Message::Stored { proposal: self.count }, outbox);
             }
         } else if self.draft.is_none() && self.offers.get(&view.me) == Some(&offer) {
-            self.propose(&offer, keys, view, outbox);
+            self.propose(seating, keys, view, outbox);
         }
     }
 
-    /// Proposes a key, if one is needed and this is the member with the lowest id.
-    fn propose(&mut self, own: &Offer, keys: &mut Keys, view: &View, outbox: &mut Outbox) {
-        let entitled = self.entitled(keys, view);
-        let nodes = &self.nodes & &entitled;
-        let all = |test: &dyn Fn(&Offer) -> bool| {
-            nodes.iter().all(|node| self.offers.get(node).is_some_and(test))
-        };
-        let is_ready = view.members.intersection(&view.configured).next() == Some(&view.me)
-            && keys.required(&view.configured).is_subset(&view.members)
-            && all(&|offer| offer.mark == own.mark && !offer.is_paused);
-        if !is_ready {
+    /// Proposes a key, if one is needed and this is the member with the lowest id that has a seat.
+    fn propose(&mut self, seating: &Seating, keys: &mut Keys, view: &View, outbox: &mut Outbox) {
+        let (is_first, own) = (keys.record.current.is_none(), keys.rank());
+        let voters = &view.members & &view.configured;
+        let may_decide = if is_first { voters == view.configured } else { view.is_quorate };
+        if !may_decide || !voters.iter().all(|node| self.offers.contains_key(node)) {
             return;
         }
-        let authkey = keys.authkey.clone().filter(|_| all(&|offer| offer.authkey == own.authkey));
-        let authkey = authkey.map(|secret| AgreedKey::new(secret, true));
-        let mut random = || keys.crypto.new_secret().map(|secret| AgreedKey::new(secret, false));
-        self.draft = match &keys.record.current {
+        let mut roster = if is_first { Roster::default() } else { keys.record.roster.clone() };
+        if is_first {
+            roster.version = view.version;
+            let is_guest = |node: &u32, seat: SeatId| {
+                !view.configured.contains(node) && seating.is_wanted(seat, Some(&*self))
+            };
+            for (node, Offer { seat, host, .. }) in &self.offers {
+                if voters.contains(node) || is_guest(node, *seat) {
+                    roster.advance(*seat, *node, Tenancy::Held(*host));
+                }
+            }
+        }
+        let seated = Vec::from_iter(self.offers.iter().filter(|(_, it)| roster.has_host(it.host)));
+        let all = |test: &dyn Fn(&Offer) -> bool| seated.iter().all(|(_, offer)| test(offer));
+        let nodes: Ids = seated.iter().map(|(node, _)| **node).collect();
+        if nodes.intersection(&voters).next() != Some(&view.me)
+            || !all(&|offer| offer.rank.mark == own.mark && !offer.is_paused)
+        {
+            return;
+        }
+        let authkey = keys.authkey.clone().filter(|it| all(&|offer| offer.authkey == mark(it)));
+        let generation = roster.generation().max(own.generation.saturating_add(1));
+        let authkey = authkey.map(|secret| AgreedKey { secret, is_authkey: true, generation });
+        let is_exposed = keys.is_exposed();
+        let mut random = || {
+            let secret = keys.crypto.new_secret()?;
+            Some(AgreedKey { secret, is_authkey: false, generation })
+        };
+        let current = match &keys.record.current {
             None if all(&|offer| !offer.is_in_memory) => authkey.or_else(random),
             Some(key) if key.is_authkey => authkey.filter(|new| new.secret != key.secret),
-            // Nodes that have started with an old file would lock the running cluster out.
-            Some(_) if !view.is_quorate => None,
-            Some(key) if key.is_exposed || !key.holders.is_subset(&entitled) => random(),
+            Some(_) if is_exposed => random(),
             None | Some(_) => None,
         };
-        if self.draft.is_some() {
+        if current.is_some() {
+            self.draft = Some(KeyRecord { current, roster, ..KeyRecord::default() });
             self.send(&Message::Proposal { base: own.mark, nodes }, outbox);
         }
     }
@@ -155,7 +183,7 @@ impl Round {
                         let draft = self.draft.take_if(|_| from.get() == view.me);
                         if self.takes_part(&new, base, keys, view) {
                             new.step = match draft {
-                                Some(key) => store(key, &new.nodes, keys),
+                                Some(draft) => store(draft, keys),
                                 None => self.request(keys, outbox),
                             };
                         }
@@ -184,17 +212,22 @@ impl Round {
     }
 
     /// Whether this node takes part in a proposal that replaces the key with the mark `base`.
-    fn takes_part(&mut self, proposal: &Proposal, base: u64, keys: &Keys, view: &View) -> bool {
-        if base != mark(keys.secret()) || keys.configured_next.is_some() {
+    fn takes_part(&mut self, proposal: &Proposal, base: u64, keys: &mut Keys, view: &View) -> bool {
+        if base != keys.mark || keys.configured_next.is_some() {
             return false;
         }
-        if !proposal.nodes.contains(&view.me) {
+        if proposal.nodes.contains(&view.me) {
+            return true;
+        }
+        // A node that has a seat, or may take one, asks for the key afterwards.
+        self.merge_offers(keys);
+        let KeyRecord { current, roster, .. } = &keys.record;
+        let is_vacant = |seat: SeatId| roster.tenancy(seat) == Tenancy::Vacant;
+        let may_ask = roster.has_host(keys.host) || is_vacant(view.seat);
+        if current.is_none() && self.offers.contains_key(&view.me) || !may_ask {
             self.dropped_by = Some(proposal.leader);
-            return false;
         }
-        // A node with another version of the configuration is a guest, and has no say.
-        !view.members.contains(&view.me)
-            || keys.required(&view.configured).is_subset(&proposal.nodes)
+        false
     }
 
     /// Asks the leader for the proposed key.
@@ -219,8 +252,8 @@ impl Round {
         if !proposal.nodes.contains(&node) || !proposal.served.insert(node) {
             return None;
         }
-        let key = AgreedKey::new(secret.clone(), keys.record.next.as_ref()?.is_authkey);
-        let content = KeyRecord { current: Some(key), ..KeyRecord::default() }.encode();
+        let key = keys.record.next.clone().filter(|key| key.secret == *secret)?;
+        let content = keys.for_other_node(key);
         let shared = keys.secret().clone();
         keys.crypto.seal(public_key, &shared, &content).map(Bytes::from)
     }
@@ -230,8 +263,8 @@ impl Round {
         proposal.step = match std::mem::replace(&mut proposal.step, Step::Observing) {
             Step::Requested(recipient) => {
                 let content = recipient.open(keys.secret(), sealed);
-                let key = content.and_then(|content| KeyRecord::decode(&content)?.current);
-                key.map_or(Step::Observing, |key| store(key, &proposal.nodes, keys))
+                let granted = content.and_then(|content| KeyRecord::decode(&content));
+                granted.map_or(Step::Observing, |granted| store(granted, keys))
             }
             step @ (Step::Observing | Step::Storing(_) | Step::Stored(_)) => step,
         };
@@ -250,9 +283,10 @@ impl Round {
     }
 }
 
-/// Makes a key for these nodes the next one.
-fn store(key: AgreedKey, nodes: &Ids, keys: &mut Keys) -> Step {
-    let secret = key.secret.clone();
-    keys.record.next = Some(AgreedKey { holders: nodes.clone(), joined: nodes.clone(), ..key });
-    Step::Storing(secret)
+/// Makes a proposed key the next one.
+fn store(granted: KeyRecord, keys: &mut Keys) -> Step {
+    let Some(key) = &granted.current else { return Step::Observing };
+    let step = Step::Storing(key.secret.clone());
+    keys.accept(granted);
+    step
 }

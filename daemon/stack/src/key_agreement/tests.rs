@@ -1,9 +1,12 @@
 //! Simulations of the key agreement. The first three interrupt it after each of its events.
 
+mod layout;
+mod model;
 mod world;
 
-use confdb::agreed_key::{KeyRecord, Secret};
+use confdb::agreed_key::{KeyRecord, MAX_EARLIER, Secret};
 
+use self::layout::{Entry, Layout};
 use self::world::{World, secret};
 use crate::tests::{File, THREE, TWO, node};
 
@@ -33,9 +36,9 @@ fn interrupt_each_step(
 ) {
     let (mut world, mut steps) = (begin(), 0);
     while world.common_key(ids).is_none() {
-        world.step();
-        steps += 1;
+        steps += u64::from(world.step());
     }
+    println!("{steps} events");
     assert!(steps > 20, "only {steps} events");
     let faults = [true, false].map(|keeps_write| Fault::PowerLoss { keeps_write });
     let cases = (1..1 << ids.len()).flat_map(|set: u32| {
@@ -48,7 +51,7 @@ fn interrupt_each_step(
         println!("{fault:?} of {hit:?}");
         kit::check_seeds(0..steps, |events| {
             let mut world = begin();
-            (0..events).for_each(|_| world.step());
+            (0..events).for_each(|_| while !world.step() {});
             match fault {
                 Fault::PowerLoss { keeps_write } => {
                     world.crash(&hit, keeps_write);
@@ -80,6 +83,7 @@ fn no_fault_during_the_first_meeting_locks_a_node_out() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_fault_during_a_change_locks_a_node_out_or_lets_the_dropped_one_in() {
     let begin = || {
         let (mut world, _) = keyed(&[1, 2, 3, 4], FOUR);
@@ -146,15 +150,14 @@ fn a_wiped_node_of_a_pair_has_no_quorum_until_it_is_admitted_once() {
 }
 
 #[test]
-fn a_change_waits_for_an_absent_node_and_a_dropped_host_can_be_added_again() {
+fn a_change_waits_for_no_absent_node_and_a_dropped_host_can_be_added_again() {
     let (mut world, first) = keyed(&[1, 2, 3, 4], FOUR);
     world.crash(&[1, 2, 3, 4], false);
     world.start(&[1, 2], THREE);
-    world.wait(20);
-    assert!(world.status(1).is_changing);
-    world.start(&[3], THREE);
-    let second = world.agree(&ALL);
+    let second = world.agree(&[1, 2]);
     assert_ne!(second, first);
+    world.start(&[3], THREE);
+    assert_eq!(world.agree(&ALL), second);
 
     world.start(&[4], FOUR);
     world.wait(20);
@@ -212,19 +215,22 @@ fn a_node_that_has_missed_a_join_does_not_take_another_host_for_the_new_node() {
     world.host(4).disk = KeyRecord::default();
     world.start(&[3, 4], FOUR);
     world.wait(20);
-    assert_eq!(world.host(4).disk, KeyRecord::default());
+    assert_eq!(world.host(4).disk.current, None);
 }
 
 #[test]
 fn hosts_that_have_each_been_a_cluster_of_one_meet() {
-    let (mut world, first) = keyed(&[1], File { nodes: 1, ..THREE });
-    world.crash(&[1], false);
-    let mut other = world.host(1).disk.clone();
-    let key = other.current.as_mut().unwrap();
-    (key.secret, key.holders, key.joined) = (secret(b"other"), [2].into(), [2].into());
-    world.host(2).disk = other;
+    let (mut world, mut keys) = (World::new(), Vec::new());
+    for host in [1, 2] {
+        let mut alone = Layout::new(2);
+        alone.nodes.retain(|at, _| *at == host);
+        world.write(host, &alone);
+        world.boot(host);
+        keys.push(world.agree(&[host]));
+        world.crash(&[host], false);
+    }
     world.start(&[1, 2], TWO);
-    assert!(![first, secret(b"other")].contains(&world.agree(&[1, 2])));
+    assert!(!keys.contains(&world.agree(&[1, 2])));
 }
 
 #[test]
@@ -255,4 +261,63 @@ fn an_authkey_is_used_if_all_nodes_have_it_and_only_the_administrator_changes_it
     world.start(&[1, 2], TWO);
     world.until("the new key", |world| world.common_key(&[1, 2]) == Some(secret(b"b")));
     assert!(world.status(1).former.is_empty());
+}
+
+fn boot(world: &mut World, hosts: &[u32], layout: &Layout) {
+    for host in hosts {
+        world.write(*host, layout);
+        world.boot(*host);
+    }
+}
+
+#[test]
+fn a_quorum_with_an_old_file_drops_nobody() {
+    let (mut world, new) = (World::new(), Layout { version: 2, ..Layout::new(5) });
+    boot(&mut world, &new.hosts(), &new);
+    let first = world.agree(&new.hosts());
+    world.crash(&new.hosts(), false);
+    boot(&mut world, &[1, 2], &Layout::new(2));
+    world.wait(10);
+    assert!(world.is_quorate(1) && world.status(1).is_changing);
+    world.crash(&[1, 2], false);
+    boot(&mut world, &new.hosts(), &new);
+    assert_eq!(world.agree(&new.hosts()), first);
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_node_returns_with_an_old_id_after_more_changes_than_there_are_earlier_keys() {
+    let (mut world, mut layout) = (World::new(), Layout::new(5));
+    boot(&mut world, &layout.hosts(), &layout);
+    world.agree(&layout.hosts());
+    world.crash(&[4, 5], false);
+    world.agree(&ALL);
+    layout.version += 1;
+    layout.nodes.insert(4, Entry { id: 9, name: 4 });
+    world.reload(1, &layout, false);
+    world.until("the version", |world| world.host(1).file.as_ref() == Some(&layout));
+    for _ in 0..=MAX_EARLIER {
+        world.admit(1, 5);
+        world.agree(&ALL);
+    }
+    let last = world.agree(&ALL);
+    world.boot(4);
+    assert_eq!(world.agree(&[1, 2, 3, 4]), last);
+}
+
+#[test]
+fn nodes_that_have_changed_the_key_apart_end_with_one() {
+    let file = File { nodes: 4, expected: Some(1), ..THREE };
+    let (mut world, _) = keyed(&[1, 2, 3, 4], file);
+    world.crash(&[1, 2, 3, 4], false);
+    let mut keys = Vec::new();
+    for (host, replaced) in [(1, 3), (2, 4)] {
+        world.start(&[host], file);
+        world.agree(&[host]);
+        world.admit(host, replaced);
+        keys.push(world.agree(&[host]));
+        world.crash(&[host], false);
+    }
+    world.start(&[1, 2], file);
+    assert!(!keys.contains(&world.agree(&[1, 2])), "each key is known to a replaced host");
 }

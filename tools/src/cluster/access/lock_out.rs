@@ -242,7 +242,7 @@ impl LockOut {
             let away = state.list.nodes.keys().filter(is_away);
             steps.extend(away.map(|it| Step::Warn(locked_out(it, true))));
         } else if let Some(mut away) = agreeing {
-            away.retain(|it| !state.members.contains(it) && !nodes.contains(it));
+            away.retain(|it| !state.is_quorate && !state.members.contains(it));
             steps.push(agreed::await_change(&remote, &here, &away));
         } else {
             let what = "its old host can still join the ring, because the cluster has no key";

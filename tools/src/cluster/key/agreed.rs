@@ -43,16 +43,21 @@ impl Session<'_, '_, '_> {
     }
 }
 
+/// The command that erases the stored keys of a host.
+pub(in crate::cluster) fn erasure() -> String {
+    format!("rm -f {FILES}")
+}
+
 /// The steps before and after the start of their daemons that let new hosts take the place of
-/// configured nodes. The first erase any stored key, which may be that of a namesake cluster. A
-/// running daemon would use up an earlier admission, and then restart without its key.
+/// configured nodes. The first erase the key of each host without a daemon, because it may be that
+/// of a namesake cluster. The admission is for one identity, so it follows any restart.
 pub(in crate::cluster) fn readmission(member: &Host, hosts: &[&Host]) -> [Stages; 2] {
     let Some(conf) = member.conf().filter(|_| member.has_agreed_key()) else {
         return [Stages::new(), Stages::new()];
     };
     let (mut erase, mut admit) = (Vec::new(), Vec::new());
     for host in hosts.iter().filter(|host| !member.members().contains(&host.name)) {
-        erase.push(HostTask::run(&host.name, format!("rm -f {FILES}")));
+        erase.extend(host.report.daemon.is_none().then(|| HostTask::run(&host.name, erasure())));
         if conf.cluster.node(&host.name).is_some() || host.report.daemon.is_some() {
             let line = format!("cluster key admit {}", shell_quote(&host.name));
             admit.push(HostTask::run(&member.name, line));
@@ -61,12 +66,12 @@ pub(in crate::cluster) fn readmission(member: &Host, hosts: &[&Host]) -> [Stages
     [vec![erase], vec![admit]]
 }
 
-/// The step that waits for the change of the key after a host was dropped or replaced. The nodes
-/// that are `away` delay it.
+/// The step that waits for the change of the key after a host was dropped or replaced. Without
+/// quorum, that change waits for the nodes that are `away`.
 pub(in crate::cluster) fn await_change(remote: &Remote, here: &str, away: &[String]) -> Step {
     if !away.is_empty() {
-        let what = "it is not a member, and former hosts keep the key until it is";
-        return Step::Warn(Finding::warning(away, what, "start it, or remove it"));
+        let what = "it is not a member, and former hosts keep the key until there is a quorum";
+        return Step::Warn(Finding::warning(away, what, "start it"));
     }
     let (remote, here) = (remote.clone(), [here.to_owned()]);
     let missing = move || {

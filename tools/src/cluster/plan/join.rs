@@ -171,10 +171,18 @@ fn restart(hosts: &[&Host], member: &Host) -> Vec<HostTask> {
     let members = member.members();
     let apart = hosts.iter().filter(|it| it.report.daemon.is_some() && !members.contains(&it.name));
     let line = |host: &&Host| {
-        let line = if host.report.systemd {
-            "systemctl restart clusterd"
+        let [stop, start] = if host.report.systemd {
+            ["systemctl stop clusterd", "systemctl start clusterd"]
         } else {
-            "cman_tool -t 60 -w leave force && cman_tool -t 60 -w join"
+            ["cman_tool -t 60 -w leave force", "cman_tool -t 60 -w join"]
+        };
+        let line = if member.has_agreed_key() {
+            // A running daemon would write its key again.
+            format!("{stop} && {} && {start}", agreed::erasure())
+        } else if host.report.systemd {
+            "systemctl restart clusterd".to_owned()
+        } else {
+            format!("{stop} && {start}")
         };
         HostTask::run(&host.name, line)
     };
