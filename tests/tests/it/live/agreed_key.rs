@@ -128,6 +128,75 @@ fn the_tools_of_cman_drop_a_node_and_add_it_again() {
 
 #[test]
 #[ignore = "root"]
+fn the_key_changes_while_a_node_is_off_which_returns_with_its_old_id() {
+    let five = [(1, 1), (2, 2), (3, 3), (4, 4), (5, 5)];
+    let mut lab = Lab::new(&Setup::new(&conf(5, "", &five), 5));
+    lab.start_all();
+    let first = common_key(&lab, &[0, 1, 2, 3, 4]);
+    lab.kill(3);
+    lab.kill(4);
+    lab.agree(&[0, 1, 2]);
+    write(&lab, 0, &conf(6, "", &five[..4]).replace("nodeid=\"4\"", "nodeid=\"9\""));
+    succeed(&lab, 0, "cman_tool version -r");
+    let second = common_key(&lab, &[0, 1, 2]);
+    assert_ne!(second, first);
+    lab.start(4, &[]);
+    lab.start(3, &[]);
+    lab.shows(&[0], "the node with its new id", |status| status.ring_members == [1, 2, 3, 9]);
+    lab.logged(0, "packets with another key come from 192.168.10.15");
+    assert_eq!([key(&lab, 3), key(&lab, 4)], [second, first]);
+}
+
+#[test]
+#[ignore = "root"]
+fn a_running_node_writes_a_deleted_or_damaged_key_again() {
+    let mut lab = Lab::new(&Setup::new(&conf(5, "", &THREE[..2]), 2));
+    lab.start_all();
+    let first = common_key(&lab, &[0, 1]);
+    fs::remove_file(file(&lab, 0)).unwrap();
+    fs::write(file(&lab, 1), "damaged").unwrap();
+    (0..2).for_each(|host| lab.logged(host, "was deleted or damaged: wrote it again"));
+    lab.kill(1);
+    lab.start(1, &[]);
+    assert_eq!(common_key(&lab, &[0, 1]), first);
+
+    // No file can replace a directory.
+    let path = file(&lab, 1);
+    while fs::create_dir(&path).is_err() {
+        fs::remove_file(&path).unwrap();
+    }
+    assert!(!await_status(&lab, 1, "to store the key").starts_with("OK"));
+    fs::remove_dir(&path).unwrap();
+    succeed(
+        &lab,
+        1,
+        "while cluster status --full | grep -q 'to store the key'; do sleep 0.1; done",
+    );
+    assert_eq!(key(&lab, 1), first);
+}
+
+#[test]
+#[ignore = "root"]
+fn a_dry_run_gives_the_key_to_nobody() {
+    let mut lab = Lab::new(&Setup::new(&conf(5, "", &THREE[..2]), 3));
+    (0..2).for_each(|host| lab.start(host, &[]));
+    let first = common_key(&lab, &[0, 1]);
+    [0, 2].into_iter().for_each(|host| write(&lab, host, &conf(6, "", &THREE)));
+    succeed(&lab, 0, "cman_tool version -r --dry-run");
+    lab.start(2, &[]);
+    // The node writes its identity when it first asks for the key.
+    let path = file(&lab, 2);
+    succeed(&lab, 2, &format!("until [ -e {path:?} ]; do sleep 0.1; done"));
+    lab.logged(0, "packets with another key come from 192.168.10.13");
+    succeed(&lab, 0, "cman_tool version -r");
+    assert_eq!(common_key(&lab, &[0, 1, 2]), first);
+    let log = lab.whole_log(0);
+    let (before, _) = log.split_once("config version 6 is proposed").expect("it is logged");
+    assert!(!before.contains("sent the key to"), "{log}");
+}
+
+#[test]
+#[ignore = "root"]
 fn a_state_directory_in_memory_is_named_and_a_key_file_helps() {
     let mut lab = super::keys::start(2);
     (0..2).for_each(|host| reinstall(&mut lab, host));
