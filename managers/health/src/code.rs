@@ -18,6 +18,7 @@ pub enum Kind {
     FencingFailed,
     NodeSilent,
     FencingPending,
+    RegisterWaits,
     NodeMissing,
     ServiceUnchecked,
     ServiceMisplaced,
@@ -81,6 +82,12 @@ codes! {
         "services are stopped and nodes are locked, as after an interrupted stop of all nodes";
     AdoptionUnfinished, "adoption_unfinished", Maintenance, Critical,
         "this host has not finished a switch of the engine";
+    RegisterWaits, "register_waits", RegisterWaits, Warning,
+        "pushes and promotions wait, because this side may have missed changes";
+    RegisterDamaged, "register_damaged", RegisterWaits, Warning,
+        "a node takes no part in the register, because its record is damaged";
+    RegisterUnstored, "register_unstored", RegisterWaits, Warning,
+        "a node takes no part in the register, because its disk fails or hangs";
     NodeSilent, "node_silent", NodeSilent, Warning, "no link reaches a member";
     FencingPending, "fencing_pending", FencingPending, Warning, "a lost node is being fenced";
     NodeRefused, "node_refused", NodeMissing, Warning,
@@ -179,6 +186,8 @@ codes! {
     ServiceUnmanaged, "service_unmanaged", Waiting, Note,
         "a disabled service, or a part of a frozen one, was found on a node and is left alone";
     FilesEdited, "files_edited", Waiting, Note, "a node has changes that it has not pushed";
+    RegisterSetAside, "register_set_aside", Waiting, Note,
+        "a node keeps a record that was damaged, given up, or of another cluster";
     Maintenance, "maintenance", Maintenance, Note, "the maintenance mode is on";
     NodeStandby, "node_standby", NodeStandby, Note, "a node is in standby";
     NoMulticast, "no_multicast", NoMulticast, Note, "a member gets unicast copies";

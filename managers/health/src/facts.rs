@@ -3,6 +3,7 @@
 use crate::picture::Picture;
 use client::HistoryEvent;
 use client::faults::NodeFaults;
+use client::register::View;
 
 use crate::fencing::FencedNode;
 use crate::programs::MissingProgram;
@@ -21,6 +22,8 @@ pub struct Facts<'a> {
     pub history: &'a [HistoryEvent],
     /// The local faults of each node of the ring. Empty with Corosync.
     pub faults: &'a [NodeFaults],
+    /// The register, without its entries.
+    pub register: Option<&'a View>,
     /// Nodes of the fence domain.
     pub fencing: Option<&'a [FencedNode]>,
     /// The services.

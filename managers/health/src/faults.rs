@@ -12,7 +12,7 @@ use crate::code::Code;
 use crate::nodes::CHECK;
 use crate::picture::{Picture, is_there};
 use crate::problem::{Found, List};
-use crate::unused;
+use crate::{register, unused};
 
 const UPGRADE: &str =
     "upgrade it to 0.5 first, or stop the cluster and upgrade all nodes (docs/upgrade.md)";
@@ -115,11 +115,7 @@ fn judge(picture: &Picture, node: &Node, program: &str, fault: &Fault) -> List {
             let why = "messages take other links, or are relayed";
             found(Code::LinkDown, second, [&predicate, why, crate::nodes::CHECK_LINK])
         }
-        FaultKind::OldRelease => {
-            let predicate = format!("is ignored for running release {detail}");
-            let why = "only nodes of the last release can share a ring with this one";
-            found(Code::OldRelease, &other_name, [&predicate, why, UPGRADE])
-        }
+        FaultKind::OldRelease => old_release(&other_name, detail),
         FaultKind::OldManager => {
             let predicate = format!("is without a working {program}, and recovers nothing");
             let why = format!("the one on {other_name} is older than release 0.5");
@@ -142,10 +138,10 @@ fn judge(picture: &Picture, node: &Node, program: &str, fault: &Fault) -> List {
             let texts = ["the configuration has an unsafe setting", detail, "correct it"];
             found(Code::UnsafeSetting, "", texts)
         }
-        FaultKind::Unspecified
-        | FaultKind::RegisterDamaged
-        | FaultKind::RegisterSetAside
-        | FaultKind::RegisterDisk => {
+        FaultKind::RegisterDamaged => register::damaged(name, detail),
+        FaultKind::RegisterSetAside => register::set_aside(name, detail),
+        FaultKind::RegisterDisk => register::unwritable(name, detail),
+        FaultKind::Unspecified => {
             found(Code::NodeFault, name, ["is reporting a problem", detail, CHECK])
         }
         // This node judges its own copy and links by its status, and the others have own functions.
@@ -156,6 +152,12 @@ fn judge(picture: &Picture, node: &Node, program: &str, fault: &Fault) -> List {
         | FaultKind::NeedsFiles
         | FaultKind::Files => return List::new(),
     }]
+}
+
+fn old_release(name: &str, release: &str) -> (Code, Found) {
+    let predicate = format!("is ignored for running release {release}");
+    let why = "only nodes of the last release can share a ring with this one";
+    found(Code::OldRelease, name, [&predicate, why, UPGRADE])
 }
 
 fn unstored(name: &str, error: &str) -> (Code, Found) {

@@ -14,6 +14,7 @@
 //! | [`access`] | a missing, refused or exposed key, and non-members in the ring |
 //! | [`fencing`] | the fence domain |
 //! | `programs` | members without `fenced` or `rgmanager` |
+//! | `register` | the register, which pushes and promotions need |
 //! | [`modes`] | modes that an operator has turned on |
 //! | [`services`] | services |
 //! | `remedy` | the commands that resolve them |
@@ -32,6 +33,7 @@ pub mod nodes;
 pub mod picture;
 mod problem;
 mod programs;
+mod register;
 mod remedy;
 pub mod services;
 mod severity;
@@ -76,6 +78,7 @@ pub fn problems(facts: &Facts<'_>) -> Vec<Problem> {
         list.extend(nodes::problems(picture, &times, facts));
         list.extend(faults::problems(picture, facts.faults));
         list.extend(access::problems(picture));
+        list.extend(facts.register.and_then(|view| register::wait(picture, view)));
     }
     let missing = |name: &str| times.of_node(name);
     for node in facts.fencing.unwrap_or_default() {

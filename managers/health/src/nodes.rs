@@ -71,8 +71,8 @@ pub(crate) fn problems(picture: &Picture, times: &Times, facts: &Facts<'_>) -> L
     let is_off = |node: &Node| {
         node.state == NodeState::Dead && node.incarnation == 0 && facts.fenced.contains(&node.name)
     };
-    let remedy = picture.condition().and_then(|it| it.remedy).filter(|_| !facts.has_witness);
-    list.extend(quorum(picture, times, remedy));
+    let may_continue = picture.condition().is_some_and(|it| it.remedy.is_some());
+    list.extend(quorum(picture, times, may_continue && !facts.has_witness));
     let others: Vec<Node> = nodes().filter(|it| !is_off(it)).cloned().collect();
     list.extend(waits(picture, &others, facts));
     list.extend(missing_votes(picture).map(|found| (Code::VotesMissing, found)));
@@ -153,38 +153,38 @@ fn refused(node: &Node) -> (Code, Found) {
     (Code::NodeRefused, found)
 }
 
-fn quorum(picture: &Picture, times: &Times, remedy: Option<String>) -> Option<(Code, Found)> {
+fn quorum(picture: &Picture, times: &Times, may_continue: bool) -> Option<(Code, Found)> {
     let quorum = &picture.status.quorum;
     if quorum.quorate {
         return None;
     }
     let start = "start the missing nodes";
-    let command = remedy.map(|it| format!("{start}; or, only if no missing node is running: {it}"));
+    let consent = format!("{start}; or, only if no missing node is running: cluster accept-loss");
     // Other nodes may be running while this one cannot join them.
     let hears_foreign = picture.counter("foreign_packets").is_some_and(|count| count > 0);
     let is_held_up = !picture.status.waits.is_empty() || hears_foreign;
-    let command = if is_held_up { Some(CHECK.to_owned()) } else { command };
-    let (command, votes) = match last_quorum_override(&picture.status.waits) {
-        Some(or) if !hears_foreign => {
-            (Some(format!("{start}; {or}")), "a missing node may have stayed quorate".to_owned())
-        }
-        _ => (command, format!("{} of {} needed votes are here", quorum.present, quorum.needed)),
+    let votes = format!("{} of {} needed votes are here", quorum.present, quorum.needed);
+    let (remedy, votes) = if awaits_last_quorum(&picture.status.waits) && !hears_foreign {
+        (consent, "a missing node may have stayed quorate".to_owned())
+    } else if is_held_up {
+        (CHECK.to_owned(), votes)
+    } else {
+        (if may_continue { consent } else { start.to_owned() }, votes)
     };
     let foreign = if hears_foreign { FOREIGN_PACKETS } else { "" };
     let found = Found {
         predicate: "no quorum here, so no service runs here".to_owned(),
         why: format!("{votes} ({}){foreign}", quorum.why),
-        remedy: command.unwrap_or_else(|| start.to_owned()),
+        remedy,
         since: times.quorum,
         ..Found::default()
     };
     Some((Code::NotQuorate, found))
 }
 
-/// The daemon's advice for ending its wait, if it waits only for the nodes of its last quorum.
-fn last_quorum_override(waits: &[String]) -> Option<&str> {
-    let [wait] = waits else { return None };
-    wait.split_once("Start the missing nodes; ").map(|(_, advice)| advice)
+/// Whether the daemon waits only for the nodes of its last quorum.
+fn awaits_last_quorum(waits: &[String]) -> bool {
+    matches!(waits, [wait] if wait.contains("Start the missing nodes; "))
 }
 
 /// Expected votes that no missing node explains: those of a quorum disk or a witness.

@@ -6,6 +6,7 @@ use client::{Node, Status};
 use super::*;
 
 mod faults;
+mod register;
 
 const NOW: i64 = 1_795_171_200;
 
@@ -198,7 +199,7 @@ fn a_lost_quorum_comes_first_and_has_a_remedy() {
     let facts = Facts { picture: Some(&picture), services: Some(&services), ..Facts::default() };
     assert_eq!(kinds(&facts), [Kind::NotQuorate, Kind::ServiceDown, Kind::NodeMissing]);
     let first = &problems(&facts)[0];
-    assert!(first.remedy.ends_with("is running: cman_tool expected -e 1"), "{first:?}");
+    assert!(first.remedy.ends_with("is running: cluster accept-loss"), "{first:?}");
 }
 
 /// The node that could not be fenced is the cause, so it is not reported as missing too.
@@ -411,6 +412,6 @@ fn a_node_that_gets_foreign_packets_is_not_advised_to_continue_alone() {
             status.counters = vec![proto::Counter { name, value: packets, meaning: String::new() }];
         });
         let first = &problems(&Facts { picture: Some(&picture), ..Facts::default() })[0];
-        assert_eq!(first.remedy.contains("cman_tool expected"), advises, "{first:?}");
+        assert_eq!(first.remedy.contains("accept-loss"), advises, "{first:?}");
     }
 }

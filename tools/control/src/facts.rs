@@ -7,6 +7,7 @@ use std::thread::{self, ScopedJoinHandle};
 
 use client::faults::NodeFaults;
 use client::map::{FENCE_DEVICES, SERVICES};
+use client::register::View;
 use client::{Connection, Error, HistoryEvent};
 use confdb::cluster::modes::Modes;
 use confdb::witness::MAP_KEY;
@@ -17,7 +18,9 @@ use health::{
 use services::machine::LocalState;
 
 use crate::witness::{self, Witness};
-use crate::{FenceView, Managers, Proof, ServiceView, Unknown, problems, unfinished_adoption};
+use crate::{
+    FenceView, Managers, Proof, ServiceView, Unknown, problems, register, unfinished_adoption,
+};
 
 /// Process group of Pacemaker's controller.
 const PACEMAKER_GROUP: &[u8] = b"crmd\0";
@@ -30,6 +33,8 @@ pub struct Facts {
     pub history: Vec<HistoryEvent>,
     /// The local faults of each node of the ring, also of those that have reported nothing.
     pub faults: Vec<NodeFaults>,
+    /// The register without its entries; `None` if the daemon has none.
+    pub register: Option<View>,
     /// Managers that the configuration requires.
     pub required: Programs,
     /// Standby nodes and the maintenance mode. Without `rgmanager`, only root can read them.
@@ -52,6 +57,7 @@ impl Facts {
             picture,
             history: Vec::new(),
             faults: Vec::new(),
+            register: None,
             required: Programs::default(),
             modes: Modes::default(),
             fencing: Err(Unknown::NotRunning),
@@ -76,6 +82,7 @@ impl Facts {
             let services = managers.services();
             (joined(fencing), joined(files), joined(view), services)
         });
+        let register = register::read(daemon, register::NO_ENTRIES)?;
         let picture = Picture::take(daemon)?;
         if let Ok(view) = &mut services {
             view.see(&picture.nodes);
@@ -95,6 +102,7 @@ impl Facts {
             picture,
             history,
             faults,
+            register,
             required,
             modes,
             fencing,
@@ -119,6 +127,7 @@ impl Facts {
             picture: Some(&self.picture),
             history: &self.history,
             faults: &self.faults,
+            register: self.register.as_ref(),
             required: self.required,
             modes: &self.modes,
             fencing: self.fencing.as_ref(),
@@ -184,6 +193,7 @@ pub struct Sources<'a> {
     pub picture: Option<&'a Picture>,
     pub history: &'a [HistoryEvent],
     pub faults: &'a [NodeFaults],
+    pub register: Option<&'a View>,
     pub required: Programs,
     pub modes: &'a Modes,
     pub fencing: Result<&'a FenceView, &'a Unknown>,
@@ -222,6 +232,7 @@ impl Assessment {
             picture: sources.picture,
             history: sources.history,
             faults: sources.faults,
+            register: sources.register,
             fencing: fencing.as_deref(),
             services: services.as_deref(),
             missing_programs: &missing,

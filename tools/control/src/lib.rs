@@ -5,6 +5,7 @@
 //! | `managers` | requests to `fenced` and `rgmanager` of this node |
 //! | `facts` | the state of the daemon and the managers, and its problems |
 //! | `files` | the state of `cluster-files`, and its problems |
+//! | [`register`] | the view of the register |
 //! | [`questions`] | tests of the fence devices, the resources and the root in memory of this host |
 //! | [`forecast`] | the effects of a change on each service, before it is made |
 //!
@@ -19,6 +20,7 @@ mod managers;
 mod power;
 mod problems;
 pub mod questions;
+pub mod register;
 mod resource_lists;
 mod witness;
 

@@ -61,6 +61,7 @@ pub struct ClusterState {
     history: Vec<HistoryEvent>,
     /// The local faults of each node.
     faults: Vec<NodeFaults>,
+    register: Option<client::register::View>,
     /// Programs that the configuration requires.
     required: Programs,
     /// Other clusters in the order of the options; `None` before the first reply.
@@ -79,6 +80,7 @@ impl ClusterState {
             picture: self.picture(),
             history: self.history(),
             faults: &self.faults,
+            register: self.register.as_ref(),
             required: self.required(),
             modes: &modes,
             fencing: self.fencing().ok_or(no_fencing),
@@ -130,6 +132,7 @@ impl ClusterState {
     pub(crate) fn update_facts(&mut self, at: i64, facts: Facts, first: bool) -> Vec<Event> {
         self.pacemaker_nodes = facts.pacemaker.clone();
         self.faults.clone_from(&facts.faults);
+        self.register.clone_from(&facts.register);
         self.set_witness(facts.witness.clone());
         self.has_other_managers |= !self.pacemaker_nodes.is_empty();
         let Facts { picture, history, required, fencing, services, files, .. } = facts;

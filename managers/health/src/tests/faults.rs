@@ -36,6 +36,8 @@ fn each_fault_of_another_node_is_one_problem() {
         (fault(FaultKind::NoDeviceVote), Code::VotesMissing),
         (fault(FaultKind::OldManager), Code::OldManager),
         (fault(FaultKind::LocksBlocked), Code::LocksBlocked),
+        (fault(FaultKind::RegisterDamaged), Code::RegisterDamaged),
+        (fault(FaultKind::RegisterDisk), Code::RegisterUnstored),
         (Fault { kind: 999, ..Fault::default() }, Code::NodeFault),
     ] {
         let found = judged(&healthy, &reports(2, "fenced", &[fault]));
@@ -195,5 +197,8 @@ fn a_wait_for_the_last_quorum_has_its_command_as_the_remedy() {
     });
     let found = judged(&alone, &reports(2, DAEMON, &[]));
     let problem = format!("{:?}", found.iter().find(|it| it.code == Code::NotQuorate));
-    assert!(problem.contains(command) && !problem.contains("needed votes"), "{problem}");
+    assert!(
+        problem.contains("cluster accept-loss") && !problem.contains("needed votes"),
+        "{problem}"
+    );
 }

@@ -338,6 +338,7 @@ impl<'a> Session<'a> {
             request::What::History(_) => world.history(),
             request::What::Links(_) => world.links(),
             request::What::Faults(_) => world.faults(),
+            request::What::Register(_) => current_register(),
             request::What::Device(_) => world.device(),
             request::What::WhatIf(proto::WhatIf { steps }) => world.what_if(steps),
             request::What::Map(_) => world.key(),
@@ -348,7 +349,6 @@ impl<'a> Session<'a> {
             | request::What::SetDeviceVotes(_)
             | request::What::Ping(_)
             | request::What::ReportFaults(_)
-            | request::What::Register(_)
             | request::What::ShutdownReply(_)
             | request::What::SetDirty(_)
             | request::What::AdmitHost(_)
@@ -404,6 +404,11 @@ fn welcome() -> reply::What {
         permitted: true,
         key: vec![7; 16].into(),
     })
+}
+
+fn current_register() -> reply::What {
+    let view = proto::RegisterView { current: true, ..proto::RegisterView::default() };
+    reply::What::RegisterView(Box::new(view))
 }
 
 fn no_members() -> reply::What {
