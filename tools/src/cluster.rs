@@ -47,6 +47,7 @@ mod invite;
 mod key;
 mod live;
 mod log;
+mod loss;
 mod mode;
 mod modes;
 mod nodes;
@@ -147,9 +148,8 @@ fn execute(session: &mut Session<'_, '_, '_>, command: &Command) -> Status {
         }
         Command::Add { nodes, change_options } => {
             let overwrite = change_options.overwrite;
-            let change =
-                session.plan_add(nodes, |here, hosts| plan::change::add(here, hosts, overwrite))?;
-            session.change_nodes(change, change_options.dry_run)?
+            session
+                .change_nodes(session.plan_new_nodes(nodes, overwrite)?, change_options.dry_run)?
         }
         Command::Apply(options) => session.apply_description(options)?,
         Command::Invitation(command) => session.invitation(command)?,
@@ -157,6 +157,7 @@ fn execute(session: &mut Session<'_, '_, '_>, command: &Command) -> Status {
             session.change_nodes(session.plan_remove(node, *force)?, change_options.dry_run)?
         }
         Command::Replace(options) => session.replace(options)?,
+        Command::AcceptLoss(options) => session.accept_loss(*options)?,
         Command::Witness(command) => session.witness(command)?,
         Command::Operate(operation) => session.operate(operation)?,
         Command::Status { full } => status::run(options.json, *full, session.streams.out)?,

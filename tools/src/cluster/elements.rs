@@ -1,5 +1,6 @@
 //! Finds elements and attributes in the tree of a configuration.
 
+use confdb::boolean::parse_bool;
 use confdb::{Handle, Path, Tree};
 
 /// The attribute that lets a service start without an operator.
@@ -34,4 +35,10 @@ pub(super) fn descendants(tree: &Tree, object: Handle) -> Vec<Handle> {
 /// The value of an attribute without surrounding blanks; empty if it is missing.
 pub(super) fn value(tree: &Tree, object: Handle, key: &str) -> String {
     tree.key(object, key).map(|key| key.value.to_string().trim().to_owned()).unwrap_or_default()
+}
+
+/// Whether the configuration has a clone with a primary.
+pub(super) fn has_promotable_clone(tree: &Tree) -> bool {
+    let is_promotable = |it| parse_bool(&value(tree, it, "promotable")) == Some(true);
+    find(tree, "cluster.rm.clone").into_iter().any(is_promotable)
 }

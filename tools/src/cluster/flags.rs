@@ -68,7 +68,7 @@ pub(super) struct EditOptions {
     /// Print the change of cluster.conf without making it.
     #[arg(long)]
     pub(super) dry_run: bool,
-    /// Accept services that stop, or that some nodes could not start.
+    /// Accept services that stop or that some nodes could not start, and a register that waits.
     #[arg(short, long)]
     pub(super) force: bool,
     /// Time out if the services take longer than this many seconds to start.

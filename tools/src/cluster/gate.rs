@@ -6,6 +6,7 @@
 pub(super) mod approval;
 pub(crate) mod config;
 pub(super) mod failed_stops;
+pub(super) mod register;
 
 use client::{Node, NodeState};
 use control::forecast::{Change, Effect, EffectKind, forecast};

@@ -88,10 +88,23 @@ impl Session<'_, '_, '_> {
             let wait = voters.await_record_or(Vec::from_iter(is_new.then_some(undo)));
             plan.steps.extend([vote::start(&hosts), wait]);
         }
+        plan.steps.push(Step::ensure(&nodes[..1], "cluster wait -t 90 --register"));
         // The first steps overwrite the files that this warning comes from.
         let former = hosts.iter().filter(|it| !plan::setup::is_set_up(it, new_cluster));
         plan.steps.splice(0..0, lock_out::left_behind(former, nodes));
         Ok(NodeChange { plan, remote, conf, hosts })
+    }
+
+    /// `cluster add`.
+    pub(super) fn plan_new_nodes(&self, new: &[String], overwrite: bool) -> Checked<NodeChange> {
+        let mut change =
+            self.plan_add(new, |here, hosts| plan::change::add(here, hosts, overwrite))?;
+        if new.iter().any(|it| change.conf.cluster.node(it).is_none()) {
+            let remedy = "cluster status shows how to end the wait";
+            let objection = |(_, facts)| gate::register::objection(&facts, remedy);
+            change.plan.findings.extend(self.connect().ok().and_then(objection));
+        }
+        Ok(change)
     }
 
     /// Plans how hosts join the running cluster, and get access to the other nodes.

@@ -13,6 +13,7 @@ use super::fence::options::FenceCommand;
 use super::flags::{ChangeOptions, GlobalOptions};
 use super::invite::Invitation;
 use super::key::KeyCommand;
+use super::loss::LossOptions;
 use super::operation::Operation;
 use super::replace::ReplaceOptions;
 use super::report::ReportOptions;
@@ -86,7 +87,12 @@ pub(super) enum Command {
     },
     /// Replace a failed node by a new machine.
     Replace(ReplaceOptions),
-    /// Add a witness to the running cluster, remove it, or overrule it.
+    /// Continue without hosts or state that are lost. The missing hosts must be off.
+    ///
+    /// It prints what is kept and what is given up. With --force, it then ends the wait for votes,
+    /// the witness, the register, files and clones.
+    AcceptLoss(LossOptions),
+    /// Add a witness to the running cluster, or remove it.
     #[command(subcommand)]
     Witness(WitnessCommand),
     #[command(flatten)]

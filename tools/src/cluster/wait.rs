@@ -5,7 +5,9 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use clap::Args;
+use client::register::Why;
 use client::{Connection, Error, NodeState};
+use control::register::reason;
 
 use super::command::{Plan, Status, Step};
 use super::condition::Condition;
@@ -33,6 +35,9 @@ pub(super) struct WaitOptions {
     /// Wait for the services instead: until all run, except disabled ones.
     #[arg(long, conflicts_with_all = ["nodes", "witness", "gone"])]
     services: bool,
+    /// Wait until pushes and promotions are possible too.
+    #[arg(long, conflicts_with_all = ["gone", "services"])]
+    register: bool,
 }
 
 impl Session<'_, '_, '_> {
@@ -72,13 +77,26 @@ fn wait(socket: &Path, wait_for: &WaitOptions) -> Result<(), String> {
     loop {
         let missing = missing(&mut daemon, wait_for).map_err(text)?;
         if missing.is_empty() {
-            return Ok(());
+            return if wait_for.register { await_register(&mut daemon, end) } else { Ok(()) };
         }
         if daemon.change(Some(end)).map_err(text)?.is_none() {
             let seconds = wait_for.seconds;
             return Err(format!("timed out after {seconds} s, waiting for {}", missing.join("; ")));
         }
     }
+}
+
+/// Waits until the register is current, unless the cluster does not use it.
+fn await_register(daemon: &mut Connection, end: Instant) -> Result<(), String> {
+    let text = |why: Error| why.to_string();
+    let mut view = daemon.register("").map_err(text)?;
+    while reason(&view).is_some_and(|why| why != Why::Unused) {
+        if Instant::now() >= end {
+            return Err("timed out, waiting for the register: cluster status shows why".to_owned());
+        }
+        view = daemon.next_register("", view.serial).map_err(text)?;
+    }
+    Ok(())
 }
 
 fn missing(daemon: &mut Connection, wait_for: &WaitOptions) -> Result<Vec<String>, Error> {

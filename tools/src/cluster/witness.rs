@@ -5,8 +5,7 @@
 //! `cluster-witness` accesses a store, so these commands run it on the nodes.
 
 pub(super) mod change;
-mod corosync;
-mod loss;
+pub(super) mod corosync;
 pub(super) mod record;
 pub(super) mod store;
 pub(crate) mod vote;
@@ -47,8 +46,9 @@ pub(super) enum WitnessCommand {
         #[command(flatten)]
         change_options: ChangeOptions,
     },
-    /// Let this node continue although the witness refuses it. The other side must be off.
-    AcceptLoss(loss::LossOptions),
+    /// The same as "cluster accept-loss".
+    #[command(hide = true)]
+    AcceptLoss(super::loss::LossOptions),
 }
 
 impl Session<'_, '_, '_> {

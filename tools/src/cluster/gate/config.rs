@@ -450,6 +450,7 @@ fn obstacles(draft: &Draft, old: &Configuration, new: &Configuration) -> Vec<Fin
     let mut typos = ignored_elements(tree);
     typos.retain(|it| drops_service && !known.contains(it));
     let objections = witness.into_iter().chain(typos.into_iter().map(|it| it.at(here)));
+    let objections = objections.chain(super::register::objection_to(&draft.facts, old, new));
     found.extend(objections.map(|it| if draft.force { it.into_warning() } else { it }));
     found
 }

@@ -32,11 +32,7 @@ pub(super) fn pending(facts: &Facts) -> Result<Vec<Finding>, Finding> {
     last_method_lost(&conf).map_or(Ok(()), Err)?;
     let (environment, variables) = (Environment::from_env(), Defaults::read());
     let (mut found, here) = (changes(&conf), [facts.here().to_owned()]);
-    // With a `corosync.conf`, the groups are in a file of their own.
-    let has_files = conf.cluster.files.is_some()
-        || conf.tree.original().is_some()
-            && environment.file().with_file_name("files.conf").exists();
-    found.extend(super::consents::warnings(&conf, has_files));
+    found.extend(super::consents::warnings(&conf, conf.cluster.files.is_some()));
     if environment.uses_directory() && may_lose_directory(&variables) {
         let what = "the LDAP password goes to another host only with TLS and a trusted \
                     certificate; without them, a node stays with its last good copy";

@@ -3,13 +3,12 @@
 
 use std::collections::BTreeSet;
 
-use confdb::boolean::parse_bool;
 use confdb::cluster::fencing::off::{self, Off};
 use confdb::cluster::fencing::proof;
 use confdb::{Configuration, Handle, Tree};
 
 use crate::cluster::edit::NODES;
-use crate::cluster::elements::{descendants, find, find_named, value};
+use crate::cluster::elements::{descendants, find_named, has_promotable_clone, value};
 use crate::cluster::finding::Finding;
 use crate::cluster::node_names;
 use crate::cluster::witness::store;
@@ -23,8 +22,7 @@ const EQUAL_VOTES: &str = "to avoid that, give each node one vote, and use a wit
 /// `has_files` is whether the cluster has groups of files.
 pub(super) fn warnings(conf: &Configuration, has_files: bool) -> Vec<Finding> {
     let (cluster, tree) = (&conf.cluster, &conf.tree);
-    let is_promotable = |it: Handle| parse_bool(&value(tree, it, "promotable")) == Some(true);
-    let users = match (has_files, find(tree, "cluster.rm.clone").into_iter().any(is_promotable)) {
+    let users = match (has_files, has_promotable_clone(tree)) {
         (true, true) => "pushes and promotions",
         (true, false) => "pushes",
         (false, true) => "promotions",

@@ -31,7 +31,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(300);
 
 /// Why a node cannot rely on the witness.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
-pub(super) enum Lack {
+pub(in crate::cluster) enum Lack {
     #[error("{0}")]
     NoReply(String),
     #[error("the witness fails: {0}")]
@@ -90,7 +90,7 @@ fn view_of(remote: &Remote, node: &str, address: &Address) -> Result<WitnessView
     if view.url.as_ref() == Some(&address.url) { working(view) } else { Err(Lack::Undecided) }
 }
 
-pub(super) fn working(view: WitnessView) -> Result<WitnessView, Lack> {
+pub(in crate::cluster) fn working(view: WitnessView) -> Result<WitnessView, Lack> {
     match view.health {
         Health::Working => Ok(view),
         Health::Unknown => Err(Lack::Undecided),

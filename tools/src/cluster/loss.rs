@@ -1,0 +1,298 @@
+//! `cluster accept-loss`: the operator's consent that this side continues, although other hosts
+//! may have more. It needs no quorum.
+//!
+//! The command finds the [`Loss`], and prints it. With `--force`, it then restores the quorum
+//! ([`votes`]), keeps the configuration ([`version`]), begins a new era of the register, and
+//! releases the groups of files and the clones. Each step fails if the side is no longer the one
+//! that was shown, and none stays pending.
+
+mod version;
+mod votes;
+
+use std::time::{Duration, Instant};
+
+use clap::Args;
+use client::Connection;
+use client::register::{Standing, View, Why};
+use confdb::Configuration;
+use control::register::{self, reason};
+use health::picture::{Picture, is_there};
+use text::printable;
+
+use self::votes::Override;
+use super::backend::RealCluster;
+use super::command::{Checked, Plan, Status, Step};
+use super::elements::has_promotable_clone;
+use super::finding::{Finding, list};
+use super::flags::StepOptions;
+use super::host_report::ReportRequest;
+use super::remote::Remote;
+use super::witness::store;
+use super::{NAME, Session, collect, node_names};
+use crate::loader::Environment;
+
+/// Time for the register to notice the quorum, and to end its round.
+const ROUND_TIMEOUT: Duration = Duration::from_secs(20);
+
+const REPEAT: &str = "repeat the command";
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Args)]
+pub(super) struct LossOptions {
+    /// Confirm that the missing hosts are off, and accept the loss.
+    #[arg(short, long)]
+    force: bool,
+    /// Print the steps without running them.
+    #[arg(long)]
+    dry_run: bool,
+    /// Time out if the quorum takes longer than this many seconds.
+    #[arg(short = 't', long = "timeout", value_name = "SECONDS", default_value_t = 60)]
+    seconds: u32,
+}
+
+/// The members that the consent is for.
+#[derive(Clone, PartialEq, Eq, Debug)]
+struct Side {
+    here: String,
+    absent: Vec<String>,
+}
+
+/// All that waits on this side.
+struct Loss {
+    side: Side,
+    picture: Picture,
+    votes: Option<Override>,
+    has_witness: bool,
+    /// `None` if the register needs no consent, whatever the votes are.
+    register: Option<View>,
+    is_current: bool,
+}
+
+impl Session<'_, '_, '_> {
+    pub(super) fn accept_loss(&mut self, options: LossOptions) -> Status {
+        let LossOptions { force, dry_run, seconds } = options;
+        let (here, conf) = self.local_host(&[])?;
+        let remote = self.remote(&node_names(&conf)).with_addresses(&conf.cluster.nodes);
+        let loss = Loss::find(&here.name, &conf)?;
+        let mut plan = Plan {
+            result: "nothing waits for a consent".to_owned(),
+            recovery: format!("to see what is left to accept, {REPEAT} without --force"),
+            ..Plan::default()
+        };
+        // Without a register, nothing shows that an interrupted run has not raised the version.
+        if loss.waits() || force && !loss.is_current && !loss.side.absent.is_empty() {
+            loss.require_silence(&remote)?;
+            let summary = loss.summary();
+            if self.options.json {
+                plan.findings.push(Finding::warning([&here.name], summary.join("\n"), ""));
+            } else {
+                summary
+                    .iter()
+                    .try_for_each(|it| writeln!(self.streams.out, "{}", printable(it)))?;
+            }
+            plan.findings.extend((!force).then(|| loss.question()));
+            plan.result = format!("the loss is accepted, and {} continues", here.name);
+            plan.steps.extend(loss.votes.iter().flat_map(|it| it.steps(&loss.side)));
+            if loss.gives_up_hosts() {
+                plan.steps.extend(version::steps(&loss.side, &here, &conf));
+            }
+            plan.steps.extend(loss.into_steps());
+        }
+        self.carry_out(&RealCluster::new(remote), StepOptions { dry_run, seconds }, plan)
+    }
+}
+
+fn connect() -> Result<Connection, client::Error> {
+    Connection::open(&Environment::from_env().socket, NAME)
+}
+
+/// Names of the nodes that are no members.
+fn absent(picture: &Picture) -> Vec<String> {
+    picture.nodes.iter().filter(|it| !is_there(it)).map(|it| it.name.clone()).collect()
+}
+
+impl Side {
+    /// A step that runs only if the members are still the same.
+    fn call(
+        &self,
+        what: String,
+        work: impl FnOnce(&mut Connection) -> Result<(), String> + 'static,
+    ) -> Step {
+        let side = self.clone();
+        Step::call(what, move || {
+            let failed =
+                |why: String| Finding::problem([&side.here], why, "no consent stays pending");
+            let mut daemon = connect().map_err(|why| failed(why.to_string()))?;
+            let picture = Picture::take(&mut daemon).map_err(|why| failed(why.to_string()))?;
+            if absent(&picture) != side.absent {
+                return Err(failed("the members have changed since then".to_owned()).into());
+            }
+            work(&mut daemon).map_err(failed)?;
+            Ok(Vec::new())
+        })
+    }
+}
+
+impl Loss {
+    fn find(here: &str, conf: &Configuration) -> Checked<Self> {
+        let refuse = |what: String, remedy: &str| Finding::problem([here], what, remedy);
+        let unknown =
+            |why: client::Error| refuse(why.to_string(), "run this as root on a node that runs");
+        let mut daemon = connect().map_err(unknown)?;
+        // Without permission, the register would seem empty.
+        daemon.running().map_err(unknown)?;
+        let view = register::read(&mut daemon, "").map_err(unknown)?;
+        let picture = Picture::take(&mut daemon).map_err(unknown)?;
+        let why = view.as_ref().and_then(reason);
+        if !picture.is_settled() || why == Some(Why::Forming) {
+            return Err(refuse("its members are changing".to_owned(), REPEAT).into());
+        } else if why == Some(Why::Disk) {
+            let remedy = "no consent helps: repair its disk, or run this on another member";
+            return Err(refuse("it cannot store the register".to_owned(), remedy).into());
+        }
+        // Managers whose state names an earlier register do not ask for a new one.
+        let is_needed = conf.cluster.files.is_some() || has_promotable_clone(&conf.tree);
+        let waits = |it: Why| it != Why::OldRelease && (it != Why::Unused || is_needed);
+        Ok(Self {
+            side: Side { here: here.to_owned(), absent: absent(&picture) },
+            votes: Override::of(&picture, conf)?,
+            has_witness: store::address(conf).is_some(),
+            picture,
+            is_current: view.as_ref().is_some_and(View::is_current),
+            register: view.filter(|_| why.is_some_and(waits)),
+        })
+    }
+
+    fn waits(&self) -> bool {
+        self.votes.is_some() || self.register.is_some()
+    }
+
+    fn why(&self) -> Option<Why> {
+        self.register.as_ref().and_then(reason)
+    }
+
+    /// Whether this node only sets its own record aside, and gets that of the others.
+    fn is_repair(&self) -> bool {
+        self.why() == Some(Why::Damaged) && self.votes.is_none()
+    }
+
+    fn gives_up_hosts(&self) -> bool {
+        !self.side.absent.is_empty() && !self.is_repair()
+    }
+
+    /// Refuses the consent while a host that it would give up is known to run.
+    fn require_silence(&self, remote: &Remote) -> Result<(), Finding> {
+        if !self.gives_up_hosts() {
+            return Ok(());
+        }
+        let ring = &self.picture.status.ring_members;
+        let mut others = self.picture.nodes.iter().filter(|it| !is_there(it));
+        if let Some(other) = others.find(|it| ring.contains(&it.id)) {
+            let remedy = "cluster check finds out why it is not admitted; or switch that host off";
+            return Err(Finding::problem([&other.name], "it runs, and is no member", remedy));
+        }
+        let (running, _) = collect::reports(remote, &self.side.absent, &ReportRequest::default());
+        running.iter().find(|it| it.is_quorate()).map_or(Ok(()), |other| {
+            let what = "it runs with quorum, so both sides would run the services";
+            let remedy = "restore the connection between the nodes, or switch that host off";
+            Err(Finding::problem([&other.name], what, remedy))
+        })
+    }
+
+    fn name(&self, id: u32) -> String {
+        self.picture.node(id).map_or_else(|| format!("node {id}"), |it| it.name.clone())
+    }
+
+    /// The hosts that may have more than this side.
+    fn hosts(&self) -> Vec<String> {
+        let mut hosts = self.side.absent.clone();
+        if let Some(Override::Witness(listed)) = &self.votes {
+            hosts.extend(listed.iter().cloned());
+        }
+        if let Some(Standing::Waiting { needs, .. }) = self.register.as_ref().map(|it| &it.standing)
+        {
+            hosts.extend(needs.iter().map(|id| self.name(*id)));
+        }
+        hosts.retain(|it| *it != self.side.here);
+        hosts.sort();
+        hosts.dedup();
+        hosts
+    }
+
+    /// What is given up, and what is kept.
+    fn summary(&self) -> Vec<String> {
+        if self.is_repair() {
+            let line = "This sets the damaged record of this node aside. It keeps all others.";
+            return vec![line.to_owned()];
+        }
+        let lost = match &self.hosts()[..] {
+            [] => "all changes that the members have lost".to_owned(),
+            [host] => format!("all that only {host} has"),
+            hosts => format!("all that only {} have", list(hosts)),
+        };
+        let version = confdb::replica::version::shown(self.picture.status.config_version);
+        let kept = [("configuration".to_owned(), format!("version {version}"))];
+        let width = kept.iter().map(|(name, _)| name.len()).max().unwrap_or(0);
+        let mut lines = vec![format!("This gives up {lost}. It keeps:")];
+        lines.extend(kept.iter().map(|(name, what)| format!("  {name:<width$}  {what}")));
+        if let Some(Override::Expected(votes)) = self.votes {
+            let witness = if self.has_witness { ", and no witness is asked" } else { "" };
+            lines.push(format!("The expected votes become {votes}{witness}."));
+        }
+        lines
+    }
+
+    /// The refusal without `--force`.
+    fn question(&self) -> Finding {
+        let (here, absent) = (&self.side.here, list(&self.side.absent));
+        if !self.gives_up_hosts() {
+            let remedy = "to accept that: cluster accept-loss --force";
+            return Finding::problem([here], "what is given up never returns", remedy);
+        }
+        let what = format!(
+            "{absent} may have continued without it. If {here} continues, the changes of the \
+             configuration and the data since then are lost, and if {absent} still runs, both run \
+             the services"
+        );
+        let remedy =
+            format!("start {absent}; or make sure that it is off: cluster accept-loss --force");
+        Finding::problem([here], what, remedy)
+    }
+
+    /// The steps for the register, the files and the clones.
+    fn into_steps(self) -> Vec<Step> {
+        let what = "let the register continue".to_owned();
+        let step = |shown| self.side.call(what, move |daemon| accept_register(daemon, &shown));
+        Vec::from_iter(self.register.map(step))
+    }
+}
+
+/// The view once the register is current, or waits for more than a round.
+fn await_round(daemon: &mut Connection) -> Result<View, client::Error> {
+    let (end, mut view) = (Instant::now() + ROUND_TIMEOUT, daemon.register("")?);
+    let is_brief =
+        |view: &View| matches!(reason(view), Some(Why::Forming | Why::NoQuorum | Why::Unused));
+    while is_brief(&view) && Instant::now() < end {
+        view = daemon.next_register("", view.serial)?;
+    }
+    Ok(view)
+}
+
+/// Begins a new era with the record that was `shown`, unless the register is current without that.
+fn accept_register(daemon: &mut Connection, shown: &View) -> Result<(), String> {
+    let text = |why: client::Error| why.to_string();
+    if reason(shown) == Some(Why::Unused) {
+        daemon.found_register().map_err(text)?;
+    }
+    let view = await_round(daemon).map_err(text)?;
+    if view.is_current() {
+        return Ok(());
+    }
+    // An unused register has no name for its loss, and keeps nothing.
+    let seen = if shown.seen == 0 && view.era.is_none() { view.seen } else { shown.seen };
+    let accepted = daemon.accept_loss(seen).map_err(text)?;
+    match (await_round(daemon).map_err(text)?.is_current(), accepted) {
+        (true, _) => Ok(()),
+        (false, Ok(())) => Err("the register waits for more than was shown".to_owned()),
+        (false, Err(why)) => Err(why.to_string()),
+    }
+}

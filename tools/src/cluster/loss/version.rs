@@ -1,0 +1,69 @@
+//! The part of a consent that keeps the configuration of this side. Among nodes that start together
+//! the highest version number wins, so the consent raises it above that of any absent host.
+
+use client::confdb::Edit;
+use confdb::Configuration;
+
+use super::Side;
+use crate::cluster::command::Step;
+use crate::cluster::draft::written_file;
+use crate::cluster::finding::Finding;
+use crate::cluster::host_report::Host;
+use crate::cluster::witness::corosync;
+use crate::loader::Environment;
+use crate::retry::retry;
+
+/// The Unix time of 2026-01-01.
+const EPOCH: i64 = 1_767_225_600;
+
+/// The increase of a version that is ahead of the clock.
+const STEP: u32 = 1000;
+
+/// A clock beyond this would leave too few of the 2³¹ versions.
+const MAX_SECONDS: u32 = 2_000_000_000;
+
+/// The version after a consent at the Unix time `now`. It counts seconds, so that it also exceeds
+/// that of an earlier consent on the other side, with less than one change a second since.
+fn raised(version: u32, now: i64) -> u32 {
+    let seconds = u32::try_from(now.saturating_sub(EPOCH)).ok();
+    let seconds = seconds.filter(|it| (version.saturating_add(1)..MAX_SECONDS).contains(it));
+    seconds.unwrap_or(version.saturating_add(STEP))
+}
+
+/// The steps that raise the version. An LDAP directory has only one history, and needs none.
+pub(super) fn steps(side: &Side, here: &Host, conf: &Configuration) -> Vec<Step> {
+    let now = || jiff::Timestamp::now().as_second();
+    if Environment::from_env().uses_directory() {
+        return Vec::new();
+    }
+    if conf.tree.original().is_some() {
+        let what = "a host that returns with a later corosync.conf may replace this one";
+        let warning = Finding::warning([&here.name], what, "copy the file to it before it starts");
+        let steps = corosync::set_version(here, raised(conf.cluster.config_version, now()));
+        return steps.unwrap_or_else(|| vec![Step::Warn(warning)]);
+    }
+    vec![side.call("raise the version of the configuration".to_owned(), move |daemon| {
+        let old = daemon.status().map_err(|why| why.to_string())?.config_version;
+        let value = raised(u32::try_from(old).unwrap_or(u32::MAX), now()).to_string();
+        let edit =
+            [Edit::Set { path: "cluster".to_owned(), key: "config_version".to_owned(), value }];
+        let version = retry(|| daemon.tree_edit(&edit)).map_err(|why| why.to_string())?.version;
+        written_file(Environment::from_env().file(), version);
+        Ok(())
+    })]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{EPOCH, raised};
+
+    #[test]
+    fn a_later_consent_outranks_an_earlier_one_and_its_changes() {
+        let (day, now) = (86_400, EPOCH + 30_000_000);
+        assert!(raised(1, now + day) > raised(900, now) + 10_000);
+        for now in [0, EPOCH, now, i64::MAX] {
+            assert_eq!(raised(2_026_010_101, now), 2_026_011_101, "a date as the version");
+            assert!((1007..i32::MAX.unsigned_abs()).contains(&raised(7, now)), "{now}");
+        }
+    }
+}
