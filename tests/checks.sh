@@ -4,14 +4,14 @@
 # The live tests of CI. They need no host with systemd, no server and no earlier release.
 ci_live='test(/^live::(access|admission|agreed_key|callbacks|cman|conflicts|demo|device|errors|faults|groups|identity|logs|modes)::/)
     | test(/^live::(last_quorum|objects|quorum_loss|replicas|stored|transcripts|versions)::/)
-    | test(/^live::(fencing|files|locks|services)::[^:]+$/)'
+    | test(/^live::(fencing|files|history|locks|services)::[^:]+$/)'
 # Simulations and searches that take minutes.
 searches='test(/(^|::)long::/) - test(/^live::/) - kind(test) | test(/^(planted|run)::every_planted_bug_is_found$/)'
 # These need an earlier release, or packages that only tests/release installs.
 upgrades='test(/^live::(last_release|packages|upgrades)::/) | binary_id(clusterd::upgrade)'
 servers='test(/^runner::tests::servers::/) | binary(stores) & test(long::)'
 # Benchmarks, and tests that a script of their own prepares.
-by_script='test(/^live::(arm64|files::speed)::/) | test(live::life::long::drawn)'
+by_script='test(/^live::(arm64|files::speed)::/) | test(/^live::(history|life)::long::drawn/)'
 # Everything else is a test of CI, or of the step `hosts`.
 ci="not (test(/(^|::)long::/) | test(/^(live|directory)::/) - ($ci_live) | test(page::tests::browser) | test(promtool)
     | test(adopt::prediction) | $searches | $upgrades | $servers)"

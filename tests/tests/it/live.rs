@@ -30,6 +30,7 @@ mod fencing;
 mod files;
 mod gate;
 mod groups;
+mod history;
 mod hosts;
 mod identity;
 mod input;

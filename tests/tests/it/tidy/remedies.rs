@@ -56,7 +56,7 @@ const COMMANDS: [&str; 25] = [
 ];
 
 /// Subcommands of `cluster`.
-const SUBCOMMANDS: &str = "add adopt alert check config engine fence files invite join key \
+const SUBCOMMANDS: &str = "accept add adopt alert check config engine fence files invite join key \
                            maintenance reboot remove replace service setup standby start stop \
                            unstandby upgrade witness";
 

@@ -74,7 +74,15 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
     ),
     (
         "an_outdated_node_continues_only_with_consent",
-        &[("witness/loss.rs", "cluster witness accept-loss --force")],
+        &[("cluster/loss.rs", "cluster accept-loss --force"), ("cluster/loss.rs", "cluster check")],
+    ),
+    (
+        "one_of_three_nodes_continues_with_one_consent",
+        &[("health/src/nodes.rs", "cluster accept-loss")],
+    ),
+    (
+        "nodes_that_have_lost_all_state_continue_with_one_consent",
+        &[("health/src/register.rs", "cluster accept-loss")],
     ),
     (
         "the_nodes_need_consent_if_the_record_lists_none_of_them",

@@ -87,7 +87,7 @@ fn a_witness_with_a_url_is_tested_added_and_removed() {
     site.refuses(1, "cluster witness add http://witness:9/web", "failed the test");
     site.refuses(1, &format!("{ADD} --credentials /dev/null"), "only a bucket");
     site.refuses(1, "cluster witness add http://witness", "no address of a witness");
-    site.refuses(1, "cluster witness accept-loss --force", "has no witness");
+    site.shows(1, "cluster accept-loss --force", "nothing waits for a consent");
     let closed = "nft 'add table inet t; add chain inet t o { type filter hook output priority 0; \
                   }; add rule inet t o tcp dport 5406 reject'";
     site.ok(2, closed);
@@ -184,7 +184,7 @@ fn an_outdated_node_continues_only_with_consent() {
     let _alone = lab::alone();
     let mut site = Site::with_server(2);
     site.ok(1, SETUP);
-    site.shows(2, "cluster witness accept-loss", "node2 has the vote of the witness");
+    site.shows(2, "cluster witness accept-loss", "nothing waits for a consent");
     site.stop_server();
     site.refuses(1, "cluster stop node2", "would need the vote of the witness: node1: the witness");
     site.start_server();

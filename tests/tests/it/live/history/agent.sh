@@ -1,0 +1,47 @@
+#!/bin/sh
+# A promotable OCF agent that is also the oracle for an old primary.
+#
+# Each promotion begins a term. The data of an instance is the last term that it has run in, beside
+# the primary. The promotion of an instance with an earlier term is a violation, unless the file
+# "consent" exists. So is a second primary.
+dir=$OCF_RESKEY_dir
+home=$dir/$(hostname)
+number() { cat "$1" 2>/dev/null || echo 0; }
+store() { echo "$2" >"$1.new" && mv "$1.new" "$1"; }
+# The directories of the hosts whose instance has a role that matches this pattern.
+running() {
+    for other in "$dir"/iscsi*; do
+        grep -qsx on "$other/power" && grep -qsx "$1" "$other/role" && echo "$other"
+    done
+}
+case $1 in
+meta-data)
+    echo '<resource-agent name="db"><parameters><parameter name="dir"/></parameters><actions>'
+    echo '<action name="promote"/><action name="demote"/>'
+    echo '<action name="monitor" interval="30s" timeout="60s"/></actions></resource-agent>'
+    exit 0
+    ;;
+monitor) exit "$(cat "$home/role" 2>/dev/null || echo 7)" ;;
+start | stop | promote | demote) ;;
+*) exit 0 ;;
+esac
+exec 7>"$dir/agent.lock"
+flock 7
+echo "$(date +%T.%3N) $1 $(hostname), term $(number "$home/data/term") of $(number "$dir/term")" >>"$dir/journal"
+case $1 in
+start)
+    for primary in $(running 8); do store "$home/data/term" "$(number "$primary/data/term")"; done
+    store "$home/role" 0
+    ;;
+stop) rm -f "$home/role" ;;
+demote) store "$home/role" 0 ;;
+promote)
+    term=$(number "$dir/term")
+    [ "$(number "$home/data/term")" -ge "$term" ] || [ -e "$dir/consent" ] ||
+        echo "$(hostname) was promoted, and has missed term $term" >>"$dir/violations"
+    running 8 | grep -vx "$home" | sed "s/^/$(hostname) was promoted beside /" >>"$dir/violations"
+    for instance in $(running '[08]'); do store "$instance/data/term" $((term + 1)); done
+    store "$dir/term" $((term + 1))
+    store "$home/role" 8
+    ;;
+esac

@@ -1,0 +1,224 @@
+//! The procedures of `docs/recovery.md` for each kind of loss. The commands come from that page.
+
+use std::fs;
+
+use super::site::Site;
+
+const PAGE: &str = include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/recovery.md"));
+
+/// Waits until the status of a host has this text and the remedy, and runs the procedure in this
+/// section. Returns the loss that was shown.
+#[track_caller]
+fn follow(site: &Site<'_>, host: usize, problem: &str, section: &str) -> String {
+    site.wait(problem, || {
+        let status = site.run(host, "cluster status --full");
+        let has = |text| status.stdout.contains(text);
+        status.code == Some(1) && has(problem) && has("cluster accept-loss")
+    });
+    let text = PAGE.split("\n## ").find(|it| it.starts_with(section)).expect("it has this section");
+    let commands = Vec::from_iter(text.lines().filter_map(|line| line.strip_prefix("# ")));
+    let [look, consent] = commands[..] else { panic!("{section}: {commands:?}") };
+    let version = || site.run(host, "cman_tool version").stdout;
+    let (before, mut shown) = (version(), String::new());
+    site.wait("the loss is shown", || {
+        let ran = site.run(host, look);
+        shown = ran.stdout;
+        ran.code == Some(3) && ran.stderr.contains("cluster accept-loss --force")
+    });
+    assert_eq!(version(), before);
+    let ran = site.run(host, consent);
+    assert_eq!(ran.code, Some(0), "{ran:?}\n{}", site.state());
+    let again = site.run(host, look);
+    assert_eq!((again.code, &*again.stdout), (Some(0), "nothing waits for a consent\n"));
+    shown
+}
+
+#[track_caller]
+fn push(site: &Site<'_>, host: usize, name: &str) {
+    fs::write(site.file(host, name), name).expect("the lab owns it");
+    site.until(host, "cluster-files push");
+}
+
+#[track_caller]
+fn until_primary(site: &Site<'_>, host: usize) {
+    site.wait("the survivor is the primary", || site.primary() == Some(host));
+}
+
+/// A command that changes the configuration.
+fn set_token(millis: u32) -> String {
+    format!("VISUAL='sed -i s/token=.1.../token=\"{millis}/' cluster config edit")
+}
+
+fn has_token(site: &Site<'_>, host: usize, millis: u32) -> bool {
+    let text = fs::read_to_string(site.lab.home(host).config()).unwrap_or_default();
+    text.contains(&format!("token=\"{millis}\""))
+}
+
+/// The first host continues alone with a push and this many changes of the configuration, and is
+/// lost. The second one starts.
+fn leave_second_host_behind(site: &Site<'_>, changes: u32) {
+    site.set_up(1);
+    push(site, 0, "common");
+    site.wait("both hosts have the file", || site.file(1, "common").exists());
+    site.off(1);
+    push(site, 0, "lost");
+    until_primary(site, 0);
+    (1..=changes).for_each(|change| site.until(0, &set_token(1100 + change)));
+    site.off(0);
+    site.on(1);
+}
+
+/// The second host must keep its configuration and its files when the first one returns.
+pub(super) fn give_up_first_host(site: &Site<'_>, changes: u32) {
+    leave_second_host_behind(site, changes);
+    let problem = if site.layout.has_witness { "the witness refuses" } else { "no quorum here" };
+    let shown = follow(site, 1, problem, "The survivor is outdated");
+    for part in ["all that only iscsi1 has", "files web", "the copy on iscsi2"] {
+        assert!(shown.contains(part), "{shown}");
+    }
+    until_primary(site, 1);
+    site.until(1, &set_token(1200));
+    push(site, 1, "kept");
+    if site.layout.has_witness {
+        site.off(1);
+    }
+    site.until_healthy();
+    site.wait("the first host follows", || {
+        has_token(site, 0, 1200) && site.file(0, "kept").exists()
+    });
+    push(site, 0, "later");
+    assert!(has_token(site, 1, 1200));
+    assert_eq!(Vec::from_iter(site.files(1)), ["common", "kept", "later"]);
+}
+
+mod long {
+    use super::super::site::{PAIR, THREE, WITNESSED_PAIR, with_site};
+    use super::{follow, give_up_first_host, has_token, push, set_token, until_primary};
+
+    #[test]
+    #[ignore = "root"]
+    fn a_given_up_configuration_with_as_many_changes_does_not_return() {
+        with_site("same-version", WITNESSED_PAIR, |site| give_up_first_host(site, 1));
+    }
+
+    #[test]
+    #[ignore = "root"]
+    fn an_outdated_node_of_a_pair_continues_with_one_consent() {
+        with_site("outdated", PAIR, |site| give_up_first_host(site, 2));
+    }
+
+    #[test]
+    #[ignore = "root"]
+    fn one_of_three_nodes_continues_with_one_consent() {
+        with_site("majority", THREE, |site| {
+            site.set_up(1);
+            push(site, 0, "before");
+            (1..3).for_each(|host| site.off(host));
+            let shown = follow(site, 0, "no quorum here", "The majority is lost");
+            assert!(shown.contains("all that only iscsi2 and iscsi3 have"), "{shown}");
+            push(site, 0, "after");
+            until_primary(site, 0);
+            site.on(1);
+            site.wait("a lost host follows", || site.file(1, "after").exists());
+        });
+    }
+
+    #[test]
+    #[ignore = "root"]
+    fn nodes_that_have_lost_all_state_continue_with_one_consent() {
+        with_site("state", THREE, |site| {
+            site.set_up(1);
+            push(site, 0, "before");
+            site.hosts().for_each(|host| site.off(host));
+            site.hosts().for_each(|host| site.wipe(host, "lib"));
+            site.hosts().for_each(|host| site.on(host));
+            site.wait("all nodes are members", || {
+                site.hosts().for_each(|host| site.on(host));
+                site.run(0, "cluster wait -t 2").code == Some(0)
+            });
+            assert_eq!(site.primary(), None);
+            follow(site, 0, "have lost their state", "The stored state is lost");
+            push(site, 0, "after");
+            site.until_healthy();
+        });
+    }
+
+    #[test]
+    #[ignore = "root"]
+    fn a_damaged_record_is_reported_and_set_aside() {
+        with_site("damage", THREE, |site| {
+            site.set_up(1);
+            site.off(2);
+            site.shell("echo damage >iscsi3/lib/register");
+            site.on(2);
+            site.until(0, "cluster wait -t 5");
+            push(site, 0, "before");
+            site.until(0, "cluster status --json | grep -q register_damaged");
+            let version = site.run(2, "cman_tool version").stdout;
+            follow(site, 2, "its record is damaged", "A record is damaged");
+            assert_eq!(site.run(2, "cman_tool version").stdout, version);
+            push(site, 2, "after");
+            site.until(0, "! cluster status --json | grep -q register_damaged");
+        });
+    }
+
+    #[test]
+    #[ignore = "root"]
+    fn one_of_two_histories_is_chosen_with_one_consent() {
+        with_site("histories", PAIR, |site| {
+            super::leave_second_host_behind(site, 0);
+            follow(site, 1, "no quorum here", "The survivor is outdated");
+            push(site, 1, "kept");
+            site.off(1);
+            // The host that was given up starts alone, against the manual.
+            site.on(0);
+            push(site, 0, "forked");
+            site.wait("the hosts meet", || {
+                site.hosts().for_each(|host| site.on(host));
+                site.run(1, "cluster wait -t 2").code == Some(0)
+            });
+            follow(site, 1, "has another history than iscsi1", "Two histories meet");
+            push(site, 1, "later");
+            assert_eq!(Vec::from_iter(site.files(1)), ["common", "kept", "later"]);
+        });
+    }
+
+    #[test]
+    #[ignore = "root"]
+    fn a_node_continues_with_one_consent_without_its_peer_and_its_witness() {
+        with_site("witness", WITNESSED_PAIR, |site| {
+            site.set_up(1);
+            site.lab.cut(2);
+            site.off(1);
+            site.until(0, "cluster accept-loss | grep 'no witness is asked'");
+            site.until(0, "cluster accept-loss --force");
+            push(site, 0, "after");
+            until_primary(site, 0);
+        });
+    }
+
+    #[test]
+    #[ignore = "root"]
+    fn a_register_that_waits_refuses_changes_but_no_repair() {
+        with_site("changes", PAIR, |site| {
+            site.set_up(1);
+            site.rack.set_device(Some("fails=1"));
+            site.off(1);
+            site.until(0, "cluster status --full | grep 'waits for a proof that iscsi2 is off'");
+            let refused = site.run(0, &set_token(1001));
+            assert!(refused.stderr.contains("the register waits"), "{refused:?}");
+            assert!(refused.code == Some(3) && has_token(site, 0, 1000), "{refused:?}");
+            let repair = "VISUAL='sed -i s/agent=/lasts=\"0\"\\tagent=/' cluster config edit 2>&1";
+            for line in [
+                &format!("! {repair} | grep 'the register waits'"),
+                "cluster maintenance on && cluster maintenance off",
+                &format!("{} --force", set_token(1001)),
+                "cluster fence confirm iscsi2 && cluster wait --register iscsi1",
+                &set_token(1002),
+            ] {
+                let ran = site.run(0, line);
+                assert_eq!(ran.code, Some(0), "{line}: {ran:?}");
+            }
+        });
+    }
+}
