@@ -48,6 +48,6 @@ fn only_the_quorum_device_and_two_node_mode_change() {
 fn a_version_is_added_or_replaced() {
     let with = |line: &str| format!("totem {{\n    interface {{\n    }}\n{line}}}\n");
     for old in ["", "    config_version: 3\n"] {
-        assert_eq!(super::with_version(&with(old), 9), with("    config_version: 9\n"));
+        assert_eq!(with_version(&with(old), 9), with("    config_version: 9\n"));
     }
 }
