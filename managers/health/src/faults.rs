@@ -139,6 +139,9 @@ fn judge(picture: &Picture, node: &Node, program: &str, fault: &Fault) -> List {
             found(Code::UnsafeSetting, "", texts)
         }
         FaultKind::RegisterDamaged => register::damaged(name, detail),
+        FaultKind::RegisterSetAside if program == "rgmanager" => {
+            register::services_set_aside(name, detail)
+        }
         FaultKind::RegisterSetAside => register::set_aside(name, detail),
         FaultKind::RegisterDisk => register::unwritable(name, detail),
         FaultKind::Unspecified => {

@@ -75,6 +75,11 @@ pub(crate) fn unwritable(node: &str, detail: &str) -> (Code, Found) {
     of_node(Code::RegisterUnstored, node, ["is unable to store the register", detail, remedy])
 }
 
+pub(crate) fn services_set_aside(node: &str, detail: &str) -> (Code, Found) {
+    let predicate = "is keeping former records of services";
+    of_node(Code::RegisterSetAside, node, [predicate, detail, "delete services.foreign"])
+}
+
 pub(crate) fn set_aside(node: &str, detail: &str) -> (Code, Found) {
     let predicate = "is keeping a former record of the register";
     of_node(Code::RegisterSetAside, node, [predicate, detail, "delete register.aside"])

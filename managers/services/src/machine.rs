@@ -188,6 +188,8 @@ impl Services {
             self.policies.drop_claims();
             self.health.values_mut().for_each(Health::drop_new_fields);
             self.changes.values_mut().for_each(ChangeReport::drop_new_fields);
+            let reports = self.evidence.values_mut().flat_map(|it| it.reports.values_mut());
+            reports.for_each(|report| report.key = None);
         }
         self.adapt_freezes_to_rules();
         self.touch_all();

@@ -1,24 +1,18 @@
 //! Decides which instance of a promotable clone may become the primary, so that a standby with old
 //! data is not promoted. The module does no I/O.
 //!
-//! A node cannot tell from its own disk that it has missed a primary. An instance therefore needs
-//! one of these proofs, or else the consent of an operator:
+//! The register has one key for each clone, a [`Listing`] of the copies that have missed no
+//! primary. Only a listed copy is promoted, and only after a swap that names it. The last primary
+//! comes first, unless the manager of a secondary has watched it follow until now. Anything else
+//! needs the consent of an operator.
 //!
-//! - **Its node has watched.** The manager has been a quorate member since the instance was the
-//!   primary, and no other one was promoted. Or the instance ran beside the primary, and has not
-//!   stopped since. This is [`Report::is_current`], and allows a failover. The replicated state can
-//!   show a primary that has stopped, so only its own manager can confirm that it ran beside one.
-//! - **All nodes agree.** Its node was the last primary according to its own [`LastPrimary`], and
-//!   every other node is there and has no later one. This allows a restart of all nodes.
-//! - **The witness lists it.** Its node has seen no primary that it has missed, and the record of
-//!   the witness has its copy. This is [`Report::is_listed`], and allows a restart without absent
-//!   nodes. In return, a promotion waits until no copy that misses it can use this proof, unless it
-//!   only restarts the last primary under a manager that has watched it run.
-//!
-//! A node stores a new record before it promotes its instance, and the others copy it. The record
-//! also advances while the primary runs, so that a disk restored from a backup has an older one.
+//! Each manager reports its view of the key, so that all replicas place the primary alike.
+//! [`legacy`] decides until the key exists, in a cluster that is upgraded from release 0.5.
 
-use std::cmp::Reverse;
+pub(crate) mod legacy;
+pub(crate) mod listing;
+pub mod loss;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -26,127 +20,22 @@ use runtime::copies::Ballot;
 use runtime::planted;
 use serde::{Deserialize, Serialize};
 
-use crate::policy::Claim;
+use self::legacy::LastPrimary;
+#[cfg(doc)]
+use self::listing::Listing;
 
-/// Number of promotions whose ids a record keeps.
-const MAX_TERMS: usize = 64;
-
-/// The last primary of a clone, as a node has it on disk.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-pub struct LastPrimary {
-    pub(crate) primary: u32,
-    /// Version vector: the number of promotions on each node. Empty if there never was one.
-    promotions: BTreeMap<u32, u64>,
-    /// Ids of the promotions that this record knows, ending with its own. The numbers alone are
-    /// ambiguous, because a node uses them again after it was wiped or restored.
-    #[serde(default)]
-    terms: Vec<u64>,
-    /// Orders the records with the same promotions.
-    tick: u64,
-    /// Nodes that had an instance.
-    pub(crate) nodes: BTreeSet<u32>,
-    /// Nodes whose instances ran beside the primary.
-    pub(crate) secondaries: BTreeSet<u32>,
-    /// The record before a promotion of a secondary or with consent, until that has succeeded.
-    #[serde(default)]
-    pub(crate) before: Option<Box<Self>>,
-    /// The local instance has been current under a witness, and its node has seen no primary
-    /// without it since. Other nodes do not copy this.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) is_in_sync: bool,
-    /// The claims of the instance, which identify the clone after a rename. They are not reported.
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub(crate) claims: BTreeSet<Claim>,
-}
-
-impl LastPrimary {
-    /// The record for the other nodes.
-    pub(crate) fn for_report(&self) -> Self {
-        let before = self.before.as_ref().map(|it| Box::new(it.for_report()));
-        Self { before, claims: BTreeSet::new(), ..self.clone() }
-    }
-
-    pub(crate) fn is_blank(&self) -> bool {
-        self.promotions.is_empty()
-    }
-
-    /// Whether this record equals the other one, or is a successor of it.
-    pub(crate) fn covers(&self, other: &Self) -> bool {
-        if !self.knows_term_of(other) {
-            return false;
-        }
-        if self.promotions == other.promotions {
-            let is_older = self.tick < other.tick;
-            return self.primary == other.primary && !is_older;
-        }
-        other.promotions.iter().all(|(node, count)| self.promotions.get(node) >= Some(count))
-    }
-
-    fn knows_term_of(&self, other: &Self) -> bool {
-        other.terms.last().is_none_or(|id| self.terms.contains(id))
-    }
-
-    /// Whether the primary has yet to be seen running. It gets no rights from this record.
-    #[must_use]
-    pub const fn is_tentative(&self) -> bool {
-        self.before.is_some()
-    }
-
-    /// The record without an unfinished promotion.
-    pub(crate) fn settled(&self) -> &Self {
-        self.before.as_deref().unwrap_or(self)
-    }
-
-    /// Becomes a successor of itself and of the other records.
-    pub(crate) fn advance<'r>(&mut self, others: impl Iterator<Item = &'r Self>) {
-        let others: Vec<&Self> = others.collect();
-        if !others.iter().all(|it| self.knows_term_of(it)) {
-            self.terms = self.merged_terms(&others);
-        }
-        for other in others {
-            for (node, count) in &other.promotions {
-                let own = self.promotions.entry(*node).or_default();
-                *own = (*own).max(*count);
-            }
-            self.tick = self.tick.max(other.tick);
-        }
-        self.tick = self.tick.saturating_add(1);
-    }
-
-    /// Takes the ids from the ends of all records in turn, so that the limit drops only old ones.
-    fn merged_terms(&self, others: &[&Self]) -> Vec<u64> {
-        let records = || std::iter::once(self).chain(others.iter().copied());
-        let of_age = |age| records().filter_map(move |it| it.terms.iter().nth_back(age).copied());
-        let mut seen = BTreeSet::new();
-        let unique = (0..MAX_TERMS).flat_map(of_age).filter(|id| seen.insert(*id));
-        let mut terms: Vec<u64> = unique.take(MAX_TERMS).collect();
-        terms.reverse();
-        terms
-    }
-
-    /// Sets the id of the last promotion: its time by the clock of its node, in microseconds. Only
-    /// the advice for an operator relies on the order of these times.
-    pub(crate) fn identify(&mut self, id: u64) {
-        self.terms.push(id);
-        self.terms.drain(..self.terms.len().saturating_sub(MAX_TERMS));
-    }
-
-    pub(crate) fn promote(&mut self, node: u32) {
-        let count = self.promotions.entry(node).or_default();
-        (*count, self.primary) = (count.saturating_add(1), node);
-        self.before = None;
-    }
-}
-
-/// The evidence of one node.
+/// The evidence of one node. All fields after `key` belong to [`legacy`].
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Report {
-    pub(crate) record: LastPrimary,
     /// Whether the node has observed that its instance has missed no primary.
     pub(crate) is_current: bool,
     /// Why the agent forbids a promotion.
     pub(crate) veto: Option<String>,
+    /// `None` while a manager of release 0.5 is a member.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) key: Option<KeyReport>,
+    pub(crate) record: LastPrimary,
     /// Identifies the uninterrupted run of the local instance: its start, by the clock of the node.
     pub(crate) run: Option<Duration>,
     /// On the node of the primary: the runs of other nodes that it has seen beside the primary.
@@ -157,6 +46,84 @@ pub struct Report {
     /// Whether the last record of the witness has this copy. Only a grant proves that it still has.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_listed: bool,
+}
+
+/// The key of a clone, as one node sees it.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(crate) struct KeyReport {
+    pub(crate) state: KeyState,
+    /// The id of the node in the register. A wiped or restored node has another one.
+    pub(crate) copy: Option<u64>,
+    pub(crate) past: Past,
+    /// The manager has watched the primary run here, and no other one start since. A restart then
+    /// risks no more than the continued run would, and need not wait for the register.
+    pub(crate) may_restart: bool,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum KeyState {
+    /// The cluster has no register yet.
+    Unfounded,
+    /// The answer is on its way.
+    Pending,
+    /// The register waits for nodes, a proof or a consent.
+    Waiting,
+    Missing,
+    Present(Key),
+}
+
+/// A committed [`Listing`], from the position of one node.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(crate) struct Key {
+    pub(crate) stamp: String,
+    pub(crate) primary: u32,
+    pub(crate) is_listed: bool,
+    /// The number of copies that have newer data. `None` for an unknown copy.
+    pub(crate) age: Option<usize>,
+    /// No further copy can be listed.
+    pub(crate) is_full: bool,
+    /// The node has recorded a primary of release 0.5 that the key lacks. That voids the key.
+    pub(crate) is_ahead: bool,
+}
+
+/// Whether a node has seen a key of the clone before, according to its disk.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Past {
+    None,
+    Key,
+    /// The clone was removed, and this node was its last primary.
+    Removed(u32),
+}
+
+impl KeyReport {
+    /// The report that a node would send when it joins, for a forecast.
+    pub(crate) fn of_newcomer(mut self, node: u32) -> Self {
+        if let KeyState::Present(key) = &mut self.state {
+            (key.is_listed, key.age) = (key.primary == node, None);
+        }
+        Self { may_restart: false, ..self }
+    }
+}
+
+impl Report {
+    pub(crate) const fn present_key(&self) -> Option<&Key> {
+        if let Some(KeyReport { state: KeyState::Present(key), .. }) = &self.key {
+            Some(key)
+        } else {
+            None
+        }
+    }
+
+    pub(crate) fn past(&self) -> Past {
+        self.key.as_ref().map_or(Past::None, |it| it.past)
+    }
+
+    /// Whether the clone has or had a key. The old rule lacks the primaries since then.
+    pub(crate) fn knows_key(&self) -> bool {
+        self.present_key().is_some() || self.past() != Past::None
+    }
 }
 
 /// The evidence of all nodes about one clone, and the decisions of operators.
@@ -183,8 +150,14 @@ pub(crate) enum Obstacle {
     /// The report of a member is on its way.
     Pending,
     Veto(String),
+    /// The register cannot record a promotion.
+    Register,
     /// This other node was the last primary.
     NotLast(u32),
+    /// The node was the last primary, but is another copy since.
+    Replaced,
+    /// The clone has had a primary, and its key is lost.
+    Forgotten,
     /// This node is absent, and may have been the primary since.
     Absent(u32),
     /// This node has no record, and may have been the primary since.
@@ -205,66 +178,109 @@ impl Evidence {
         nodes: &BTreeSet<u32>,
         presence: impl Fn(u32) -> Presence,
     ) -> Option<Obstacle> {
-        let Some(Report { record, is_current, veto, is_listed, .. }) = self.reports.get(&node)
-        else {
-            return Some(Obstacle::Pending);
-        };
-        if self.consent == Some(node) {
-            return None;
-        }
-        if let Some(reason) = veto {
+        let Some(report) = self.reports.get(&node) else { return Some(Obstacle::Pending) };
+        let Some(key) = &report.key else { return self.legacy_obstacle(node, nodes, presence) };
+        let has_consent = self.consent == Some(node);
+        if let Some(reason) = report.veto.as_ref().filter(|_| !has_consent) {
             return Some(Obstacle::Veto(reason.clone()));
         }
-        if *is_current {
-            return None;
-        }
-        // Half of the nodes include one of any majority that was promoted without the witness.
-        let is_listed = *is_listed
-            && record.is_in_sync
-            && 2 * nodes.iter().filter(|id| self.reports.contains_key(id)).count() >= nodes.len();
-        let is_heir = is_listed && presence(record.primary) == Presence::Absent;
-        if !record.is_blank() && record.primary != node && !is_heir && !planted!(AnyRecordCounts) {
-            return Some(Obstacle::NotLast(record.primary));
-        }
-        if record.is_tentative() {
-            return Some(Obstacle::Unfinished);
-        }
-        if let Some((id, it)) = self.reports.iter().find(|(_, it)| !record.covers(&it.record)) {
-            let kind =
-                if it.record.covers(record) { Obstacle::Outdated } else { Obstacle::Diverged };
-            return Some(kind(*id));
-        }
-        let doubt = |&id: &u32| match (self.reports.get(&id), presence(id)) {
-            (Some(other), _) => {
-                let is_lost = other.record.settled().is_blank() && record.nodes.contains(&id);
-                is_lost.then_some(Obstacle::Blank(id))
+        match &key.state {
+            KeyState::Pending | KeyState::Waiting if key.may_restart => None,
+            KeyState::Pending => Some(Obstacle::Pending),
+            KeyState::Unfounded | KeyState::Missing if self.needs_legacy(&key.state) => {
+                self.legacy_obstacle(node, nodes, presence)
             }
-            (None, Presence::Present) => Some(Obstacle::Pending),
-            _ if self.is_new && record.is_blank() || planted!(AbsentIsOlder) => None,
-            (None, Presence::Absent) => (!is_listed).then_some(Obstacle::Absent(id)),
+            KeyState::Unfounded | KeyState::Waiting => Some(Obstacle::Register),
+            KeyState::Missing | KeyState::Present(_) if has_consent => None,
+            KeyState::Missing if report.is_current => None,
+            KeyState::Missing => self.obstacle_without_key(node, nodes, presence),
+            KeyState::Present(key) => self.obstacle_by_key(node, key, nodes, presence),
+        }
+    }
+
+    /// Whether [`legacy`] decides for a node that sees the register in this state.
+    pub(crate) fn needs_legacy(&self, state: &KeyState) -> bool {
+        let has_record = || self.reports.values().any(|it| !it.record.is_blank());
+        !self.reports.values().any(Report::knows_key)
+            && (*state != KeyState::Missing || has_record())
+    }
+
+    /// A node whose record voids the key.
+    pub(crate) fn ahead(&self) -> Option<u32> {
+        let is_ahead = |it: &Report| it.present_key().is_some_and(|key| key.is_ahead);
+        let found = self.reports.iter().find(|(_, it)| is_ahead(it));
+        found.map(|(id, _)| *id)
+    }
+
+    fn obstacle_by_key(
+        &self,
+        node: u32,
+        key: &Key,
+        nodes: &BTreeSet<u32>,
+        presence: impl Fn(u32) -> Presence,
+    ) -> Option<Obstacle> {
+        if let Some(id) = self.ahead() {
+            return Some(Obstacle::Diverged(id));
+        }
+        let not_last = Obstacle::NotLast(key.primary);
+        if !key.is_listed && !planted!(UnlistedIsPromoted) {
+            return Some(if key.primary == node { Obstacle::Replaced } else { not_last });
+        }
+        let is_unknown = |id: &u32| match self.reports.get(id).map(|it| it.key.as_ref()) {
+            None => presence(*id) == Presence::Present,
+            Some(other) => other.is_none_or(|it| it.state == KeyState::Pending),
         };
-        nodes.union(&record.nodes).find_map(doubt)
+        if key.primary == node || self.reports[&node].is_current {
+            None
+        } else if nodes.iter().any(is_unknown) {
+            Some(Obstacle::Pending)
+        } else {
+            let last = self.reports.get(&key.primary).filter(|_| nodes.contains(&key.primary));
+            last.is_some_and(|it| it.present_key().is_none_or(|it| it.is_listed))
+                .then_some(not_last)
+        }
+    }
+
+    /// The first promotion of a clone, or of one that was removed and is back.
+    fn obstacle_without_key(
+        &self,
+        node: u32,
+        nodes: &BTreeSet<u32>,
+        presence: impl Fn(u32) -> Presence,
+    ) -> Option<Obstacle> {
+        let is_unknown =
+            |id: &u32| !self.reports.contains_key(id) && presence(*id) == Presence::Present;
+        if nodes.iter().any(is_unknown)
+            || self.reports.values().any(|it| it.present_key().is_some())
+        {
+            return Some(Obstacle::Pending);
+        }
+        let pasts = self.reports.values().map(Report::past).filter(|it| *it != Past::None);
+        let pasts = Vec::from_iter(pasts.collect::<BTreeSet<Past>>());
+        let absent = nodes.iter().find(|id| !self.reports.contains_key(id)).copied();
+        match pasts[..] {
+            [] if self.is_new => None,
+            [] => absent.map(Obstacle::Absent),
+            [Past::Removed(last)] if last != node => Some(Obstacle::NotLast(last)),
+            [past @ Past::Removed(_)] if self.reports[&node].past() == past => {
+                absent.map(Obstacle::Absent)
+            }
+            _ => Some(Obstacle::Forgotten),
+        }
     }
 
     /// The node among these that most probably has the newest data.
     pub(crate) fn best(&self, nodes: impl Iterator<Item = u32>) -> Option<u32> {
-        let rank = |node: u32| {
-            let Report { record, veto, .. } = self.reports.get(&node)?;
-            // A secondary whose promotion has failed may have been down unnoticed.
-            let has_failed = record.is_tentative() && record.primary == node;
-            let record = record.settled();
-            let records = self.reports.values().map(|it| it.record.settled());
-            let later = records.filter(|it| it.covers(record) && !record.covers(it)).count();
-            let has_followed = record.secondaries.contains(&node);
-            let doubts = Reverse((has_followed, has_failed, veto.is_some()));
-            Some((
-                record.primary == node || has_followed,
-                Reverse(later),
-                record.terms.last(),
-                doubts,
-            ))
-        };
-        nodes.min_by_key(|node| Reverse(rank(*node)))
+        if self.ahead().is_some() || !self.reports.values().any(Report::knows_key) {
+            return self.legacy_best(nodes);
+        }
+        nodes.min_by_key(|node| {
+            let report = self.reports.get(node);
+            let age = report.and_then(|it| it.present_key()?.age).unwrap_or(usize::MAX);
+            let past = report.map_or(Past::None, Report::past);
+            let has_veto = report.is_some_and(|it| it.veto.is_some());
+            (age, past != Past::Removed(*node), past == Past::None, has_veto)
+        })
     }
 }
 
@@ -274,7 +290,10 @@ impl Obstacle {
         match self {
             Self::Pending => health::services::STILL_CHECKING.to_owned(),
             Self::Veto(reason) => format!("its agent forbids a promotion: {reason}"),
+            Self::Register => "the register cannot record a promotion there".to_owned(),
             Self::NotLast(id) => format!("it may have missed writes of {}", name(*id)),
+            Self::Replaced => "it was wiped or restored since it was the primary".to_owned(),
+            Self::Forgotten => "the record of the last primary is lost".to_owned(),
             Self::Absent(id) => format!("{} is absent, and may have newer data", name(*id)),
             Self::Blank(id) => format!("{} has no record, and may have been primary", name(*id)),
             Self::Outdated(id) => format!("{} has a later record of the primary", name(*id)),
@@ -283,6 +302,3 @@ impl Obstacle {
         }
     }
 }
-
-#[cfg(test)]
-mod tests;

@@ -13,6 +13,7 @@ mod copies;
 pub(crate) mod events;
 mod fence_client;
 mod fence_domain;
+mod foreign;
 mod host_name;
 mod jobs;
 pub(crate) mod journal;
@@ -39,6 +40,7 @@ use runtime::copies::Link;
 use runtime::event_loop::{Event, Sources, boot_id};
 use runtime::now::Now;
 use runtime::outbox::Outbox;
+use runtime::register::{self, Update};
 use runtime::replica::Shared;
 use runtime::service_marker;
 use tokio::sync::{mpsc, watch};
@@ -59,8 +61,8 @@ use crate::machine::claims::ServiceClaims;
 use crate::machine::promotion::Message;
 use crate::machine::recovery::{FailedStarts, HealthReport};
 use crate::machine::{Freezes, LocalState, Outcome, Phase, Services};
-use crate::node_agent::promotion::Records;
 use crate::node_agent::{Action, Input, NodeAgent, Proof, Standing};
+use crate::{Records, loss};
 
 /// Name of the process group.
 const GROUP: &[u8] = b"rgmanager\0";
@@ -112,6 +114,7 @@ pub struct Manager {
     is_storing: bool,
     vetoes: watch::Receiver<Vetoes>,
     witness: Link,
+    register: register::Link,
     fences: watch::Receiver<fence::shell::control::View>,
     /// Latest proofs of the fence domain.
     proofs: Vec<Proof>,
@@ -171,15 +174,19 @@ enum Chore {
 enum Own {
     Job(News),
     Chore(Chore),
+    Register(Box<Update>),
     /// The fence domain, the witness, an agent's veto, a check's result or a file has changed.
     Changed,
 }
 
-/// Opens the log that the configuration names, and records the start.
+/// Opens the log that the configuration names, and records the start. State of another cluster is
+/// set aside before anything reads it.
 async fn open_journal(daemon: &Daemon, paths: &HostPaths) -> Result<Journal, Error> {
     let running = daemon.ask(client::Connection::running).await?;
     let journal = Journal::open(&settings::log_file(&running.text, paths));
     journal.log(&format!("rgmanager {} started", env!("CARGO_PKG_VERSION")));
+    foreign::Owner::of(&running.text).claim(&paths.lib_dir)?;
+    foreign::report(&paths.lib_dir, &paths.socket);
     Ok(journal)
 }
 
@@ -223,6 +230,7 @@ impl Manager {
             node_agent: NodeAgent::new(status.me.id, boot, arrival, first),
             is_storing: false,
             witness: Link::default(),
+            register: register::Link::start(&paths.socket, "rgmanager", loss::PREFIX),
             vetoes: jobs.shared().vetoes(),
             jobs,
             stored_claims: None,
@@ -289,6 +297,7 @@ impl Manager {
                     return End::DaemonRestarted;
                 }
                 Event::Own(Own::Chore(chore)) => self.on_chore(chore),
+                Event::Own(Own::Register(update)) => self.on_register(*update),
                 Event::Own(Own::Changed) => self.defer(Input::Nothing),
                 Event::Timeout => {}
                 Event::Request(request) => self.handle(request),
@@ -355,6 +364,7 @@ impl Manager {
                 biased;
                 news = self.jobs.next() => Own::Job(news),
                 Some(Ok(chore)) = self.chores.join_next() => Own::Chore(chore),
+                update = self.register.next() => Own::Register(Box::new(update)),
                 Ok(()) = self.fences.changed() => Own::Changed,
                 Ok(()) = self.vetoes.changed() => Own::Changed,
                 Ok(()) = self.freezes.changed() => Own::Changed,

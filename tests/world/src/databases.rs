@@ -15,6 +15,7 @@ use services::policy::{ClusterPolicy, Domain, Policy};
 use services::{CONSENT, LastPrimary, Promotions, Records};
 
 use crate::agents::Running;
+use crate::register::{self, Register};
 use crate::witness::{self, Witness};
 use crate::world::World;
 
@@ -37,6 +38,9 @@ const RECORD_DELAY: u64 = 2 * MAX_WRITE;
 /// a copy of a disk that may, with the time for its record to reach another disk.
 const MAX_PAUSE: u64 = 15_000;
 const MAX_COPY_AGE: u64 = 5000 + RECORD_DELAY;
+
+/// Time in which the register learns that a secondary is lost, in milliseconds.
+const MAX_LIST_DELAY: u64 = 10_000;
 
 /// The disk of a host.
 #[derive(Clone, Default)]
@@ -76,6 +80,7 @@ pub(crate) struct Database {
     /// Evidence was destroyed or overruled, so that the end may need an operator.
     may_need_consent: bool,
     pub(crate) witness: Option<Witness>,
+    pub(crate) register: Option<Register>,
 }
 
 impl Database {
@@ -85,7 +90,21 @@ impl Database {
 
     /// Whether a promotion has failed, or was interrupted before its success was on the disk.
     fn has_unfinished_promotion(&self) -> bool {
-        self.disks.values().flat_map(|it| it.records.values()).any(LastPrimary::is_tentative)
+        let mut records = self.disks.values().flat_map(|it| it.records.values());
+        !self.has_key() && records.any(LastPrimary::is_tentative)
+    }
+
+    fn has_key(&self) -> bool {
+        self.register.as_ref().is_some_and(Register::has_key)
+    }
+
+    /// An operator accepts the data of this host.
+    fn accept(&mut self, id: u32) {
+        let newest = self.newest();
+        self.disks.entry(id).and_modify(|disk| {
+            (disk.data, disk.is_restored, disk.is_known_behind) = (newest, false, false);
+        });
+        self.may_need_consent = true;
     }
 
     pub(crate) fn records(&self, id: u32) -> Records {
@@ -111,11 +130,18 @@ impl World {
         if self.database().witness.is_some() {
             self.restart_half();
             self.outdate();
+        } else if self.database().has_key() {
+            // One of two hosts cannot know that it was the last one.
+            if ids.len() > 2 {
+                self.restart_half();
+            }
+            self.outdate();
         }
         for _ in 0..25 {
             let id = *self.rng.choice(&ids).expect("there are some");
             self.harm_database(id, seed.is_multiple_of(2));
             self.harm_witness(id);
+            self.harm_register();
             let pause = if self.rng.u32(0..3) == 0 { 500 } else { 30_000 };
             let pause = self.rng.u64(1..pause);
             self.pass(pause);
@@ -125,6 +151,7 @@ impl World {
         database.may_need_consent |= !database.vetoed.is_empty();
         self.make_peace();
         self.database().witness.iter_mut().for_each(|it| it.set_gone(false));
+        self.database().register.iter_mut().for_each(|it| it.is_stalled = false);
         for _ in 0..3 {
             self.pass(RECOVERY / 2);
             if self.database().may_need_consent || self.database().has_unfinished_promotion() {
@@ -152,7 +179,9 @@ impl World {
         self.disable_faults();
         let disks = self.hosts.keys().map(|id| (*id, Disk::default())).collect();
         let witness = (seed >= witness::FIRST_SEED).then(Witness::default);
-        self.database = Some(Database { disks, witness, ..Database::default() });
+        let has_register = (register::FIRST_SEED..witness::FIRST_SEED).contains(&seed);
+        let register = has_register.then(|| Register::new(seed, self.hosts.keys().copied()));
+        self.database = Some(Database { disks, witness, register, ..Database::default() });
     }
 
     fn pass(&mut self, millis: u64) {
@@ -161,11 +190,13 @@ impl World {
             let writes = self.database().writes.values().map(|(_, at, _)| *at);
             let next = writes.fold(end, u64::min);
             let next = self.database().witness.iter().map(|it| it.next_at).fold(next, u64::min);
+            let next = self.database().register.iter().map(|it| it.next_at).fold(next, u64::min);
             self.now = self.next_moment(next);
             self.replicate();
             self.store_records();
             self.process_events();
             self.run_witness();
+            self.run_register();
             self.replicate();
         }
     }
@@ -293,28 +324,33 @@ impl World {
         let database = self.database();
         let copy = database.backups.get(&id).filter(|_| !is_wiped).cloned();
         if is_off {
-            let is_restored = copy.is_some();
-            database.disks.insert(id, Disk { is_restored, ..copy.unwrap_or_default() });
+            // The register notices each of them.
+            let is_known_behind = database.has_key();
+            let is_restored = copy.is_some() && !is_known_behind;
+            let mut disk = Disk { is_restored, ..copy.unwrap_or_default() };
+            disk.is_known_behind |= is_known_behind;
+            database.disks.insert(id, disk);
+            database.register.iter_mut().for_each(|it| it.replace_disk(id));
             database.may_need_consent = true;
             database.witness.iter_mut().for_each(|it| it.replace_disk(id));
             self.log(format_args!("the disk of host {id} is replaced, by a copy: {is_restored}"));
         }
     }
 
-    /// Runs `cluster service promote`, if the manager of this host recommends it.
+    /// Runs `cluster accept-loss`, or `cluster service promote` if the manager of this host
+    /// recommends it.
     fn consent(&mut self, id: u32) {
+        let accepted = self.accept_loss(id);
+        if !accepted.is_empty() {
+            return accepted.into_iter().for_each(|id| self.database().accept(id));
+        }
         let members: Vec<u32> = self.ring_of(id).members.iter().copied().collect();
         let next = self.known(id).map(|copy| copy.explain(PRIMARY, &members).next);
         let command = format!("cluster service promote {PRIMARY} node");
         let Some(node) = next.and_then(|it| it.strip_prefix(&command)?.parse().ok()) else {
             return;
         };
-        let database = self.database();
-        let newest = database.newest();
-        database.disks.entry(node).and_modify(|disk| {
-            (disk.data, disk.is_restored, disk.is_known_behind) = (newest, false, false);
-        });
-        database.may_need_consent = true;
+        self.database().accept(node);
         let start = Operation::Enable { target: Some(node), only: true };
         self.request(id, &format!("{CONSENT}{PRIMARY}"), start);
         self.request(id, PRIMARY, start);
@@ -352,6 +388,17 @@ impl World {
                     disk.is_known_behind &= disk.data < self.now;
                     disk.is_known_behind |=
                         witness.notes(self.now, [*primary, *id], is_noted, has_manager);
+                }
+                if let Some(register) = &mut database.register {
+                    let is_noted = disk.data < self.now && acts(primary);
+                    let is_noted = is_noted && register.is_current(*primary);
+                    let [first, last] = register.intervals.entry(*id).or_default();
+                    if !is_noted || self.now > *last + 1000 {
+                        *first = self.now;
+                    }
+                    *last = self.now;
+                    disk.is_known_behind &= disk.data < self.now;
+                    disk.is_known_behind |= self.now > *first + MAX_LIST_DELAY;
                 }
                 if has_manager {
                     let since = watchers.get(id).copied().unwrap_or(self.now);
@@ -427,6 +474,10 @@ impl World {
         let is_excused = database.witness.is_some()
             && !disk.is_known_behind
             && disk.data >= database.promoted_at;
+        // So does the register.
+        let is_excused = is_excused || database.has_key() && !disk.is_known_behind;
+        let listing = database.register.as_ref().and_then(Register::listing);
+        let is_named = listing.is_none_or(|(primary, _)| primary == id);
         let (data, is_old) = (disk.data, disk.data < newest && is_noticeable && !is_excused);
         // Each promotion stores a later record at once.
         for disk in database.disks.values_mut().chain(database.backups.values_mut()) {
@@ -434,6 +485,7 @@ impl World {
         }
         // The loss is accepted from here on.
         database.disks.entry(id).and_modify(|disk| disk.data = newest);
+        self.require(is_named, format_args!("{id} is promoted, and the key names another one"));
         self.require(
             !is_old,
             format_args!("{id} is promoted with the data of {data}, not {newest}"),

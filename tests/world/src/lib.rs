@@ -15,7 +15,8 @@
 //! the only fence devices, and often fire late. In two of eleven worlds, services run together or
 //! apart. In some, the fence devices have `trust_status`, and answer late or lie (`power.rs`).
 //! Worlds of their own rename services and move resources (`resources.rs`), or have a promotable
-//! clone, and hosts that return with old data (`databases.rs`), some with a witness (`witness.rs`).
+//! clone, and hosts that return with old data (`databases.rs`): with a register (`register.rs`), or
+//! under the rule of release 0.5, there also with a witness (`witness.rs`).
 //! Others leave a manager out whose state must not continue (`left_out.rs`), or follow a script
 //! that exposes a rare planted bug (`scripts.rs`). `locks.rs` simulates `cluster-lock` on the same
 //! group, and `pairs.rs` the fence race of two nodes, with slow and lying devices.
@@ -61,6 +62,8 @@ mod outages;
 mod pairs;
 #[cfg(test)]
 mod power;
+#[cfg(test)]
+mod register;
 #[cfg(test)]
 mod resources;
 #[cfg(test)]

@@ -62,6 +62,7 @@ impl World {
         let standing = self.standing(id);
         self.report_veto(id);
         self.report_witness(id);
+        self.exchange_with_register(id);
         let host = self.hosts.get_mut(&id).expect("it exists");
         if let Some(missed) = &mut host.stalled {
             missed.extend(Some(input).filter(|it| !matches!(it, Input::Nothing)));
@@ -80,6 +81,7 @@ impl World {
             host.claims.clone_from(node_agent.claims());
         }
         self.flush_promotions(id);
+        self.exchange_with_register(id);
         for action in actions {
             match action {
                 Action::Send(command) => {

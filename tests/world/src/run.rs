@@ -7,7 +7,7 @@ use runtime::planted::plant;
 use crate::databases::FIRST_SEED;
 use crate::scripts::{self, SCRIPTS};
 use crate::world::World;
-use crate::{left_out, watchdogs, witness};
+use crate::{left_out, register, watchdogs, witness};
 
 /// Violated property of a run with this planted bug; `None` if it violates none.
 fn violation(seed: u64, bug: Option<&'static str>) -> Option<String> {
@@ -55,6 +55,12 @@ fn a_resource_has_two_users_if_claims_are_ignored_or_forgotten() {
 #[ignore = "slow"]
 fn no_instance_with_old_data_is_promoted() {
     check(FIRST_SEED, kit::seeds(0..16));
+}
+
+#[test]
+#[ignore = "slow"]
+fn no_instance_with_old_data_is_promoted_with_a_register() {
+    check(register::FIRST_SEED, kit::seeds(0..4));
 }
 
 /// The disk is copied after a long outage, just before the first write, and restored at once.
@@ -211,6 +217,14 @@ const PROMOTION_BUGS: [(&str, u64); 2] = [("AbsentIsOlder", 0), ("AnyRecordCount
 /// The same with a witness, with the seeds after [`witness::FIRST_SEED`].
 const WITNESS_BUGS: [(&str, u64); 1] = [("PromotedBeforeGrant", 2)];
 
+/// The same with a register, with the seeds after [`register::FIRST_SEED`].
+const REGISTER_BUGS: [(&str, u64); 4] = [
+    ("AnyCopyIsListed", 2),
+    ("LostStaysListed", 15),
+    ("PromotedWithoutSwap", 0),
+    ("UnlistedIsPromoted", 2),
+];
+
 /// Number of simulations for each bug. `SEEDS=0..9000` searches longer for the seed of a rare one.
 const SIMULATIONS: u64 = 1000;
 
@@ -222,7 +236,7 @@ fn every_planted_bug_is_found() {
             first >= FIRST_SEED || !watchdogs::are_used(first) || watchdogs::are_used(*seed)
         };
         let seeds = kit::seeds(0..SIMULATIONS);
-        let from = first - first % FIRST_SEED + seeds.start;
+        let from = first - first % (FIRST_SEED / 2) + seeds.start;
         let others = (from..).filter(is_similar).zip(seeds).map(|(seed, _)| seed);
         kit::find_bug(bug, std::iter::once(first).chain(others), violation)
     };
@@ -231,6 +245,7 @@ fn every_planted_bug_is_found() {
     let wanted = |(bug, _): &(&str, u64)| only.as_deref().is_none_or(|only| only == *bug);
     let promotion_bugs = PROMOTION_BUGS.map(|(bug, seed)| (bug, FIRST_SEED + seed));
     let witness_bugs = WITNESS_BUGS.map(|(bug, seed)| (bug, witness::FIRST_SEED + seed));
-    let bugs = BUGS.into_iter().chain(promotion_bugs).chain(witness_bugs);
+    let register_bugs = REGISTER_BUGS.map(|(bug, seed)| (bug, register::FIRST_SEED + seed));
+    let bugs = BUGS.into_iter().chain(promotion_bugs).chain(witness_bugs).chain(register_bugs);
     kit::check_bugs(bugs.filter(wanted), search);
 }

@@ -31,6 +31,7 @@ pub use fence::shell::control::{
 pub use fence::tools::domain::{list as print_fence_domain, object as fence_domain_object};
 pub use health::ServiceState;
 pub use services::forecast;
+pub use services::loss as clones;
 pub use services::machine::{Code, Goal, Operation, Phase, Service as ServiceRecord};
 pub use services::shell::control::{
     Answer as ServiceReply, ControlRequest as ServiceRequest, ServiceView,

@@ -71,6 +71,9 @@ impl Services {
         if why.is_empty() && service.phase == Phase::New {
             why.push_str("it may already be running");
         }
+        if is_waiting && self.waits_for_consent(name).is_some() {
+            "no instance may be promoted".clone_into(&mut why);
+        }
         let error = service.tried.values().find(|error| !error.is_empty());
         if let Some(error) =
             error.filter(|_| (service.phase, service.goal) == (Phase::Idle, Goal::Pause))

@@ -10,7 +10,8 @@ use super::changes::ChangeReport;
 use super::recovery::HealthReport;
 use super::{Command, Goal, Job, LocalState, Operation, Phase, Request, Service, Services};
 use crate::placement::Refusal;
-use crate::promotion::{Evidence, Obstacle, Presence, Report};
+use crate::policy::Claim;
+use crate::promotion::{Evidence, KeyReport, KeyState, Obstacle, Presence, Report};
 
 /// Prefix of the name in a request that consents to a promotion, before the name of the primary.
 /// Its operation is [`Operation::Enable`]. Without a target, the request announces a new clone.
@@ -34,6 +35,7 @@ impl<'r> Consent<'r> {
 /// A message among the managers.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "snake_case")]
+#[expect(clippy::large_enum_variant, reason = "messages are encoded at once")]
 pub enum Message {
     /// The evidence of the sender about the clone of this primary.
     Report(String, Report),
@@ -75,7 +77,9 @@ impl Services {
             Message::Command(command) => self.on_command(from, command),
             Message::Health(name, report, at) => self.on_health(from, &name, report, at),
             Message::Changes(report, at) => self.on_changes(from, report, at),
-            Message::Report(name, report) => {
+            Message::Report(name, mut report) => {
+                // The replica of an older manager drops this field.
+                report.key.take_if(|_| !self.has_claims());
                 let evidence = self.evidence.entry(name.clone()).or_default();
                 let had_veto = evidence.reports.get(&from).is_some_and(|it| it.veto.is_some());
                 // A consent overrules only a veto that the operator could see.
@@ -155,6 +159,11 @@ impl Services {
         self.policies.nodes.keys().copied().filter(has_one).collect()
     }
 
+    /// The claims of the instances of the clone of this primary.
+    pub(crate) fn instance_claims(&self, primary: &str) -> Option<&BTreeSet<Claim>> {
+        Some(&self.policies.clones.get(self.clone_with(primary)?)?.instance.claims)
+    }
+
     /// Whether the manager of a node is a member that accepts a consent.
     #[must_use]
     pub fn accepts_consent(&self, node: u32) -> bool {
@@ -202,14 +211,33 @@ impl Services {
         let Some(evidence) = self.evidence.get(name) else { return Some(Obstacle::Pending) };
         let obstacle =
             evidence.obstacle(node, &self.instance_nodes(name), |id| self.presence(id))?;
-        let is_about_to_report = self.follows(name, node) && !matches!(obstacle, Obstacle::Veto(_));
+        let is_about_to_report = self.follows(name, node)
+            && !matches!(obstacle, Obstacle::Veto(_))
+            && self.can_list(name, node);
         Some(if is_about_to_report { Obstacle::Pending } else { obstacle })
+    }
+
+    /// Whether a secondary that runs beside the primary becomes a successor by itself.
+    fn can_list(&self, name: &str, node: u32) -> bool {
+        let state = |id| Some(&self.evidence(name)?.reports.get(&id)?.key.as_ref()?.state);
+        let owner = self.services.get(name).and_then(|it| it.owner);
+        [Some(node), owner].into_iter().flatten().all(|id| match state(id) {
+            Some(KeyState::Waiting) => false,
+            Some(KeyState::Unfounded) => {
+                !self.evidence[name].reports.values().any(Report::knows_key)
+            }
+            Some(KeyState::Present(key)) => !key.is_full && !self.is_held(name),
+            Some(KeyState::Pending | KeyState::Missing) | None => true,
+        })
     }
 
     pub(super) fn promotion_refusal(&self, name: &str, node: u32) -> Option<Refusal> {
         match self.promotion_obstacle(name, node)? {
             Obstacle::Pending => Some(Refusal::Looking),
             Obstacle::Veto(_)
+            | Obstacle::Register
+            | Obstacle::Replaced
+            | Obstacle::Forgotten
             | Obstacle::NotLast(_)
             | Obstacle::Absent(_)
             | Obstacle::Blank(_)
@@ -241,11 +269,17 @@ impl Services {
                 None => {}
             }
         }
-        let best = evidence.best(held.keys().copied())?;
+        let precondition = Some(Precondition::LossIsAccepted);
+        let can_swap = |id: &u32| self.promotion_obstacle(name, *id) != Some(Obstacle::Register);
+        let Some(best) = evidence.best(held.keys().copied().filter(can_swap)) else {
+            let event = "the register, which records its promotion".to_owned();
+            let wait = Wait { event, precondition, remedy: None };
+            return (!held.is_empty()).then(|| (wait, "cluster accept-loss".to_owned()));
+        };
         let node = self.policies.name(best);
         let event = "an instance that is known to have the newest data";
         let event = format!("{event} ({node}: {})", held[&best]);
-        let wait = Wait { event, precondition: Some(Precondition::LossIsAccepted), remedy: None };
+        let wait = Wait { event, precondition, remedy: None };
         Some((wait, format!("cluster service promote {} {}", quote(name), operand(&node))))
     }
 
@@ -318,16 +352,39 @@ impl Services {
             evidence.is_new |= evidence.reports.is_empty();
             let last = self.services.get(&name).and_then(|it| it.owner.or(it.last_owner));
             let confirms = !last.is_some_and(|id| self.unresponsive.contains(&id));
+            let model = evidence.reports.values().find(|it| it.present_key().is_some());
+            let model = model.and_then(|it| it.key.clone());
             for id in self.present() {
                 let report = evidence.reports.entry(id).or_default();
                 let instance = self.instance_for(&name, id);
                 let runs = instance.is_some_and(|(_, it)| it.phase == Phase::Started);
                 report.is_current &= runs || last == Some(id);
                 let is_late = late.contains(&(name.clone(), id));
-                report.is_current |= confirms && !is_late && self.follows(&name, id);
+                let follows = confirms && !is_late && self.follows(&name, id);
+                report.is_current |= follows;
+                if report.key.is_none() {
+                    report.key = model.clone().map(|it| it.of_newcomer(id));
+                }
+                report.key.iter_mut().for_each(|key| self.assume_key(&name, id, follows, key));
             }
             self.evidence.insert(name.clone(), evidence);
             self.reconsider(&name);
+        }
+    }
+
+    /// Applies the swaps that the node of the primary would make.
+    fn assume_key(&self, name: &str, node: u32, follows: bool, report: &mut KeyReport) {
+        let Some(primary) = self.services.get(name) else { return };
+        let Some(owner) = primary.owner else { return };
+        report.may_restart &= owner == node;
+        let KeyState::Present(key) = &mut report.state else { return };
+        if primary.phase == Phase::Started {
+            key.primary = owner;
+        }
+        let runs = self.instance_for(name, node).is_some_and(|(_, it)| it.phase == Phase::Started);
+        if key.primary == owner {
+            let is_kept = key.is_listed && runs || follows;
+            key.is_listed = node == owner || is_kept && !self.is_held(name);
         }
     }
 }
@@ -336,7 +393,7 @@ impl Services {
 fn messages_with_node_ids_as_keys_are_decoded() {
     let node = crate::policy::NodePolicy { name: "node1".to_owned(), fenced: true, standby: false };
     let policy = crate::policy::ClusterPolicy { nodes: [(1, node)].into(), ..Default::default() };
-    let mut record = crate::promotion::LastPrimary::default();
+    let mut record = crate::LastPrimary::default();
     record.promote(1);
     let confirmed = [(2, std::time::Duration::from_nanos(7))].into();
     for message in [

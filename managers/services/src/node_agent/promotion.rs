@@ -1,57 +1,61 @@
-//! The part of a node in [`crate::promotion`]: observes the primaries, keeps their records, and
+//! The part of a node in [`crate::promotion`]: observes the primaries, reports their keys, and
 //! permits or refuses each promotion on this node.
 //!
 //! The observations follow from the phases and generations of services alone. So they work
 //! although the node agent does not see every intermediate state.
+//!
+//! The register and the replicated state reach a manager on different ways. It therefore swaps a
+//! key only when the state has its report of that key: such a state is no older than the key.
 
-mod rename;
-mod witness;
+mod keys;
+mod upkeep;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use client::register::{Failure, Stamp, View};
 use resources::Vetoes;
-use runtime::copies::Ballot;
 use runtime::outbox::Outbox;
 use runtime::planted;
 use runtime::witness::{Request, WitnessView};
 
+use self::keys::Keys;
+pub use self::keys::Swap;
 use super::NodeAgent;
 use crate::machine::promotion::Message;
 use crate::machine::{Job, Outcome, Phase, Service, Services, shorten};
-use crate::promotion::{LastPrimary, Obstacle, Report};
+use crate::promotion::legacy::agent::{Legacy, Local, Records};
+use crate::promotion::{Evidence, Key, KeyReport, KeyState, Obstacle, Report};
 
-/// Interval at which the node of a primary advances its record.
-const TICK: Duration = Duration::from_secs(5);
+/// Longest time between two steps while there is a promotable clone.
+const STEP_INTERVAL: Duration = Duration::from_secs(5);
 
 /// After a longer time without a step, the node may have been dropped from the cluster unnoticed.
 const MAX_PAUSE: Duration = Duration::from_secs(15);
 
-/// Time for which a promotion waits for reports and for the disk.
-const PERMIT_TIMEOUT: Duration = Duration::from_secs(30);
+/// Time for which a promotion waits for reports and for its record.
+pub(crate) const PERMIT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Why a promotion is refused on this node.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum PermitError {
+pub(crate) enum PermitError {
     #[error("the witness has not recorded the promotion")]
     NoGrant,
     #[error("the record of the promotion could not be stored")]
     NotStored,
+    #[error("the register has not recorded the promotion: {0}")]
+    NotSwapped(Failure),
     /// An [`Obstacle`], described with the names of its nodes.
     #[error("{0}")]
     Obstacle(String),
 }
 
-/// The records of a node, by the names of the primaries.
-pub type Records = BTreeMap<String, LastPrimary>;
-
 /// The state of one node.
 #[derive(Debug)]
 pub struct Promotions {
     me: u32,
-    records: Records,
-    /// The records on disk. Only these are reported.
-    stored: Records,
+    keys: Keys,
+    legacy: Legacy,
     vetoes: Vetoes,
     /// Primaries that a change may have demoted here, whatever the state shows.
     pub(crate) demoted: BTreeSet<String>,
@@ -59,70 +63,58 @@ pub struct Promotions {
     /// during its stop, and then shows it as running.
     stopped: BTreeSet<String>,
     observed: BTreeMap<String, Observed>,
-    /// The last generation in which each primary has run here. It outlasts the observations.
-    last_runs: BTreeMap<String, u64>,
-    /// Start of the manager, as the time since 1970.
-    began: Duration,
     /// Time of the last observation.
     now: Duration,
     outbox: Outbox<Message>,
     messages: Vec<Message>,
-    /// `None` without a witness.
-    view: Option<WitnessView>,
-    ballots: BTreeMap<String, Ballot>,
-    requests: Vec<Request>,
 }
 
 /// Observations about one clone since this node last joined the managers.
 #[derive(Debug, Default)]
 struct Observed {
-    /// Whether the state contains a report of this node from that time. An earlier state may be
-    /// out of date.
-    is_fresh: bool,
-    /// Generation of the local instance while it runs, and the time since which it has been seen.
-    run: Option<(u64, Duration)>,
-    /// Whether the instance has run beside the primary during that time.
+    report: Report,
+    /// Whether the old rule decides.
+    is_legacy: bool,
+    /// Generation of the local instance while it runs.
+    run: Option<u64>,
+    /// Whether the instance has been listed beside the running primary during that time.
     has_followed: bool,
-    /// Whether the local instance is or was the last primary.
-    is_last: bool,
-    /// Whether that primary has been seen running.
-    has_run: bool,
-    /// Generation of the primary and time when this node last advanced the record.
-    ticked: (u64, Duration),
-    /// The promotion that waits: its generation, the start of the wait, and whether it is recorded.
-    attempt: Option<(u64, Duration, bool)>,
+    /// Whether any primary has been seen running.
+    has_watched: bool,
+    /// See [`KeyReport::may_restart`].
+    may_restart: bool,
+    /// The primary in the last committed key.
+    last: Option<u32>,
+    attempt: Option<Attempt>,
 }
 
-impl Observed {
-    /// Whether the local instance has missed no primary. A promotion that has not succeeded adds
-    /// nothing to what was known before it.
-    fn is_current(&self, record: Option<&LastPrimary>) -> bool {
-        self.is_last && !record.is_some_and(LastPrimary::is_tentative) || self.has_followed
-    }
+/// A promotion that waits.
+#[derive(Debug)]
+struct Attempt {
+    generation: u64,
+    since: Duration,
+    /// The last swap, and its result.
+    tag: Option<u64>,
+    result: Result<(), Failure>,
 }
 
 impl Promotions {
     /// Guards the promotions of a node agent, beginning with the records from its disk.
     pub fn attach(agent: &mut NodeAgent, records: Records) {
-        let (vetoes, observed, now, outbox, messages) = Default::default();
-        let (me, stored) = (agent.me, records.clone());
-        let (view, ballots, requests) = Default::default();
+        let (keys, vetoes, observed, now, outbox, messages) = Default::default();
+        let (me, (demoted, stopped)) = (agent.me, Default::default());
+        let legacy = Legacy::new(me, records, Duration::from_millis(agent.arrival));
         agent.promotions = Some(Self {
             me,
-            records,
-            stored,
+            keys,
+            legacy,
             vetoes,
-            demoted: BTreeSet::new(),
-            stopped: BTreeSet::new(),
+            demoted,
+            stopped,
             observed,
-            last_runs: BTreeMap::new(),
-            began: Duration::from_millis(agent.arrival),
             now,
             outbox,
             messages,
-            view,
-            ballots,
-            requests,
         });
     }
 
@@ -134,14 +126,12 @@ impl Promotions {
     /// The records, if the disk lacks some of them.
     #[must_use]
     pub fn unstored(&self) -> Option<&Records> {
-        (self.records != self.stored).then_some(&self.records)
+        self.legacy.unstored()
     }
 
     /// Reports that these records are on the disk.
     pub fn set_stored(&mut self, records: Records) {
-        // A write that began before a rename lacks the new name.
-        self.stored.retain(|name, _| self.records.contains_key(name));
-        self.stored.extend(records);
+        self.legacy.set_stored(records);
     }
 
     /// Sets the latest answers of the local agents.
@@ -149,82 +139,151 @@ impl Promotions {
         self.vetoes = vetoes;
     }
 
+    /// Sets the view of `cluster-witness vote`; `None` if the configuration has no witness.
+    pub fn set_witness(&mut self, view: Option<WitnessView>) {
+        self.legacy.view = view;
+    }
+
+    /// Sets the view of the keys of all clones. Until the first call, there is no register.
+    pub fn set_register(&mut self, view: View) {
+        self.keys.view = view;
+    }
+
+    /// Reports the result of a swap, after a view that is at least as new.
+    pub fn on_swapped(&mut self, tag: u64, result: Result<Stamp, Failure>) {
+        self.keys.on_swapped(self.now, tag, result.is_ok());
+        let mut attempts = self.observed.values_mut().filter_map(|it| it.attempt.as_mut());
+        if let Some(attempt) = attempts.find(|it| it.tag == Some(tag)) {
+            attempt.result = result.map(drop);
+        }
+    }
+
     /// The messages of the last step, to be sent before its commands.
     pub fn take_messages(&mut self) -> Vec<Message> {
         std::mem::take(&mut self.messages)
     }
 
+    /// The swaps of the last step. Each must get a result.
+    pub fn take_swaps(&mut self) -> Vec<Swap> {
+        std::mem::take(&mut self.keys.swaps)
+    }
+
+    /// Whether the last step asks for the founding of the register.
+    pub fn take_founding(&mut self) -> bool {
+        std::mem::take(&mut self.keys.founds)
+    }
+
+    /// The requests of the last step for `cluster-witness vote`.
+    pub fn take_requests(&mut self) -> Vec<Request> {
+        std::mem::take(&mut self.legacy.requests)
+    }
+
     /// Discards the observations, because others may have acted without this node.
     pub(super) fn forget(&mut self) {
         self.observed.clear();
+        self.legacy.retain(|_| false);
         self.outbox.clear();
     }
 
     pub(super) fn deadlines(&self) -> impl Iterator<Item = Duration> {
-        let ticks = self.observed.values().map(|it| it.ticked.1 + TICK);
-        let idle = self.observed.values().take(1).map(|_| self.now + TICK);
-        self.outbox.deadlines().chain(ticks).chain(idle)
+        let idle = self.observed.values().take(1).map(|_| self.now + STEP_INTERVAL);
+        let own = self.legacy.deadlines().chain(self.keys.deadlines());
+        self.outbox.deadlines().chain(own).chain(idle)
     }
 
     /// Notes that the node agent runs at this time.
     pub(super) fn wake(&mut self, now: Duration) {
-        self.requests.clear();
+        self.legacy.wake(now);
         if now > std::mem::replace(&mut self.now, now) + MAX_PAUSE {
             self.forget();
         }
     }
 
-    /// Updates the observations and the records, and reports them.
+    /// Updates the observations, the keys and the records, and reports them.
     pub(super) fn observe(&mut self, services: &Services) {
+        for (name, removed) in self.observed.iter().filter(|(it, _)| !services.is_primary(it)) {
+            removed.last.into_iter().for_each(|node| self.legacy.set_heir(name, node));
+        }
         self.observed.retain(|name, _| services.is_primary(name));
+        if !services.has_claims() {
+            self.legacy.unmark();
+        }
         let mut needed = Vec::new();
         for (clone, name) in services.primaries() {
             let Some(primary) = services.services().get(name) else { continue };
-            let claims = &services.policies().clones[clone].instance.claims;
-            self.inherit(services, name, claims);
+            self.legacy.inherit(services, name, &services.policies().clones[clone].instance.claims);
             let veto = self.vetoes.get(clone).cloned().map(shorten);
-            let is_current = self.observe_clone(services, name, primary, veto.is_some());
-            self.update_record(services, name, primary);
-            if let Some(record) = self.records.get_mut(name).filter(|_| !claims.is_empty()) {
-                record.claims.clone_from(claims);
-            }
-            let record = self.stored.get(name).map(LastPrimary::for_report).unwrap_or_default();
-            let run = self.observed[name].run.map(|(_, since)| since);
-            let confirmed = self.confirmed_runs(services, name, primary);
-            let mut report =
-                Report { record, is_current, veto, run, confirmed, ..Report::default() };
-            self.step_witness(services, name, &mut report);
+            let report = self.report(services, name, primary, veto);
             if services.evidence(name).and_then(|it| it.reports.get(&self.me)) != Some(&report) {
-                needed.push(Message::Report(name.clone(), report));
+                needed.push(Message::Report(name.clone(), report.clone()));
             }
+            self.observed.entry(name.clone()).or_default().report = report;
+        }
+        let is_legacy = |name: &str| self.observed.get(name).is_some_and(|it| it.is_legacy);
+        self.legacy.retain(is_legacy);
+        if services.has_claims() {
+            if self.keys.view.is_current() {
+                self.legacy.release_topics(services, is_legacy);
+            }
+            self.keep_keys(services);
         }
         self.outbox.on_view(services.present());
         self.messages.extend(self.outbox.due(self.now, needed, Message::eq));
     }
 
-    /// Returns whether the local instance has missed no primary.
-    fn observe_clone(&mut self, all: &Services, name: &str, primary: &Service, veto: bool) -> bool {
+    fn report(
+        &mut self,
+        services: &Services,
+        name: &str,
+        primary: &Service,
+        veto: Option<String>,
+    ) -> Report {
+        let key = services.has_claims().then(|| self.key_report(services, name));
+        let record = self.legacy.reported(name);
+        let mut report = Report { veto, key, record, ..Report::default() };
+        let is_legacy = report.key.as_ref().is_none_or(|key| {
+            self.evidence_with(services, name, report.clone()).needs_legacy(&key.state)
+        });
+        let may_be_demoted = self.may_be_demoted(name);
         let observed = self.observed.entry(name.to_owned()).or_default();
-        let instance = all.instance_for(name, self.me).map(|(_, it)| it);
-        let is_checked = |it: &&Service| it.phase == Phase::Started && !it.stopped && !it.frozen;
-        let report = |id: u32| all.evidence(name)?.reports.get(&id);
-        observed.is_fresh |= report(self.me).is_some_and(|it| !it.is_current);
-        let counts = observed.is_fresh && !veto;
-        let generation = instance.filter(is_checked).filter(|_| counts).map(|it| it.generation);
-        if observed.run.map(|(it, _)| it) != generation {
-            observed.run = generation.map(|it| (it, self.now));
-            observed.has_followed = false;
+        observed.is_legacy = is_legacy;
+        observed.follow(services, name, self.me, &mut report);
+        if is_legacy {
+            let local = Local { primary, may_be_demoted };
+            self.legacy.observe(services, name, local, &mut report);
+        } else {
+            self.legacy.end_run(name);
         }
-        if let Some(((_, since), owner)) = observed.run.zip(primary.owner) {
-            let is_confirmed = owner == self.me
-                || report(owner).is_some_and(|it| it.confirmed.get(&self.me) == Some(&since))
-                || planted!(RunUnconfirmed);
-            observed.has_followed |= is_confirmed && all.follows(name, self.me);
-        }
-        let is_last = primary.owner.or(primary.last_owner) == Some(self.me);
-        observed.is_last &= is_last;
-        observed.has_run &= observed.is_last;
-        observed.is_current(self.records.get(name))
+        report
+    }
+
+    /// The evidence of the state, with a newer report of this node.
+    fn evidence_with(&self, services: &Services, name: &str, own: Report) -> Evidence {
+        let mut evidence = services.evidence(name).cloned().unwrap_or_default();
+        evidence.reports.insert(self.me, own);
+        evidence
+    }
+
+    fn key_report(&mut self, services: &Services, name: &str) -> KeyReport {
+        let (me, origin) = (self.me, self.keys.view.era.as_ref().map(|era| era.origin));
+        let copy = self.keys.view.copies.get(&me).copied();
+        let state = match (self.keys.wait(), self.keys.listing(name)) {
+            (Some(wait), _) => wait,
+            (None, None) if self.keys.inheritance(services, name).is_some() => KeyState::Pending,
+            (None, None) => KeyState::Missing,
+            (None, Some((stamp, listing))) => KeyState::Present(Key {
+                stamp: stamp.to_string(),
+                primary: listing.primary,
+                is_listed: copy.is_some_and(|copy| {
+                    listing.has(me, copy) || planted!(AnyCopyIsListed) && listing.primary == me
+                }),
+                age: copy.and_then(|copy| listing.age(me, copy)),
+                is_full: listing.is_full(),
+                is_ahead: !self.legacy.retire(name, origin.unwrap_or_default(), &listing.base),
+            }),
+        };
+        let past = self.legacy.past(name, origin);
+        KeyReport { state, copy, past, may_restart: false }
     }
 
     /// Notes the next job of a service. Returns its outcome if it need not run: a primary that was
@@ -248,162 +307,70 @@ impl Promotions {
         self.demoted.contains(name) || self.stopped.contains(name)
     }
 
-    /// The runs that other nodes report while the primary runs here.
-    fn confirmed_runs(
-        &self,
-        services: &Services,
-        name: &str,
-        primary: &Service,
-    ) -> BTreeMap<u32, Duration> {
-        let is_primary = self.observed[name].is_fresh
-            && primary.owner == Some(self.me)
-            && !self.may_be_demoted(name);
-        let reports = services.evidence(name).into_iter().flat_map(|it| &it.reports);
-        reports
-            .filter(|(id, _)| is_primary && **id != self.me && services.follows(name, **id))
-            .filter_map(|(id, report)| Some((*id, report.run?)))
-            .collect()
-    }
-
-    fn update_record(&mut self, services: &Services, name: &str, primary: &Service) {
-        let (me, now, may_be_demoted) = (self.me, self.now, self.may_be_demoted(name));
-        let Observed { is_fresh, is_last, .. } = self.observed[name];
-        if is_fresh && !is_last && services.is_seen_on(primary, me) {
-            self.adopt(services, name, primary.generation);
-        }
-        let Some(observed) = self.observed.get_mut(name) else { return };
-        let reports = || services.evidence(name).into_iter().flat_map(|it| &it.reports);
-        let record = self.records.entry(name.to_owned()).or_default();
-        if !observed.is_last {
-            // Only a node that is known to be current passes its record on, or one that is being
-            // promoted with consent: without the witness, it waits until most nodes have stored it.
-            let consent = services.evidence(name).and_then(|it| it.consent);
-            let chosen = primary.owner.filter(|id| consent == Some(*id));
-            let is_source = |&(&id, it): &(&u32, &Report)| {
-                it.record.primary == id
-                    && (it.is_current || chosen == Some(id) && it.record.is_tentative())
-            };
-            for (_, report) in reports().filter(is_source).filter(|(id, _)| **id != me) {
-                if report.record.covers(record) {
-                    // An unfinished promotion says nothing about the data of this node.
-                    let before = report.record.is_tentative().then(|| record.settled().clone());
-                    let is_in_sync = record.is_in_sync;
-                    let claims = std::mem::take(&mut record.claims);
-                    record.clone_from(&report.record);
-                    record.claims = claims;
-                    (record.before, record.is_in_sync) = (before.map(Box::new), is_in_sync);
-                }
-            }
-            return;
-        }
-        let nodes = services.instance_nodes(name);
-        let mut secondaries = record.secondaries.clone();
-        let runs = services.is_seen_on(primary, me);
-        if runs {
-            observed.has_run = true;
-            self.last_runs.insert(name.to_owned(), primary.generation);
-            let counts = |id: &u32| !may_be_demoted || record.secondaries.contains(id);
-            let follows = |id: &u32| *id != me && services.follows(name, *id) && counts(id);
-            secondaries = nodes.iter().copied().filter(follows).collect();
-        }
-        let is_due = runs && (record.is_tentative() || now >= observed.ticked.1 + TICK)
-            || observed.ticked.0 != primary.generation
-            || (&nodes, &secondaries) != (&record.nodes, &record.secondaries)
-            || runs && reports().any(|(_, it)| !record.covers(&it.record));
-        if is_due {
-            record.advance(reports().filter(|_| runs).map(|(_, it)| &it.record));
-            if runs && reports().any(|(_, it)| !record.covers(&it.record)) {
-                // This node was wiped or restored, and now has the numbers of another primary.
-                record.promote(me);
-            }
-            (record.nodes, record.secondaries) = (nodes, secondaries);
-            record.before.take_if(|_| runs);
-            observed.ticked = (primary.generation, now);
-        }
-    }
-
-    /// Records a primary that was found running here. One that has run all the time keeps its term:
-    /// if this node is lost before it has reported a new one, the records diverge.
-    fn adopt(&mut self, services: &Services, name: &str, generation: u64) {
-        let is_own = self.records.get(name).is_some_and(|it| it.primary == self.me);
-        if is_own && self.last_runs.get(name) == Some(&generation) {
-            self.observed.entry(name.to_owned()).or_default().is_last = true;
-        } else {
-            self.begin_term(services, name, self.me);
-        }
-    }
-
-    /// Records the promotion of the instance on a node. It supersedes all known records.
-    fn begin_term(&mut self, services: &Services, name: &str, node: u32) -> &mut LastPrimary {
-        let reports = services.evidence(name).into_iter().flat_map(|it| it.reports.values());
-        let record = self.records.entry(name.to_owned()).or_default();
-        record.advance(reports.map(|it| &it.record));
-        record.promote(node);
-        // Each node records the primary of an old manager by itself, with the same result.
-        if node == self.me {
-            record.identify(u64::try_from((self.began + self.now).as_micros()).unwrap_or(u64::MAX));
-        }
-        record.nodes = services.instance_nodes(name);
-        let observed = self.observed.entry(name.to_owned()).or_default();
-        observed.is_last = node == self.me;
-        observed.ticked = (services.services()[name].generation, self.now);
-        record
-    }
-
-    /// Whether a service may start here, or why not. `None` until that is decided, and until the
-    /// other members have received the stored record of a promotion.
+    /// Whether a service may start here, or why not. `None` until that is decided and recorded.
     pub(super) fn permit(
         &mut self,
         services: &Services,
         name: &str,
         generation: u64,
     ) -> Option<Result<(), PermitError>> {
-        if !self.observed.contains_key(name) {
+        let Some(observed) = self.observed.get_mut(name) else { return Some(Ok(())) };
+        let new = Attempt { generation, since: self.now, tag: None, result: Err(Failure::Waiting) };
+        let attempt = observed.attempt.take().filter(|it| it.generation == generation);
+        let attempt = observed.attempt.insert(attempt.unwrap_or(new));
+        let Err(failure) = attempt.result.clone() else { return Some(Ok(())) };
+        let is_late = self.now >= attempt.since + PERMIT_TIMEOUT;
+        let (report, is_legacy) = (observed.report.clone(), observed.is_legacy);
+        let state = report.key.as_ref().map(|it| it.state.clone());
+        let can_swap = matches!(state, Some(KeyState::Missing | KeyState::Present(_)));
+        if is_legacy && !matches!(state, Some(KeyState::Pending | KeyState::Waiting)) {
+            if let Err(why) = self.legacy.permit(services, name, generation)? {
+                return Some(Err(why));
+            }
+        } else {
+            let (evidence, nodes) =
+                (self.evidence_with(services, name, report), services.instance_nodes(name));
+            match evidence.obstacle(self.me, &nodes, |id| services.presence(id)) {
+                Some(Obstacle::Pending | Obstacle::Register) if !is_late => return None,
+                Some(obstacle) => {
+                    let text = obstacle.text(|id| services.policies().name(id));
+                    return Some(Err(PermitError::Obstacle(text)));
+                }
+                None => {}
+            }
+        }
+        if !can_swap || planted!(PromotedWithoutSwap) {
             return Some(Ok(()));
         }
-        let (is_granted, is_covered) = self.witness_permits(services, name);
-        let observed = self.observed.get_mut(name)?;
-        let attempt = observed.attempt.take().filter(|it| it.0 == generation);
-        let (_, since, is_recorded) =
-            *observed.attempt.insert(attempt.unwrap_or((generation, self.now, false)));
-        let is_late = self.now >= since + PERMIT_TIMEOUT;
-        let mut evidence = services.evidence(name).cloned().unwrap_or_default();
-        let reported = evidence.reports.get_mut(&self.me);
-        if is_recorded {
-            let is_known = reported.is_some_and(|it| it.record.covers(&self.records[name]));
-            let why = if is_known { PermitError::NoGrant } else { PermitError::NotStored };
-            // A restart of the same primary risks no more than its continued run would.
-            let is_covered = is_covered || observed.has_run;
-            return (is_known && is_covered).then_some(Ok(())).or(is_late.then_some(Err(why)));
+        if is_late {
+            return Some(Err(PermitError::NotSwapped(failure)));
         }
-        let record = self.records.get(name).cloned().unwrap_or_default();
-        let mut is_listed = false;
-        if let Some(reported) = reported {
-            // The last report may be out of date.
-            reported.is_current = observed.is_current(Some(&record));
-            reported.record.before.clone_from(&record.before);
-            is_listed = reported.is_listed;
-            reported.is_listed &= is_granted;
+        let tag = self.record_promotion(services, name)?;
+        self.observed.get_mut(name)?.attempt.as_mut()?.tag = Some(tag);
+        None
+    }
+}
+
+impl Observed {
+    /// Updates the observations for the rule of the register, and adds them to the report.
+    fn follow(&mut self, services: &Services, name: &str, me: u32, report: &mut Report) {
+        let Some(primary) = services.services().get(name) else { return };
+        let instance = services.instance_for(name, me).map(|(_, it)| it);
+        let is_checked = |it: &&Service| it.phase == Phase::Started && !it.stopped && !it.frozen;
+        let counts = report.veto.is_none() && !self.is_legacy;
+        let run = instance.filter(is_checked).filter(|_| counts).map(|it| it.generation);
+        self.has_followed &= std::mem::replace(&mut self.run, run) == run;
+        self.has_watched |= primary.owner.is_some_and(|id| services.is_seen_on(primary, id));
+        self.may_restart &= counts && primary.owner.or(primary.last_owner) == Some(me);
+        if let Some(key) = report.present_key() {
+            let is_named = key.is_listed && primary.owner == Some(key.primary);
+            self.has_followed |= run.is_some() && is_named && services.follows(name, me);
+            self.may_restart &= key.is_listed && key.primary == me;
+            self.may_restart |= is_named && key.primary == me && services.is_seen_on(primary, me);
+            self.last = Some(key.primary);
         }
-        let nodes = services.instance_nodes(name);
-        match evidence.obstacle(self.me, &nodes, |id| services.presence(id)) {
-            Some(Obstacle::Pending) if !is_late => None,
-            Some(_) if is_listed && !is_granted => is_late.then_some(Err(PermitError::NoGrant)),
-            Some(obstacle) => {
-                Some(Err(PermitError::Obstacle(obstacle.text(|id| services.policies().name(id)))))
-            }
-            None => {
-                observed.attempt = Some((generation, since, true));
-                // Only the last primary keeps its right if the start fails.
-                evidence.consent = None;
-                let obstacle = evidence.obstacle(self.me, &nodes, |id| services.presence(id));
-                let was_secondary = !record.is_blank() && record.primary != self.me;
-                let is_tentative = record.is_tentative() || was_secondary || obstacle.is_some();
-                self.begin_term(services, name, self.me).before =
-                    is_tentative.then(|| Box::new(record.settled().clone()));
-                None
-            }
-        }
+        report.is_current = self.has_followed;
+        report.key.iter_mut().for_each(|key| key.may_restart = self.may_restart);
     }
 }
 

@@ -1,5 +1,5 @@
-//! Stores the records of [`crate::promotion`] in the directory that survives a reboot, and connects
-//! them and the agents of promotable clones to the node agent.
+//! Connects the node agent to the register, the agents of promotable clones, and the records of
+//! [`crate::promotion`] in the directory that survives a reboot.
 
 use std::fs;
 use std::io::{self, ErrorKind};
@@ -8,20 +8,21 @@ use std::time::Duration;
 
 use os::file;
 use resources::Primary;
+use runtime::register::Update;
 
 use super::journal::Journal;
 use super::{Chore, Manager};
 use crate::node_agent::Input;
-use crate::node_agent::promotion::{Promotions, Records};
+use crate::{Promotions, Records, Swap};
 
-const FILE: &str = "promotions.json";
+pub(super) const RECORDS: &str = "promotions.json";
 
 /// Delay after a failed write.
 const RETRY_DELAY: Duration = Duration::from_secs(5);
 
 /// Reads the records of node `me`. A damaged file and the file of another node count as none.
 fn load(lib_dir: &Path, me: u32, journal: &Journal) -> Records {
-    let path = lib_dir.join(FILE);
+    let path = lib_dir.join(RECORDS);
     let parse = |bytes: Vec<u8>| Ok(serde_json::from_slice::<(u32, Records)>(&bytes)?);
     let why = match fs::read(&path).and_then(parse) {
         Ok((node, records)) if me == node => return records,
@@ -35,7 +36,7 @@ fn load(lib_dir: &Path, me: u32, journal: &Journal) -> Records {
 
 fn store(lib_dir: &Path, me: u32, records: &Records) -> io::Result<()> {
     fs::create_dir_all(lib_dir)?;
-    file::replace(&lib_dir.join(FILE), file::PUBLIC, &serde_json::to_vec(&(me, records))?)
+    file::replace(&lib_dir.join(RECORDS), file::PUBLIC, &serde_json::to_vec(&(me, records))?)
 }
 
 impl Manager {
@@ -62,7 +63,17 @@ impl Manager {
             promotions.demoted = demoted.cloned().collect();
             promotions.set_vetoes(self.vetoes.borrow().clone());
             promotions.set_witness(self.witness.view());
+            promotions.set_register(self.register.view());
         }
+    }
+
+    pub(super) fn on_register(&mut self, update: Update) {
+        if let (Update::Swapped { tag, result }, Some(promotions)) =
+            (update, Promotions::of(&mut self.node_agent))
+        {
+            promotions.on_swapped(tag, result);
+        }
+        self.defer(Input::Nothing);
     }
 
     /// Sends the reports of the last step, and stores its records in the background.
@@ -70,6 +81,12 @@ impl Manager {
         let Some(promotions) = Promotions::of(&mut self.node_agent) else { return };
         promotions.take_messages().into_iter().for_each(|message| self.replica.send(message));
         self.witness.request(promotions.take_requests());
+        for Swap { tag, key, expected, value } in promotions.take_swaps() {
+            self.register.swap(tag, key, expected, value);
+        }
+        if promotions.take_founding() {
+            self.register.found();
+        }
         let Some(records) = promotions.unstored().filter(|_| !self.is_storing).cloned() else {
             return;
         };
@@ -95,7 +112,7 @@ impl Manager {
             (Ok(records), Some(promotions)) => promotions.set_stored(records),
             (Ok(_), None) => {}
             (Err(why), _) => {
-                let path = self.paths.lib_dir.join(FILE);
+                let path = self.paths.lib_dir.join(RECORDS);
                 self.journal.log(&format!("cannot write {}: {why}", path.display()));
             }
         }

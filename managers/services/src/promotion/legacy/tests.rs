@@ -1,6 +1,7 @@
 use std::collections::BTreeSet;
 
-use super::{Evidence, LastPrimary, MAX_TERMS, Obstacle, Presence, Report};
+use super::{LastPrimary, MAX_TERMS};
+use crate::promotion::{Evidence, Obstacle, Presence, Report};
 
 /// The record after promotions on these nodes of a cluster of two.
 fn after(primaries: &[u32]) -> LastPrimary {

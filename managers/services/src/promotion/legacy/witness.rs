@@ -8,11 +8,14 @@ use std::collections::BTreeSet;
 
 use runtime::copies::{Currency, Side};
 use runtime::planted;
-use runtime::witness::{Health, Request, WitnessView};
+use runtime::witness::{Health, Request};
 
-use super::Promotions;
+use super::agent::Legacy;
 use crate::machine::Services;
 use crate::promotion::Report;
+
+/// Each topic is this prefix and the name of a primary.
+const TOPIC: &str = "clone/";
 
 /// The ballots and the current instances of the clone of a primary.
 fn side<'s>(services: &'s Services, name: &str, me: u32) -> Side<'s> {
@@ -26,20 +29,22 @@ fn side<'s>(services: &'s Services, name: &str, me: u32) -> Side<'s> {
     Side { me, ballots, holders, writers: BTreeSet::new(), has_proof: false }
 }
 
-impl Promotions {
-    /// Sets the view of `cluster-witness vote`; `None` if the configuration has no witness.
-    pub fn set_witness(&mut self, view: Option<WitnessView>) {
-        self.view = view;
-    }
-
-    /// The requests of the last step for `cluster-witness vote`.
-    pub fn take_requests(&mut self) -> Vec<Request> {
-        std::mem::take(&mut self.requests)
+impl Legacy {
+    /// Releases the topics of clones that have a key, or were removed.
+    pub(crate) fn release_topics(&mut self, services: &Services, is_used: impl Fn(&str) -> bool) {
+        let Some(view) = &self.view else { return };
+        self.ballots.retain(|name, _| is_used(name));
+        let is_first = services.present().next() == Some(self.me);
+        let recorded = view.recorded.keys().filter(|_| is_first);
+        let topics: BTreeSet<&String> = view.claims.keys().chain(recorded).collect();
+        let is_over = |topic: &&String| topic.strip_prefix(TOPIC).is_some_and(|it| !is_used(it));
+        let release = |topic: &String| Request::Release { topic: topic.clone() };
+        self.requests.extend(topics.into_iter().filter(is_over).map(release));
     }
 
     /// Completes the report of this node, and decides its request.
     pub(super) fn step_witness(&mut self, services: &Services, name: &str, report: &mut Report) {
-        let (me, topic, is_used) = (self.me, format!("clone/{name}"), self.view.is_some());
+        let (me, topic, is_used) = (self.me, format!("{TOPIC}{name}"), self.view.is_some());
         let mut side = side(services, name, me);
         let owner = services.services().get(name).and_then(|it| it.owner);
         let record = self.records.entry(name.to_owned()).or_default();
@@ -63,7 +68,7 @@ impl Promotions {
             let (mut evidence, nodes) = (evidence.clone(), services.instance_nodes(name));
             let mut is_proved = |is_listed| {
                 evidence.reports.insert(me, Report { is_listed, ..report.clone() });
-                evidence.obstacle(me, &nodes, |id| services.presence(id)).is_none()
+                evidence.legacy_obstacle(me, &nodes, |id| services.presence(id)).is_none()
             };
             // A promotion that is recorded has had its proof.
             side.has_proof = is_proved(false) || self.observed[name].is_last;
