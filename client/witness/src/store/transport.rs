@@ -20,10 +20,14 @@ use crate::credentials::Credentials;
 use crate::register::{MAX_RECORD, StoreError};
 
 /// Stores that lose confirmed writes with their power, by the start of their header `Server`.
-const UNSYNCED: [&str; 1] = ["SeaweedFS"];
+const UNSYNCED: [&str; 2] = ["SeaweedFS", "MinIO"];
 
 #[derive(Clone, Debug)]
-pub(super) struct Transport(pub(super) HttpClient);
+pub(super) struct Transport {
+    pub(super) client: HttpClient,
+    /// The operator vouches for a store of [`UNSYNCED`].
+    pub(super) is_synced: bool,
+}
 
 impl Transport {
     pub(super) fn new(address: &Address, credentials: &Credentials) -> Result<Self, StoreError> {
@@ -34,14 +38,17 @@ impl Transport {
             let exceptions = credentials.get("no_proxy").and_then(NoProxy::from_string);
             builder = builder.proxy(Proxy::https(url).map_err(invalid)?.no_proxy(exceptions));
         }
-        Ok(Self(HttpClient::new(builder.build()?)))
+        let is_synced = credentials.get("assume_synced").is_some_and(|it| it == "yes");
+        Ok(Self { client: HttpClient::new(builder.build()?), is_synced })
     }
 
     async fn send(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
         let failed = |why| HttpError::new(HttpErrorKind::Unknown, why);
-        let (head, body) = self.0.execute(request).await?.into_parts();
+        let (head, body) = self.client.execute(request).await?.into_parts();
         let server = head.headers.get(SERVER).and_then(|it| it.to_str().ok()).unwrap_or_default();
-        if let Some(name) = UNSYNCED.into_iter().find(|it| server.starts_with(it)) {
+        if let Some(name) =
+            UNSYNCED.into_iter().find(|it| !self.is_synced && server.starts_with(it))
+        {
             return Err(failed(StoreError::Unsynced(name)));
         }
         let body = match Limited::new(body, MAX_RECORD).collect().await {

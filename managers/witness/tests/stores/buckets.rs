@@ -102,7 +102,7 @@ mod long {
 
     #[tokio::test]
     #[ignore = "root"]
-    async fn seaweedfs_keeps_the_contract() {
+    async fn seaweedfs_keeps_the_contract_while_it_has_power() {
         if !is_isolated(&["weed", "curl", "openssl"]) {
             return;
         }
@@ -126,7 +126,8 @@ mod long {
         }
         curl("-X PUT -d ready http://127.0.0.1:8333/open/ready");
 
-        let keys = "AWS_ACCESS_KEY_ID=web-key\nAWS_SECRET_ACCESS_KEY=right-secret\n";
+        let keys =
+            "AWS_ACCESS_KEY_ID=web-key\nAWS_SECRET_ACCESS_KEY=right-secret\nASSUME_SYNCED=yes\n";
         let right = place("s3://witness/a/web", "127.0.0.1:8333", keys);
         contract::check(&right).await;
         let wrong = Place { credentials: keys.replace("right", "wrong"), ..right.clone() };

@@ -56,6 +56,11 @@ pub(crate) async fn check(place: &Place) {
 /// Starts a proxy that hides the conditions of requests and their signatures, by renaming these
 /// headers. Returns its address.
 pub(crate) fn careless_proxy(server: &str) -> String {
+    renaming_proxy(server, &["if-", "authorization"])
+}
+
+/// Starts a proxy that renames the headers of requests that begin with these texts.
+pub(crate) fn renaming_proxy(server: &str, names: &'static [&str]) -> String {
     let (listener, server) = (TcpListener::bind("127.0.0.1:0").unwrap(), server.to_owned());
     let address = listener.local_addr().unwrap().to_string();
     thread::spawn(move || {
@@ -66,8 +71,9 @@ pub(crate) fn careless_proxy(server: &str) -> String {
             thread::spawn(move || {
                 let mut buffer = [0; 8192];
                 while let Ok(size @ 1..) = client.read(&mut buffer) {
-                    let text = String::from_utf8_lossy(&buffer[..size]).replace("\nif-", "\nno-");
-                    server.write_all(text.replace("\nauthorization", "\nno").as_bytes())?;
+                    let text = String::from_utf8_lossy(&buffer[..size]).into_owned();
+                    let rename = |text: String, it| text.replace(&format!("\n{it}"), "\nno-");
+                    server.write_all(names.iter().fold(text, rename).as_bytes())?;
                 }
                 server.shutdown(Shutdown::Both)
             });

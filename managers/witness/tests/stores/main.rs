@@ -3,5 +3,6 @@
 
 mod buckets;
 mod contract;
+mod power;
 mod programs;
 mod server;

@@ -5,6 +5,8 @@ use std::io::Read;
 
 use tempfile::tempdir;
 use witness::register::{MAX_RECORD, Register, StoreError};
+use witness::rule::Record;
+use witness::seal;
 use witness::store::{Object, Store};
 
 use crate::contract::{self, key, record};
@@ -68,6 +70,42 @@ async fn records_outlast_a_kill_and_a_directory_has_one_server() {
 }
 
 #[tokio::test]
+async fn a_restored_record_counts_as_missing() {
+    let directory = tempdir().unwrap();
+    let server = Server::start(directory.path(), &[]);
+    let (store, path) =
+        (server.place("web").store(Object::Record), directory.path().join("web.record"));
+    renew(&store).await.unwrap();
+    let backup = fs::read(&path).unwrap();
+    renew(&store).await.unwrap();
+    fs::write(&path, backup).unwrap();
+    assert_eq!(store.read().await, Ok(None));
+    renew(&store).await.unwrap();
+    drop(server);
+    fs::remove_file(directory.path().join(".key")).unwrap();
+    let server = Server::start(directory.path(), &[]);
+    assert_eq!(server.place("web").store(Object::Record).read().await, Ok(None));
+}
+
+#[tokio::test]
+async fn only_the_server_that_a_record_names_can_return_or_confirm_it() {
+    let directories = [tempdir().unwrap(), tempdir().unwrap()];
+    let servers = [0, 1].map(|it| Server::start(directories[it].path(), &[]));
+    let [own, other] = [0, 1].map(|it| servers[it].place("web").store(Object::Record));
+    assert_eq!(own.read().await, Ok(None));
+    let named = Record { server: Some(own.server_key().unwrap()), ..Record::default() };
+    let text = seal::seal(named, None, &key("secret"), None).unwrap();
+    own.write(text.clone(), None).await.unwrap();
+    assert_eq!(own.read().await.unwrap().unwrap().0, text);
+    assert_fails(other.write(text, None).await, "lacks the signature");
+    assert_fails(other.read().await, "lacks the signature");
+    // The signature for another nonce is that of a replay.
+    let proxy = contract::renaming_proxy(&servers[0].authority, &["x-witness-nonce"]);
+    let replayed = Place { url: format!("http://{proxy}/web"), ..Place::default() };
+    assert_fails(replayed.store(Object::Record).read().await, "lacks the signature");
+}
+
+#[tokio::test]
 async fn a_damaged_record_is_reported_until_it_is_removed() {
     let directory = tempdir().unwrap();
     let mut server = Server::start(directory.path(), &[]);
@@ -98,7 +136,11 @@ async fn sizes_and_clusters_above_the_limits_of_the_server_are_refused() {
     for name in ["x", "y", "z"] {
         write(name, Object::Test, 256).await.unwrap();
     }
-    assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 3, "two tests and the lock");
+    assert_eq!(
+        fs::read_dir(directory.path()).unwrap().count(),
+        4,
+        "two tests, the key and the lock"
+    );
     let stores = ["a", "b", "c"].map(|name| store(name, Object::Record));
     let results: [_; 3] =
         tokio::join!(renew(&stores[0]), renew(&stores[1]), renew(&stores[2])).into();

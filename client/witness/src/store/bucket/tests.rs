@@ -69,7 +69,7 @@ impl Stub {
         let credentials = Credentials::read_from(file.as_bytes()).unwrap();
         let address = Address::new(url, endpoint, None).unwrap();
         Bucket::over(
-            Transport(HttpClient::new(self.clone())),
+            Transport { client: HttpClient::new(self.clone()), is_synced: false },
             &address,
             Object::Record,
             &credentials,
