@@ -7,6 +7,7 @@ mod corosync_conf;
 mod releases;
 mod services;
 mod votes;
+mod witness;
 
 use std::path::Path;
 use std::sync::Arc;

@@ -1,8 +1,11 @@
 //! The commands of `pcs`, which reach the other hosts through `pcsd`.
 
+use lab::systemd::{Image, Machines};
 use testbed::scratch::Scratch;
 
 use super::{await_members, hosts, run};
+use crate::live::packages::corosync::COROSYNC_CONF;
+use crate::live::packages::with_all_packages;
 
 /// Hosts of the cluster. One more host has the server of the quorum device.
 const NODES: usize = 3;
@@ -54,5 +57,38 @@ fn pcs_sets_up_changes_and_destroys_a_cluster() {
         assert_ne!(hosts.run(host, left).code, Some(0), "nothing is left");
         let state = hosts.run_ok(host, "cluster engine");
         assert_eq!(state, "clusterd: selected, not running (corosync.service)\n");
+    }
+}
+
+#[test]
+#[ignore = "root"]
+fn pcs_starts_enables_and_stops_a_node_with_a_witness() {
+    let scratch = Scratch::new("cluster-pcs").expect("the temporary directory is writable");
+    let device = "votequorum\ndevice {\nmodel: witness\nwitness {\nurl: http://127.0.0.1/a\n}\n}";
+    let peer = "nodelist {\nnode {\nring0_addr: 192.168.10.99\nname: off\nnodeid: 2\n}";
+    let conf = COROSYNC_CONF.replace("votequorum", device).replace("nodelist {", peer);
+    let mut image = with_all_packages(Image::default(), scratch.path());
+    image.administration = true;
+    let mut hosts = Machines::new(&image.with("/root/corosync.conf", &*conf, 0o644), 1);
+    hosts.boot(0, &[]);
+    let packages = "/root/1/clusterd_* /root/1/libcluster1_* /root/1/cluster-witness_*";
+    for line in [
+        "pcs cluster destroy",
+        &format!("dpkg --force-unsafe-io -i {packages} && cluster engine clusterd"),
+        "cp /root/corosync.conf /etc/corosync && systemctl start cluster-witness-server",
+    ] {
+        let _ = run(&hosts, 0, line);
+    }
+    let remove = "rm -f /lib/systemd/system/corosync-qdevice.service /etc/init.d/corosync-qdevice";
+    for line in ["test -e /lib/systemd/system/corosync-qdevice.service", remove] {
+        let _ = run(&hosts, 0, &format!("{line} && systemctl daemon-reload"));
+        for (command, check) in [
+            ("start", "systemctl is-active corosync && systemctl is-active pacemaker"),
+            ("enable", "systemctl is-active cluster-witness && systemctl is-enabled pacemaker"),
+            ("disable", "! systemctl is-enabled pacemaker"),
+            ("stop --force", "! systemctl is-active corosync pacemaker"),
+        ] {
+            let _ = run(&hosts, 0, &format!("pcs cluster {command} && {check}"));
+        }
     }
 }

@@ -1,6 +1,7 @@
 //! Hosts that return in an old state, faults of the witness, and restarts.
 
 mod data;
+mod history;
 mod pacemaker;
 mod services;
 
@@ -224,11 +225,18 @@ fn a_host_that_reaches_an_empty_store_creates_no_second_record() {
     second_host_wins(&site);
 }
 
-/// Routes new connections of the first host to a second store with a copy of the record.
+/// The record as a bucket or a snapshot would keep it: without the line that reveals a copy.
+fn snapshot(site: &Witnessed) -> String {
+    let text = fs::read_to_string(site.file("records/pair.record")).expect("the test owns it");
+    text.split("\n#file ").next().unwrap_or_default().to_owned()
+}
+
+/// Routes new connections of the first host to a snapshot of the server.
 fn divert_to_copy(site: &mut Witnessed) {
+    fs::create_dir(site.file("others")).expect("the test owns it");
+    fs::copy(site.file("records/.key"), site.file("others/.key")).expect("the test owns it");
+    fs::write(site.file("others/pair.record"), snapshot(site)).expect("the test owns it");
     site.divert(0);
-    let [from, to] = ["records", "others"].map(|it| site.file(it).join("pair.record"));
-    fs::copy(from, to).expect("the test owns it");
 }
 
 #[test]
