@@ -1,26 +1,27 @@
-//! Decides what this node does next for a group, from the replicated state and from what is
-//! installed and prepared here.
+//! Decides what this node does next for a group, from the agreed version in the register, from the
+//! replicated state, and from what is installed and prepared here.
 //!
-//! A node never installs a lower version than its own. It reports the higher one as agreed, and the
-//! other nodes catch up, each with a version that descends from the one that it has installed.
-
-use std::collections::BTreeMap;
+//! A node installs only versions that the register has.
 
 use runtime::planted;
+use serde::{Deserialize, Serialize};
 
-use crate::table::{Change, Refusal, Replaces, Report, Table};
+use crate::lineage::Stamp;
+use crate::table::{Change, Replaces, Table};
 use crate::version::Version;
 
-/// State of a group on this node.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
+/// State of a group on a node.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Local {
     pub(crate) installed: Version,
+    /// The installed version, as lineages list it.
+    pub(crate) head: Stamp,
     /// The change that is prepared on disk.
     pub(crate) prepared: Option<Prepared>,
 }
 
 /// A change that is prepared on disk.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Prepared {
     pub(crate) id: String,
     /// The version that the change produces.
@@ -44,57 +45,60 @@ pub(crate) enum Next {
     Commit,
     /// Remove the prepared change.
     Discard,
-    /// Get the agreed version from one of these nodes, and merge it if it has diverged. Edited
-    /// files stay.
+    /// Write the agreed version to the register again, and then discard this change. Its proposer
+    /// may still be committing it, and the new stamp makes that fail. So the register never gets a
+    /// version that the present nodes have discarded.
+    Revoke(String),
+    /// Get the agreed version from one of these nodes. Edited files stay.
     Update {
         version: Version,
         sources: Vec<u32>,
     },
-    /// No present node has the agreed version.
-    WaitFor(Version),
+    /// Set the installed version aside, because the group has none.
+    SetAside,
+    /// No present node has installed the agreed version.
+    Wait,
 }
 
-/// Returns the next step of node `me` for a group. The state must be current: this node is in the
-/// quorate partition.
+/// Returns the next step of node `me` for a group. This node must be in the quorate partition.
+/// `agreed` is `None` while the register waits, or lacks the group.
 #[must_use]
-pub(crate) fn next(table: &Table, name: &str, me: u32, local: &Local) -> Next {
-    let Some(group) = table.group(name) else { return Next::Nothing };
-    let change = group.change.as_ref();
+pub(crate) fn next(
+    table: &Table,
+    name: &str,
+    me: u32,
+    local: &Local,
+    agreed: Option<&Version>,
+) -> Next {
+    let change = table.change(name);
     if let Some(Prepared { id, version, has_begun }) = &local.prepared {
-        let pending = change.filter(|change| change.id == *id);
-        return if *has_begun {
-            Next::Commit
-        } else if version.has_same_files(&group.agreed) {
-            if table.is_recorded(name) { Next::Commit } else { Next::Nothing }
-        } else if let Some(change) = pending {
-            if change.waiting.contains(&me) { Next::Confirm(id.clone()) } else { Next::Nothing }
-        } else if table.silent().next().is_some() {
-            // A node that has not reported yet may have seen that all nodes have prepared it.
-            Next::Nothing
-        } else if table.report(me).and_then(|it| it.agreed.get(name)) > Some(&group.agreed) {
-            // The change of a joining node has lowered the agreed version until the next report.
-            Next::Nothing
-        } else {
-            Next::Discard
+        return match (change.filter(|change| change.id == *id), agreed) {
+            _ if *has_begun || agreed == Some(version) => Next::Commit,
+            (Some(change), _) if change.waiting.contains(&me) => Next::Confirm(id.clone()),
+            (Some(change), _) if change.waiting.is_empty() && planted!(EarlyInstallation) => {
+                Next::Commit
+            }
+            (None, _) if table.refused(name, id).is_some() => Next::Discard,
+            (Some(_), _) | (None, None) => Next::Nothing,
+            (None, Some(agreed)) if agreed.number >= version.number || planted!(NoRevocation) => {
+                Next::Discard
+            }
+            (None, Some(_)) => Next::Revoke(id.clone()),
         };
     }
-    if is_ahead(&local.installed, &group.agreed) && !planted!(HighestWins) {
-        return Next::Nothing;
-    } else if !local.installed.has_same_files(&group.agreed) {
-        let has_it = |node: &u32| {
-            let installed = table.report(*node).and_then(|report| report.installed.get(name));
-            *node != me && installed.is_some_and(|it| it.has_same_files(&group.agreed))
-        };
+    if let Some(version) = agreed.filter(|it| **it != local.installed) {
+        let has_it = |node: &u32| *node != me && table.installed(*node, name) == Some(version);
         let sources: Vec<u32> = table.members(name).filter(has_it).collect();
-        let version = group.agreed.clone();
-        return if sources.is_empty() {
-            Next::WaitFor(version)
+        return if version.number == 0 {
+            Next::SetAside
+        } else if sources.is_empty() {
+            Next::Wait
         } else {
-            Next::Update { version, sources }
+            Next::Update { version: version.clone(), sources }
         };
     }
     match change {
-        Some(change) if change.waiting.contains(&me) => {
+        Some(change) if change.waiting.contains(&me) && change.base == local.installed => {
             let replace = match change.replaces {
                 Replaces::None => false,
                 Replaces::Proposer => change.proposer == me,
@@ -104,78 +108,6 @@ pub(crate) fn next(table: &Table, name: &str, me: u32, local: &Local) -> Next {
         }
         Some(_) | None => Next::Nothing,
     }
-}
-
-/// Like [`next`], but gives up a version that none of the configured `nodes` of the group has or
-/// has prepared. Its nodes were wiped or restored, so waiting would block the group forever.
-pub(crate) fn next_among(nodes: &[u32], table: &Table, name: &str, me: u32, local: &Local) -> Next {
-    let next = next(table, name, me, local);
-    let Next::WaitFor(version) = &next else { return next };
-    let lacks_it = |node: &u32| {
-        let awaited = table.note(*node, name).and_then(|it| it.awaited.as_ref());
-        awaited.is_some_and(|it| it.has_same_files(version))
-    };
-    let installed = |node: &u32| Some((table.report(*node)?.installed.get(name)?.number, *node));
-    if nodes.iter().all(lacks_it) && nodes.iter().max_by_key(|it| installed(it)) == Some(&me) {
-        return Next::Update { version: version.clone(), sources: Vec::new() };
-    }
-    next
-}
-
-/// The agreed version if this node waits for it, for its note.
-pub(crate) fn awaited(table: &Table, name: &str, me: u32, local: &Local) -> Option<Version> {
-    if let Next::WaitFor(version) = next(table, name, me, local) { Some(version) } else { None }
-}
-
-/// The id of the change that this node has to refuse, and why.
-///
-/// The proposer had the agreed version. If no node has it now, a joining node has reported another
-/// one. Nodes that wait for it never prepare the change, and nodes that have prepared the change
-/// never give it up. So the proposer and all nodes that it waits for refuse it.
-pub(crate) fn refusal(
-    table: &Table,
-    name: &str,
-    me: u32,
-    local: &Local,
-) -> Option<(String, Refusal)> {
-    let is_involved = |change: &&Change| change.proposer == me || change.waiting.contains(&me);
-    let id = &table.group(name)?.change.as_ref().filter(is_involved)?.id;
-    let prepared = local.prepared.clone().filter(|it| it.id != *id);
-    let version = awaited(table, name, me, &Local { prepared, ..local.clone() })?;
-    Some((id.clone(), Refusal { why: format!("it {}", lacks(&version)), ..Refusal::default() }))
-}
-
-/// Says that a node waits for a version.
-pub(crate) fn lacks(version: &Version) -> String {
-    format!("lacks version {}, which no present node offers: try again", version.number)
-}
-
-/// Orders versions without their terms. A successor is ahead of all its ancestors.
-pub(crate) fn is_ahead(one: &Version, other: &Version) -> bool {
-    (one.number, &one.digest) > (other.number, &other.digest)
-}
-
-/// The versions that a node has to store and then report as agreed. The agreed and the installed
-/// version get the highest term, so that no term outranks a version that a node has installed.
-pub(crate) fn to_record(table: &Table, own: &Report) -> BTreeMap<String, Version> {
-    let mut all = own.agreed.clone();
-    for (name, group) in table.groups() {
-        let known = all.entry(name.to_owned()).or_default();
-        *known = known.clone().max(group.agreed.clone());
-        let candidates = own.installed.get(name).into_iter().chain([&group.agreed]);
-        for version in candidates.filter(|_| !planted!(HighestWins)) {
-            *known = known.clone().max(Version { term: known.term, ..version.clone() });
-        }
-    }
-    all
-}
-
-/// Whether a node has to send its report. The end of a change can undo the effect of the last one.
-pub(crate) fn must_report(table: &Table, me: u32, own: &Report) -> bool {
-    let is_behind = |(name, version): (&String, &Version)| {
-        table.group(name).is_some_and(|group| group.agreed < *version)
-    };
-    table.report(me) != Some(own) || own.agreed.iter().any(is_behind)
 }
 
 #[cfg(test)]

@@ -316,6 +316,7 @@ impl Session<'_> {
             | Reply::Follow(_)
             | Reply::Waiting(_)
             | Reply::Log(_)
+            | Reply::Kept(_)
             | Reply::Done => false,
         };
         Ok(if is_different { EXIT_DIFFERENT } else { 0 })

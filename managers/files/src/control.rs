@@ -1,10 +1,10 @@
 //! The protocol of the control socket between the daemon and the command `cluster-files`. Other
-//! programs need only the summary, which is in [`runtime::files`].
+//! programs need only the part in [`runtime::files`].
 
 use std::collections::BTreeMap;
 
 use runtime::control::{Answer, Question};
-use runtime::files::Summary;
+use runtime::files::{Kept, Summary};
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
@@ -42,6 +42,10 @@ pub(crate) enum Request {
     Content { group: String, file: Described },
     /// Accept the present file system of a path.
     Refill { file: String },
+    /// See [`runtime::files::Request::Kept`].
+    Kept,
+    /// See [`runtime::files::Request::AcceptLoss`].
+    AcceptLoss(Vec<Kept>),
 }
 
 /// Files of one or all groups.
@@ -107,6 +111,7 @@ pub(crate) enum Reply {
         files: Vec<[Described; 2]>,
         more: usize,
     },
+    Kept(Vec<Kept>),
     Done,
     Refused(String),
 }
@@ -300,6 +305,11 @@ mod tests {
     #[test]
     fn the_public_summary_is_part_of_the_protocol() {
         assert!(matches!(convert(&runtime::files::Request::Follow), Request::Follow));
+        assert!(matches!(convert(&runtime::files::Request::Kept), Request::Kept));
+        let consent = runtime::files::Request::AcceptLoss(vec![Kept::default()]);
+        assert!(matches!(convert(&consent), Request::AcceptLoss(kept) if kept.len() == 1));
+        assert!(matches!(convert(&Reply::Kept(Vec::new())), runtime::files::Reply::Kept(_)));
+        assert!(matches!(convert(&Reply::Done), runtime::files::Reply::Done));
         let group = runtime::files::GroupSummary { edited: 2, ..Default::default() };
         let summary = Summary::from([("web".to_owned(), group)]);
         let reply = convert(&Reply::Summary(summary.clone()));

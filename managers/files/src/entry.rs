@@ -96,13 +96,6 @@ impl Entry {
             && self.path == other.path
     }
 
-    /// A short digest of the compared part of the entry.
-    pub(crate) fn checksum(&self) -> u64 {
-        let mut digest = Sha256::new();
-        self.hash(&mut digest);
-        digest.finalize().first_chunk().map_or(0, |it| u64::from_be_bytes(*it))
-    }
-
     /// The compared part of the entry.
     fn normalized(&self) -> Self {
         let mut entry = Self { modified: 0, since: 0, ..self.clone() };

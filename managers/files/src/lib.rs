@@ -10,10 +10,11 @@
 //! | [`rules`], `scan` | which files belong to a group, and their versions on this host |
 //! | [`entry`], `manifest` | one version of a file, and of all files of a group |
 //! | `store`, `backup` | installs a version on this host, and keeps what it replaces |
-//! | `version`, `table`, `agent` | the replicated state, and the next step of this node |
+//! | `version`, `agreement`, `attempt` | the agreed version in the register, and its commit |
+//! | `table`, `agent` | the replicated state, and the next step of this node |
+//! | `ownership` | the cluster that the stored state belongs to |
 //! | `member`, `selection`, `notes` | the steps, the files of a push, and their results |
-//! | `lineage` | the ancestry of a version, removed files, and the merge of diverged versions |
-//! | `witness` | whether a group may change while nodes are absent |
+//! | `lineage` | the ancestry of a version, and its removed files |
 //! | `history` | older versions with their authors and contents |
 //! | `place`, `mounts`, `accounts`, `protected` | links, file systems, owners, host files |
 //! | `hosts` | copies of files that belong to one host, for its replacement |
@@ -23,6 +24,8 @@
 
 mod accounts;
 mod agent;
+mod agreement;
+mod attempt;
 mod backup;
 pub mod commands;
 mod control;
@@ -41,6 +44,7 @@ mod member;
 mod metadata;
 mod mounts;
 mod notes;
+mod ownership;
 mod place;
 mod protected;
 pub mod rules;
@@ -54,4 +58,3 @@ mod table;
 mod transfer;
 mod unit_files;
 mod version;
-mod witness;

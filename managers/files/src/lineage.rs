@@ -1,34 +1,26 @@
 //! The ancestry of the installed version: which versions it descends from, and which of them has
 //! last changed or removed each file. Removed files stay in the list as tombstones.
 //!
-//! Numbers cannot tell a successor from a diverged version, because any quorate partition counts
-//! on, even one whose hosts were away, wiped or restored from a copy. So a version is identified by
-//! its number together with its files. Nothing depends on a counter that a host could repeat.
-//!
-//! A first version that is made while nodes are absent begins a *provisional* history: the present
-//! nodes may all be wiped. If it meets an unrelated history, the older one wins.
+//! A number alone cannot show an ancestor, because a consent gives versions up, and their numbers
+//! are used again. So a version is identified by its number together with its files.
 //!
 //! The lineage is independent of the [`history`](crate::history), which may be trimmed or off.
 
-mod merge;
-
-use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use prost::{Enumeration, Message};
+use runtime::planted;
+use serde::{Deserialize, Serialize};
 
 use crate::entry::Entry;
-
 use crate::manifest::Manifest;
-
-pub(crate) use self::merge::{Side, Successor};
 
 /// Number of versions whose ancestry and removals are remembered.
 const MAX_VERSIONS: usize = 100_000;
 
 /// Identifies a version among all histories. The default is the empty state before the first one.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Message)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Message, Serialize, Deserialize)]
 pub(crate) struct Stamp {
     #[prost(uint64, tag = "1")]
     number: u64,
@@ -51,52 +43,30 @@ pub(crate) struct Fact {
     stamp: Stamp,
     #[prost(bytes = "vec", tag = "3")]
     path: Vec<u8>,
-    /// Only for [`Field::Merged`].
-    #[prost(uint64, tag = "4")]
-    merge: u64,
 }
 
-/// The field of [`Lineage`] that a fact belongs to.
+/// The field of [`Lineage`] that a fact belongs to. Release 0.5 has stored facts about merges with
+/// the other numbers up to 8.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Enumeration)]
 #[repr(i32)]
 enum Field {
     Version = 0,
     Horizon = 1,
-    Origin = 2,
     Change = 3,
-    Contested = 4,
     Excluded = 5,
-    Provisional = 6,
-    Gap = 7,
-    Merged = 8,
 }
 
 impl Fact {
     fn new(field: Field, stamp: Stamp, path: &[u8]) -> Self {
-        Self { field: field.into(), stamp, path: path.to_vec(), merge: 0 }
+        Self { field: field.into(), stamp, path: path.to_vec() }
+    }
+
+    pub(crate) fn version(version: Stamp) -> Self {
+        Self::new(Field::Version, version, b"")
     }
 
     pub(crate) fn excluded(version: Stamp, path: &[u8]) -> Self {
         Self::new(Field::Excluded, version, path)
-    }
-
-    /// See [`Lineage::contested`].
-    fn contested(merge: u64, entry: &Entry) -> Self {
-        Self::new(
-            Field::Contested,
-            Stamp { number: merge, checksum: entry.checksum() },
-            &entry.path,
-        )
-    }
-
-    /// See [`Lineage::merged`].
-    fn merged(merge: u64, version: Stamp) -> Self {
-        Self { merge, ..Self::new(Field::Merged, version, b"") }
-    }
-
-    /// See [`Lineage::provisional_since`].
-    pub(crate) fn provisional(since: u64) -> Self {
-        Self::new(Field::Provisional, Stamp { number: since, checksum: 0 }, b"")
     }
 
     pub(crate) fn is_version(&self) -> bool {
@@ -115,30 +85,25 @@ pub(crate) struct Lineage {
     /// Versions up to this number count as ancestors. They are too old to be listed, or an older
     /// release has installed them without a history.
     horizon: u64,
-    /// The first version. Existing files that are not in `changes` come from it.
-    origin: Stamp,
-    /// Versions whose log an older release has lost. Their ancestors are unknown, and may have
-    /// changed any path.
-    gaps: BTreeSet<Stamp>,
-    /// Unix time of the first version if nodes were absent then and at every push since, or 0.
-    provisional_since: u64,
-    /// The version that has last written or removed each path.
+    /// The version that has last written or removed each path, except for the first version.
     changes: BTreeMap<Arc<[u8]>, Stamp>,
-    /// Files that a merge has left out, with the number of the merge and the checksum of the entry.
-    /// No user has replaced them, so their nodes keep them. The version of the change would not
-    /// identify them, because nodes with different logs date it differently.
-    contested: BTreeSet<(Vec<u8>, Stamp)>,
-    /// The number of each such merge, with the versions that only its losing side had. An equal
-    /// entry from another ancestor is not the one that was left out.
-    merged: BTreeSet<(u64, Stamp)>,
     /// Changes that have taken an excluded path out of the version. They have removed no file.
     excluded: BTreeSet<(Vec<u8>, Stamp)>,
+}
+
+/// The steps from a version to one of its descendants.
+#[derive(Clone, Debug)]
+pub(crate) struct FastForward {
+    /// The paths that were changed in between, even if they were changed back.
+    pub(crate) entries: Vec<Arc<Entry>>,
+    /// Additions to the lineage.
+    pub(crate) facts: Vec<Fact>,
 }
 
 impl Lineage {
     /// Whether a version is the installed one or one of its ancestors.
     pub(crate) fn has(&self, version: Stamp) -> bool {
-        version.number <= self.horizon || self.versions.contains(&version)
+        version.number <= self.horizon || self.versions.contains(&version) || planted!(AnyAncestor)
     }
 
     /// Like [`Lineage::has`], without the assumption about the horizon.
@@ -146,43 +111,12 @@ impl Lineage {
         version.number == 0 || self.versions.contains(&version)
     }
 
-    /// Whether all ancestors are listed.
-    pub(crate) fn is_complete(&self) -> bool {
-        self.horizon == 0 && self.origin.number <= 1 && self.gaps.is_empty()
-    }
-
-    /// Whether this history is provisional, and `other` is an unrelated one that is older or is
-    /// not provisional. So clocks decide only between two provisional histories.
-    fn yields_to(&self, other: &Self) -> bool {
-        self.provisional_since > other.provisional_since
-            && self.origin != other.origin
-            && !self.versions.contains(&other.origin)
-    }
-
-    /// Whether the facts of a [`Successor`] begin or replace the history of this node.
-    pub(crate) fn is_replaced_by(&self, facts: &[Fact]) -> bool {
-        facts.iter().any(|it| it.field == i32::from(Field::Origin) && it.stamp != self.origin)
-    }
-
-    /// The fact that a push at this Unix time adds to its [step](Lineage::step).
-    pub(crate) fn attendance(&self, time: i64, has_all_nodes: bool) -> Option<Fact> {
-        if has_all_nodes {
-            (self.provisional_since > 0).then(|| Fact::provisional(0))
-        } else {
-            self.versions.is_empty().then(|| Fact::provisional(time.unsigned_abs().max(1)))
-        }
+    pub(crate) const fn horizon(&self) -> u64 {
+        self.horizon
     }
 
     pub(crate) fn head(&self) -> Stamp {
         self.versions.last().copied().unwrap_or_default()
-    }
-
-    /// The last version that is known to have changed a path of the installed `manifest`. A missing
-    /// file without a record may have been removed in a gap.
-    fn last_change(&self, manifest: &Manifest, path: &[u8]) -> Stamp {
-        let origin = || manifest.get(path).map(|_| self.origin);
-        let known = self.changes.get(path).copied().or_else(origin);
-        known.or_else(|| self.gaps.last().copied()).unwrap_or_default()
     }
 
     fn was_excluded(&self, path: &[u8]) -> bool {
@@ -196,17 +130,10 @@ impl Lineage {
     }
 
     pub(crate) fn facts(&self) -> impl Iterator<Item = Fact> {
-        let versions = self.versions.iter().map(|it| Fact::new(Field::Version, *it, b""));
+        let versions = self.versions.iter().copied().map(Fact::version);
         let changes = self.changes.iter().map(|(path, it)| Fact::new(Field::Change, *it, path));
-        let contested =
-            self.contested.iter().map(|(path, it)| Fact::new(Field::Contested, *it, path));
         let excluded = self.excluded.iter().map(|(path, it)| Fact::excluded(*it, path));
-        let start = [Fact::horizon(self.horizon), Fact::new(Field::Origin, self.origin, b"")];
-        let start = start.into_iter().chain([Fact::provisional(self.provisional_since)]);
-        let gaps = self.gaps.iter().map(|it| Fact::new(Field::Gap, *it, b""));
-        let merged = self.merged.iter().map(|(merge, it)| Fact::merged(*merge, *it));
-        let contested = contested.chain(merged);
-        start.chain(gaps).chain(versions).chain(changes).chain(contested).chain(excluded)
+        [Fact::horizon(self.horizon)].into_iter().chain(versions).chain(changes).chain(excluded)
     }
 
     /// The facts of a `version` that follows the number `previous`, and changes these paths.
@@ -215,34 +142,37 @@ impl Lineage {
         version: Stamp,
         paths: impl Iterator<Item = &'p [u8]>,
     ) -> Vec<Fact> {
-        let mut facts = vec![Fact::new(Field::Version, version, b"")];
-        if previous == 0 {
-            facts.push(Fact::new(Field::Origin, version, b""));
-        } else {
+        let mut facts = vec![Fact::version(version)];
+        if previous > 0 {
             facts.extend(paths.map(|path| Fact::new(Field::Change, version, path)));
         }
         facts.extend((version.number > previous + 1).then(|| Fact::horizon(version.number - 1)));
         facts
     }
 
-    /// The facts of a first `version` whose ancestors are unknown.
-    pub(crate) fn gap(version: Stamp) -> Vec<Fact> {
-        [Field::Version, Field::Origin, Field::Gap]
-            .map(|field| Fact::new(field, version, b""))
-            .into()
-    }
-
-    /// Selects among the lineages that several nodes have for one version. One that was derived
-    /// from stored logs may lead to versions that never existed, and is right if it leads to a
-    /// version of this lineage. Logs do not show that a history is provisional, so a lineage with
-    /// that fact has precedence.
-    pub(crate) fn closest(&self, traced: impl Iterator<Item = Self>) -> Self {
-        let shared = |other: &Self| other.versions.intersection(&self.versions).last().copied();
-        traced
-            .max_by_key(|it| {
-                (shared(it), it.provisional_since, it.is_complete(), Reverse(it.horizon))
-            })
-            .unwrap_or_default()
+    /// The steps from the version with this lineage and the files `own` to a descendant, which has
+    /// the lineage `agreed` and these `files`.
+    pub(crate) fn follow(&self, own: &Manifest, agreed: &Self, files: &Manifest) -> FastForward {
+        let (head, differences) = (agreed.head(), own.differences(files));
+        let differing: BTreeSet<&[u8]> = differences.iter().map(|it| &it.path[..]).collect();
+        let unseen = agreed.changes.iter().filter(|(_, it)| !self.has(**it));
+        let unseen = unseen.map(|(path, _)| &path[..]).filter(|_| !planted!(NoTombstones));
+        let paths: BTreeSet<&[u8]> = unseen.chain(differing.iter().copied()).collect();
+        let mut facts = vec![Fact::horizon(agreed.horizon), Fact::version(head)];
+        facts.extend(agreed.versions.difference(&self.versions).copied().map(Fact::version));
+        let excluded = agreed.excluded.difference(&self.excluded);
+        facts.extend(excluded.map(|(path, it)| Fact::excluded(*it, path)));
+        let mut entries = Vec::new();
+        for path in paths {
+            // The logs of an older release may not reach back to a change.
+            let assumed = (!self.versions.is_empty()).then_some(head);
+            let change = agreed.changes.get(path).copied().or(assumed);
+            facts.extend(change.map(|it| Fact::new(Field::Change, it, path)));
+            if differing.contains(path) || !agreed.was_excluded(path) {
+                entries.push(files.version_shared(path));
+            }
+        }
+        FastForward { entries, facts }
     }
 
     /// Forgets the oldest versions above the limit, with their tombstones.
@@ -250,10 +180,7 @@ impl Lineage {
         let Some(newest) = self.versions.iter().nth_back(MAX_VERSIONS) else { return };
         let horizon = self.horizon.max(newest.number);
         self.versions.retain(|it| it.number > horizon);
-        self.gaps.retain(|it| it.number > horizon);
         self.changes.retain(|path, it| it.number > horizon || manifest.get(path).is_some());
-        self.contested.retain(|(_, it)| it.number > horizon);
-        self.merged.retain(|(merge, _)| *merge > horizon);
         self.excluded.retain(|(_, it)| it.number > horizon);
         self.horizon = horizon;
     }
@@ -261,18 +188,13 @@ impl Lineage {
 
 impl<'f> Extend<&'f Fact> for Lineage {
     fn extend<T: IntoIterator<Item = &'f Fact>>(&mut self, facts: T) {
-        for Fact { field, stamp, path, merge } in facts {
+        for Fact { field, stamp, path } in facts {
             match Field::try_from(*field) {
                 Ok(Field::Version) => drop(self.versions.insert(*stamp)),
                 Ok(Field::Horizon) => self.horizon = self.horizon.max(stamp.number),
-                Ok(Field::Origin) => self.origin = *stamp,
-                Ok(Field::Gap) => drop(self.gaps.insert(*stamp)),
                 Ok(Field::Change) => drop(self.changes.insert(path[..].into(), *stamp)),
-                Ok(Field::Contested) => drop(self.contested.insert((path.clone(), *stamp))),
-                Ok(Field::Merged) => drop(self.merged.insert((*merge, *stamp))),
                 Ok(Field::Excluded) => drop(self.excluded.insert((path.clone(), *stamp))),
-                Ok(Field::Provisional) => self.provisional_since = stamp.number,
-                // A newer release has written it.
+                // Another release has written it.
                 Err(_) => {}
             }
         }

@@ -9,7 +9,6 @@ mod propose;
 mod revert;
 mod update;
 
-use std::collections::VecDeque;
 use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -34,9 +33,6 @@ use crate::version::Version;
 
 pub(crate) use self::error::MemberError;
 pub(crate) use self::propose::{Plan, Request};
-
-/// Number of ids in [`Export::recent`].
-const MAX_RECENT: usize = 32;
 
 /// The other nodes of a group.
 pub(crate) struct Network<'a> {
@@ -94,7 +90,6 @@ pub(crate) struct Member {
     /// Directory for the contents of a revert.
     contents: PathBuf,
     proposal: Option<Arc<Proposal>>,
-    recent: Arc<VecDeque<String>>,
     /// Files whose actions are running, and the version that was installed when they began.
     acting: Option<(Arc<Changed>, u64)>,
     done: u64,
@@ -104,25 +99,21 @@ pub(crate) struct Member {
 
 impl Member {
     pub(crate) fn new(store: Store, roles: Roles, directory: &Path) -> Self {
-        let (proposal, recent, acting, done, failed_actions, failure) = Default::default();
+        let (proposal, acting, done, failed_actions, failure) = Default::default();
         let contents = directory.join("revert");
-        let mut member = Self {
-            store,
-            roles,
-            contents,
-            proposal,
-            recent,
-            acting,
-            done,
-            failed_actions,
-            failure,
-        };
+        let mut member =
+            Self { store, roles, contents, proposal, acting, done, failed_actions, failure };
         member.end_proposal();
         member
     }
 
     pub(crate) fn local(&self) -> Local {
-        Local { installed: self.store.installed(), prepared: self.store.prepared() }
+        let store = &self.store;
+        Local {
+            installed: store.installed(),
+            head: store.lineage().head(),
+            prepared: store.prepared(),
+        }
     }
 
     pub(crate) fn export(&self) -> Export {
@@ -136,7 +127,6 @@ impl Member {
             accounts: Arc::new(store.accounts()),
             installed: (store.installed().digest, store.base().manifest.clone()),
             number: store.base().number,
-            recent: Arc::clone(&self.recent),
             leftovers: Arc::new(edits.iter().filter(|it| store.is_leftover(it)).cloned().collect()),
             edits: Arc::new(edits),
             unreadable: Arc::new(unreadable.collect()),
@@ -194,8 +184,14 @@ impl Member {
             unmounted: unmounted
                 .map(|it| format!("cannot read {}: {}", display(it), crate::mounts::reason(it))),
             edited,
-            awaited: None,
-            ballot: None,
+            set_aside: store.unresolved_aside().map(|it| {
+                format!(
+                    "has files of another cluster, or of versions that were given up. Their state \
+                     is set aside in {}: remove that after you have checked them",
+                    display(it.as_os_str().as_encoded_bytes())
+                )
+            }),
+            ..Note::default()
         }
     }
 
@@ -213,22 +209,25 @@ impl Member {
                     .err()
                     .map(|why| Refusal::from(why).into());
             }
-            Next::Commit => self.commit(),
+            Next::Commit => self.store.commit().map_err(MemberError::from),
+            Next::SetAside => self.set_aside().map_err(MemberError::from),
             Next::Discard => self.store.discard().map_err(MemberError::from),
             Next::Update { version, sources } => self.update(version, sources, network),
             Next::Nothing => self.repair(network),
-            Next::Confirm(_) | Next::WaitFor(_) => return None,
+            Next::Confirm(_) | Next::Revoke(_) | Next::Wait => return None,
         };
         self.failure = result.err().map(|why| format!("cannot install the agreed version: {why}"));
         None
     }
 
-    fn commit(&mut self) -> Result<(), MemberError> {
-        let id = self.store.prepared().map(|it| it.id);
-        self.store.commit()?;
-        let recent = Arc::make_mut(&mut self.recent);
-        id.into_iter().for_each(|id| recent.push_front(id));
-        recent.truncate(MAX_RECENT);
+    /// Makes this node a new one in the group. No file changes.
+    pub(crate) fn set_aside(&mut self) -> io::Result<()> {
+        self.store.set_aside()?;
+        self.end_proposal();
+        // The numbers of the versions are used again.
+        self.done = 0;
+        self.acting.iter_mut().for_each(|(_, number)| *number = 0);
+        self.failed_actions.clear();
         Ok(())
     }
 
@@ -266,21 +265,12 @@ impl Member {
         self.save_edits(change, &entries, network)?;
         let contest = self.roles.contest(&details, change.source, network.me);
         let record = VersionLog { id: change.id.clone(), number: result.number, ..details.record };
-        // A node with another version may leave again before it has merged its history.
-        let installed = self.store.installed();
-        let is_present = |id: u32| {
-            let version = network.table.report(id).and_then(|it| it.installed.get(network.group));
-            version.is_some_and(|it| it.has_same_files(&installed))
-        };
-        let has_all_nodes = self.roles.nodes.iter().all(|(id, _)| is_present(*id));
-        let facts = self.store.lineage().attendance(record.time, has_all_nodes);
         let mode = if replace { Mode::Replace } else { Mode::Refuse };
         let update = Update {
             is_own: change.source == network.me && !details.is_revert,
             contest: contest.unwrap_or_default(),
             may_renumber: details.may_renumber,
             is_automatic: details.is_automatic,
-            facts: facts.into_iter().collect(),
             ..Update::new(record, entries, mode, &result.digest)
         };
         let peer = if update.is_own { None } else { Some((network.connect)(change.source)?) };
@@ -374,7 +364,7 @@ impl Member {
         } else if self.store.prepared().is_some() {
             return Err(MemberError::Busy);
         }
-        let Version { number, digest, .. } = self.store.installed();
+        let Version { number, digest } = self.store.installed();
         let id = format!("again{}", jiff::Timestamp::now().as_nanosecond());
         let update =
             Update::new(VersionLog { id, number, ..VersionLog::default() }, entries, mode, &digest);

@@ -5,17 +5,13 @@
 
 use std::collections::BTreeMap;
 
-use runtime::copies::Ballot;
-
 use serde::{Deserialize, Serialize};
-
-use crate::version::Version;
 
 /// The notes of a node by group.
 pub(crate) type Notes = BTreeMap<String, Note>;
 
 /// The state of a group on one node. Texts are for the user.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Note {
     /// The newest version that is installed, and whose actions have ended.
@@ -32,23 +28,34 @@ pub(crate) struct Note {
     pub(crate) unmounted: Option<String>,
     /// Number of edited files.
     pub(crate) edited: usize,
-    /// The agreed version, if the node has not prepared it, and no present node has installed it.
-    pub(crate) awaited: Option<Version>,
-    /// `None` without a witness.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) ballot: Option<Ballot>,
+    /// The node has set a state aside, and still has files from that time.
+    pub(crate) set_aside: Option<String>,
+    /// Why the node waits for the register. The cluster daemon reports that as a problem.
+    pub(crate) register: Option<String>,
+    /// Why the group waits for an absent node or for a consent.
+    pub(crate) waiting: Option<String>,
+    /// See [`Wait::Diverged`](crate::agreement::Wait::Diverged).
+    pub(crate) has_diverged: bool,
 }
 
 impl Note {
+    /// Why the node can install no version at present.
+    pub(crate) fn obstacle(&self) -> Option<&String> {
+        self.failure.as_ref().or(self.waiting.as_ref()).or(self.register.as_ref())
+    }
+
     /// The problems that concern the version `number` or a later one.
     pub(crate) fn problems_since(&self, number: u64) -> Vec<String> {
         let dated = self.conflicts.iter().chain(&self.actions).filter(|(at, _)| *at >= number);
-        let all = self.failure.iter().chain(&self.pending).chain(dated.map(|(_, text)| text));
-        all.cloned().collect()
+        let all = self.obstacle().into_iter().chain(&self.pending);
+        all.chain(dated.map(|(_, text)| text)).cloned().collect()
     }
 
+    /// The problems that only `cluster-files` reports.
     pub(crate) fn problems(&self) -> Vec<String> {
-        self.problems_since(0).into_iter().chain(self.unmounted.clone()).collect()
+        let all = self.problems_since(0).into_iter();
+        let all = all.filter(|it| Some(it) != self.register.as_ref());
+        all.chain(self.unmounted.clone()).chain(self.set_aside.clone()).collect()
     }
 }
 

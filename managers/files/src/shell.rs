@@ -9,13 +9,16 @@ mod context;
 mod error;
 mod history;
 mod inventory;
+mod loss;
+mod peers;
 mod push;
+mod register;
 mod requests;
 mod save;
 mod status;
 mod summary;
+mod upkeep;
 mod watch;
-mod witness;
 mod worker;
 
 use std::collections::BTreeMap;
@@ -27,12 +30,12 @@ use client::tasks::Daemon;
 use client::{Change, Error};
 use confdb::cluster::files::{Files, Policies};
 use runtime::control::{Question, listen};
-use runtime::copies::{Ballot, Link};
 use runtime::event_loop::{self, Sources};
 use runtime::faults::FaultReporter;
 use runtime::host_paths::HostPaths;
 use runtime::log::{self, LogFile};
 use runtime::outbox::Outbox;
+use runtime::register::{Link, Update};
 use runtime::replica::{ReplicaHandle, Standing, State};
 use tokio::sync::{Mutex, mpsc, watch as channel};
 use tracing::{info, warn};
@@ -40,7 +43,11 @@ use tracing::{info, warn};
 use self::automatic::Automatic;
 use self::config::Server;
 use self::context::ProposalUpdate;
+use self::peers::Peers;
+use self::register::{Layout, Register, Swap};
 use self::save::Save;
+use self::summary::Delayed;
+use self::upkeep::{Purpose, Upkeep};
 use self::watch::Watch;
 use self::worker::{Done, Finished, Handle, Job, Published};
 use crate::agent::{self, Local, Next};
@@ -49,12 +56,12 @@ use crate::entry::display;
 use crate::hosts;
 use crate::member::Plan;
 use crate::notes::Note;
-use crate::table::{Command, Message, Refusal, Report, Table};
+use crate::ownership::Owner;
+use crate::table::{Command, Message, Refusal, Table};
 use crate::transfer::export::Provider;
-use crate::witness::Need;
 
 /// Name of the process group.
-const GROUP: &[u8] = b"cluster-files\0";
+const GROUP: &[u8] = b"cluster-files-2\0";
 
 /// Delay before a failed step is repeated.
 const RETRY_DELAY: Duration = Duration::from_secs(10);
@@ -65,8 +72,8 @@ const SCAN_INTERVAL: Duration = Duration::from_secs(600);
 /// Directory in `/var/lib/cluster`.
 pub(crate) const DIRECTORY: &str = "files";
 
-/// File with the newest agreed version of every group.
-const AGREED: &str = "agreed.json";
+/// File in that directory, with the [`Owner`] of the state.
+const OWNER: &str = "cluster.json";
 
 /// Both ends of a queue: tasks send, and the main loop receives.
 type Queue<T> = (mpsc::UnboundedSender<T>, mpsc::UnboundedReceiver<T>);
@@ -85,8 +92,17 @@ struct Manager {
     settings: Option<Files>,
     policies: Policies,
     server: Server,
-    /// State of this node, for the others.
-    report: Report,
+    layout: Arc<Layout>,
+    /// Name and `uuid` of the running configuration.
+    cluster: Owner,
+    /// Addresses of this node, with the port of the server.
+    addresses: Vec<String>,
+    link: Link,
+    /// The newest view of the register, also for the tasks.
+    registers: channel::Sender<Arc<Register>>,
+    register_wait: Delayed,
+    upkeep: Upkeep,
+    peers: Peers,
     replica: ReplicaHandle<Table>,
     /// The newest state, for the tasks that serve users.
     states: channel::Sender<State<Table>>,
@@ -99,10 +115,8 @@ struct Manager {
     groups: BTreeMap<String, Group>,
     /// Groups whose state cannot be read, with the reason.
     damaged: BTreeMap<String, String>,
-    /// Why the agreed versions cannot be stored.
-    record_failure: Option<String>,
     watch: Watch,
-    /// Proposed changes by group, until they have begun.
+    /// The proposal of this node in each group, or its refusal of the last one.
     proposed: BTreeMap<String, Command>,
     proposals: Queue<ProposalUpdate>,
     /// Locked while a command of a user distributes files.
@@ -110,7 +124,6 @@ struct Manager {
     /// Results of tasks.
     events: Queue<Event>,
     save: Save,
-    witness: Link,
     scan_at: Duration,
     began: Instant,
 }
@@ -129,14 +142,13 @@ struct Group {
     retry_at: Duration,
     repair_at: Duration,
     automatic: Automatic,
-    ballot: Ballot,
-    need: Option<Need>,
-    /// The identity of the state, for the witness.
-    identity: Option<u64>,
-    /// The identity was removed, because the cluster has no witness.
-    is_anonymous: bool,
-    /// The last version that this daemon has noted as confirmed.
-    confirmed: Option<String>,
+    /// The prepared change that its proposer can no longer commit.
+    revoked: Option<String>,
+    wait: Delayed,
+    /// See [`Wait::Diverged`](crate::agreement::Wait::Diverged).
+    has_diverged: bool,
+    /// The register has no room for the key of the group.
+    is_too_large: bool,
 }
 
 enum Event {
@@ -147,9 +159,10 @@ enum Event {
     Pushed(String, Result<Box<Plan>, Reply>),
     /// The files of a group have to be scanned.
     Scan(String),
-    /// A push of a group begins or ends to wait for the witness.
-    Need(String, Option<Need>),
-    /// A file or the view of the witness has changed.
+    Register(Box<Update>),
+    /// A task writes to the register.
+    Swap(Swap, Purpose),
+    /// A file has changed.
     Watch,
 }
 
@@ -173,7 +186,7 @@ pub async fn serve() -> Result<(), Box<dyn StdError>> {
                 Some(proposal) = manager.proposals.1.recv() => Event::Proposal(proposal),
                 Some(event) = manager.events.1.recv() => event,
                 () = manager.watch.changed() => Event::Watch,
-                () = manager.witness.changed() => Event::Watch,
+                update = manager.link.next() => Event::Register(Box::new(update)),
             }
         };
         let (replica, daemon) = (Some(&mut manager.replica), Some(&manager.daemon));
@@ -182,17 +195,21 @@ pub async fn serve() -> Result<(), Box<dyn StdError>> {
             event_loop::Event::Signal(()) => return Ok(()),
             event_loop::Event::Disconnected(why) => return Err(why.into()),
             event_loop::Event::State(state) => manager.on_state(state).await?,
-            event_loop::Event::Change(Change::ConfigUpdate(_)) => manager.configure().await?,
-            event_loop::Event::Own(event) => manager.on_event(event),
+            event_loop::Event::Change(Change::ConfigUpdate(_)) => {
+                manager.peers.distrust_secret(manager.began.elapsed());
+                manager.configure().await?;
+            }
+            event_loop::Event::Own(event) => manager.on_event(event).await?,
             event_loop::Event::Request(request) => manager.on_request(request),
             event_loop::Event::Change(_) | event_loop::Event::Timeout => {}
         }
+        manager.poll_peers().await?;
         manager.step();
     }
 }
 
 impl Manager {
-    fn on_event(&mut self, event: Event) {
+    async fn on_event(&mut self, event: Event) -> Result<(), Error> {
         match event {
             Event::Done(done) => self.on_done(done),
             Event::Pushed(group, result) => self.on_pushed(&group, result),
@@ -202,11 +219,11 @@ impl Manager {
                 self.proposed.extend(command.map(|command| (group, command)));
             }
             Event::Saved(result) => self.on_saved(result),
-            Event::Need(name, need) => {
-                self.groups.get_mut(&name).into_iter().for_each(|group| group.need = need);
-            }
+            Event::Register(update) => self.on_register(*update).await?,
+            Event::Swap(swap, purpose) => self.swap(swap, purpose),
             Event::Watch => {}
         }
+        Ok(())
     }
 
     async fn on_state(&mut self, state: State<Table>) -> Result<(), Error> {
@@ -223,13 +240,13 @@ impl Manager {
                 for name in names {
                     self.groups.entry(name).or_default();
                 }
-                self.report.installed.retain(|name, _| self.groups.contains_key(name));
                 for (name, why) in &damaged {
                     warn!(group = name, error = why, "group {name}: {why}");
                 }
                 self.damaged = damaged;
             }
             Done::State(published) => self.on_published(*published),
+            Done::Claimed(result) => self.on_claimed(result),
         }
     }
 
@@ -256,33 +273,10 @@ impl Manager {
         for why in note.problems().into_iter().filter(|it| !before.problems().contains(it)) {
             warn!(group = name, error = why, "group {name}: this node {why}");
         }
-        self.report.installed.insert(name.clone(), local.installed.clone());
         (group.local, group.note) = (local, Some(note));
         self.watch.add_directories(&name, visited);
         if let Some(changed) = changed {
             self.act(name, changed);
-        }
-    }
-
-    /// Stores numbers of agreed versions, and reports them. They have to survive a restart before
-    /// anything is installed.
-    fn record(&mut self, table: &Table) {
-        let agreed = agent::to_record(table, &self.report);
-        if agreed != self.report.agreed {
-            let path = self.paths.lib_dir.join(DIRECTORY).join(AGREED);
-            let text = serde_json::to_vec(&agreed).expect("names and numbers can be serialised");
-            let failure = crate::disk::replace(&path, &text).err();
-            let failure = failure.map(|why| {
-                format!("cannot store the agreed versions, so no node installs them: {why}")
-            });
-            match &failure {
-                None => self.report.agreed = agreed,
-                Some(why) if failure != self.record_failure => {
-                    warn!(error = why, "this node {why}");
-                }
-                Some(_) => {}
-            }
-            self.record_failure = failure;
         }
     }
 
@@ -296,83 +290,97 @@ impl Manager {
         for (group, paths) in self.watch.take_due() {
             self.worker.give(Job::Scan(group, paths));
         }
-        let state = self.states.borrow().clone();
+        self.check_owner(now);
+        let (state, register) = (self.states.borrow().clone(), self.register());
         if state.standing != Standing::Acting {
-            self.witness.request(Vec::new());
             return;
         }
         let table = &state.shared;
-        self.summarize(table);
-        self.record(table);
-        self.step_witness(table);
-        let mut commands: Vec<Command> = self.proposed.values().cloned().collect();
-        if agent::must_report(table, self.me, &self.report) {
-            commands.push(Command::Report(self.report.clone()));
-        }
+        self.keep_register(table, now);
+        self.find_waits(table, &register, now);
+        self.summarize(table, &register);
+        let report = Some(self.report()).filter(|it| table.report(self.me) != Some(it));
+        let mut commands: Vec<Command> = report.map(Command::Report).into_iter().collect();
+        commands.extend(self.own_changes(table));
         for name in self.groups.keys().cloned().collect::<Vec<_>>() {
-            commands.extend(self.step_group(name, table, now));
+            commands.extend(self.step_group(name, table, &register, now));
         }
         let mut needed: Vec<Message> = commands.into_iter().map(Message::Command).collect();
-        needed.extend(
-            Some(self.notes(table))
-                .filter(|it| table.notes.get(&self.me) != Some(it))
-                .map(Message::Notes),
-        );
-        self.save(now);
+        let notes = Some(self.notes()).filter(|it| table.notes.get(&self.me) != Some(it));
+        needed.extend(notes.map(Message::Notes));
+        self.save(table, now);
         self.push_automatically(table, now);
         let due = self.outbox.due(now, needed, |one, other| one == other);
         due.into_iter().for_each(|command| self.replica.send(command));
     }
 
-    /// The configured nodes of a group. All nodes keep the files of a host.
-    fn nodes_of(&self, name: &str) -> Vec<u32> {
-        let group = self.settings.iter().flat_map(|it| &it.groups).find(|it| it.name == name);
-        let nodes = self.names.iter().filter(|(_, node)| group.is_none_or(|it| it.has_node(node)));
-        nodes.map(|(id, _)| *id).collect()
+    /// The commands that begin the changes of this node, and that end those without a task.
+    fn own_changes(&self, table: &Table) -> Vec<Command> {
+        let is_new = |(name, _): &(&String, &Command)| table.change(name).is_none();
+        let new = self.proposed.iter().filter(is_new).map(|(_, command)| command);
+        let mut commands: Vec<Command> =
+            new.filter(|it| matches!(it, Command::Propose { .. })).cloned().collect();
+        for (name, own) in table.changes().filter(|(_, it)| it.proposer == self.me) {
+            commands.push(match self.proposed.get(name) {
+                Some(Command::Propose { change, .. }) if change.id == own.id => continue,
+                Some(refusal @ Command::Refuse { id, .. }) if *id == own.id => refusal.clone(),
+                Some(_) | None => Command::End { group: name.to_owned(), id: own.id.clone() },
+            });
+        }
+        commands
+    }
+
+    /// Whether this node has the agreed version of a group, and may push.
+    fn is_current(&self, table: &Table, name: &str) -> bool {
+        self.register().is_installed(table, self.me, name)
     }
 
     /// Begins the next step of a group, or returns its command.
-    fn step_group(&mut self, name: String, table: &Table, now: Duration) -> Option<Command> {
+    fn step_group(
+        &mut self,
+        name: String,
+        table: &Table,
+        register: &Register,
+        now: Duration,
+    ) -> Option<Command> {
         let is_early = name == hosts::group_of(&self.name) && !self.save.has_inventory();
-        let mut nodes = self.nodes_of(&name);
-        let group = self.groups.get_mut(&name)?;
-        if group.need == Some(Need::Override) && table.silent().next().is_none() {
-            // The user gives up a version that only absent nodes have.
-            nodes = table.members(&name).collect();
-        }
-        let (note, change) =
-            (group.note.as_ref()?, table.group(&name).and_then(|it| it.change.as_ref()));
+        let (may_swap, agreed) = (self.may_swap(now), register.agreed(&name));
+        let group = self.groups.get_mut(&name).filter(|_| self.upkeep.is_own)?;
+        let (note, change) = (group.note.as_ref()?, table.change(&name));
         group.refused.take_if(|(id, _)| change.is_none_or(|it| it.id != *id));
-        let next = agent::next_among(&nodes, table, &name, self.me, &group.local);
+        let mut next = agent::next(table, &name, self.me, &group.local, agreed);
+        if matches!(&next, Next::Revoke(id) if group.revoked.as_ref() == Some(id)) {
+            next = Next::Discard;
+        }
         // A node that cannot follow must not let the others wait.
-        let failure = match &next {
-            Next::Prepare { .. } | Next::Confirm(_) | Next::WaitFor(_) | Next::Nothing => None,
-            Next::Commit | Next::Discard | Next::Update { .. } => {
-                note.failure.clone().filter(|_| now < group.retry_at)
-            }
-        };
-        let failure = self.record_failure.clone().or(failure);
+        let may_fail =
+            matches!(next, Next::Commit | Next::Discard | Next::Update { .. } | Next::SetAside);
+        let is_resting = may_fail && now < group.retry_at;
+        let failure = note.failure.clone().filter(|_| is_resting);
+        let failure = failure.or_else(|| self.register_wait.text.clone());
         if let Some((change, why)) = change.filter(|it| it.waiting.contains(&self.me)).zip(failure)
         {
             group.refused.get_or_insert((change.id.clone(), Refusal { why, ..Refusal::default() }));
         }
-        group.refused =
-            group.refused.take().or_else(|| agent::refusal(table, &name, self.me, &group.local));
         if let Some((id, refusal)) = group.refused.clone() {
             return Some(Command::Refuse { group: name, id, refusal });
         }
         let is_due = match &next {
             _ if group.is_busy || is_early => false,
             Next::Confirm(id) => return Some(Command::Prepared { group: name, id: id.clone() }),
-            Next::WaitFor(_) => false,
+            Next::Revoke(id) if may_swap => {
+                self.swap(register.set(&name, agreed?), Purpose::Revoke(name, id.clone()));
+                return None;
+            }
+            Next::Revoke(_) | Next::Wait => false,
             Next::Nothing => {
                 let is_idle = change.is_none() && group.local.prepared.is_none();
-                is_idle
+                (is_idle && agreed.is_some())
                     && (note.pending.is_some() || note.failure.is_some())
                     && now >= group.repair_at
             }
             Next::Prepare { .. } => true,
-            Next::Commit | Next::Discard | Next::Update { .. } => now >= group.retry_at,
+            Next::Commit | Next::Discard | Next::Update { .. } | Next::SetAside => !is_resting,
         };
         if is_due {
             (group.is_busy, group.repair_at) = (true, now + RETRY_DELAY);
@@ -382,12 +390,14 @@ impl Manager {
     }
 
     fn deadline(&self) -> Duration {
-        let now = self.began.elapsed();
+        let (now, groups) = (self.began.elapsed(), self.groups.values());
         let retries =
-            self.groups.values().flat_map(|it| [it.retry_at, it.repair_at, it.automatic.retry_at]);
-        let record = self.record_failure.as_ref().map(|_| now + RETRY_DELAY);
-        let others = retries.chain([self.save.deadline()]).chain(record).filter(|at| *at > now);
-        self.outbox.deadlines().chain(others).fold(self.scan_at, Duration::min)
+            groups.clone().flat_map(|it| [it.retry_at, it.repair_at, it.automatic.retry_at]);
+        let waits = groups.filter_map(|it| it.wait.due_at).chain(self.register_wait.due_at);
+        let own = [self.save.deadline(), self.upkeep.retry_at];
+        let others = retries.chain(waits).chain(own).filter(|at| *at > now);
+        let poll = Some(self.peers.poll_at).filter(|_| !self.server.is_unused());
+        self.outbox.deadlines().chain(others).chain(poll).fold(self.scan_at, Duration::min)
     }
 }
 

@@ -2,16 +2,15 @@
 //! file systems in a mount namespace of the test.
 //!
 //! Users edit files of all types, mount and lock them, and fill disks, also between two system
-//! calls of an installation. Nodes are killed at any step, and are away. [`checks`] has the
-//! properties.
+//! calls of an installation. Nodes are killed at any step, and are away. [`register`] stands for
+//! the register, and [`checks`] has the properties.
 
 mod checks;
 mod host;
 mod long;
+mod register;
 mod users;
 mod variants;
-mod voters;
-mod witness;
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,14 +26,17 @@ use nix::sched::{CloneFlags, unshare};
 use runtime::replica::{Shared, announce};
 
 use self::host::{Host, Mix, USERS};
+use self::register::{Register, View};
 use self::users::{Expected, Running, Users};
 use self::variants::Variant;
 use crate::accounts::Class;
-use crate::agent::{Next, awaited, next_among, refusal, to_record};
+use crate::agent::{Next, next};
 use crate::backup::Backups;
 use crate::entry::{Entry, Kind};
 use crate::interruption::{call_after, interrupt_after, is_interrupted};
+use crate::manifest::Manifest;
 use crate::member::{Member, Network, Plan, Request, Roles};
+use crate::ownership::Owner;
 use crate::place::Tree;
 use crate::protected::Protected;
 use crate::rules::Rules;
@@ -42,7 +44,6 @@ use crate::store::{Changed, Options, Store};
 use crate::table::{Command, Message, Report, Table};
 use crate::transfer::client::PeerError;
 use crate::transfer::export::{Export, direct};
-use crate::version::Version;
 
 const GROUP: &str = "etc";
 const NODES: u32 = 3;
@@ -73,8 +74,10 @@ fn content_of(entry: &Entry) -> String {
 #[derive(Default)]
 struct Node {
     member: Option<Member>,
-    /// Stored numbers of agreed versions.
-    agreed: BTreeMap<String, Version>,
+    view: View,
+    owner: Option<Owner>,
+    /// Files of its state from an earlier time.
+    copy: Vec<(&'static str, Vec<u8>)>,
     acting: Option<Arc<Changed>>,
     /// The daemon has started or installed files since its actions began.
     may_act: bool,
@@ -92,7 +95,7 @@ struct World {
     forced: BTreeSet<String>,
     /// Number of pushes that were checked.
     completed: usize,
-    witness: Option<witness::Model>,
+    register: Register,
 }
 
 impl World {
@@ -109,8 +112,8 @@ impl World {
             BTreeSet::from([Vec::new(), <sha2::Sha256 as sha2::Digest>::digest([]).to_vec()]);
         let users = Rc::new(RefCell::new(Users { hosts, seen, mix, quiet, ..Users::default() }));
         let (nodes, members, table, forced) = Default::default();
-        let witness = (variant == Variant::Witness).then(witness::Model::default);
-        Self { variant, random, users, nodes, members, table, forced, completed: 0, witness }
+        let register = Register::new(variant);
+        Self { variant, random, users, nodes, members, table, forced, completed: 0, register }
     }
 
     fn trace(&self, text: String) {
@@ -137,6 +140,8 @@ impl World {
         let nodes = (0..NODES).map(|id| (id, id.to_string())).collect();
         let roles = Roles { nodes, ..Roles::default() };
         self.nodes[host.id].member = Some(Member::new(store, roles, &directory));
+        drop(users);
+        self.claim(node);
     }
 
     /// Forms a partition of all nodes that run, except `without`.
@@ -148,7 +153,8 @@ impl World {
         let has_state = self.members.intersection(&members).next().is_some();
         let mut table = self.table.take().filter(|_| has_state).unwrap_or_default();
         table.on_view(members.iter().map(|id| (*id, announce(1, Table::RULES))));
-        let quorum = if self.variant.diverges() { 1 } else { 2 };
+        self.register.active.retain(|it| has_state && members.contains(it));
+        let quorum = if self.variant.loses_state() { 1 } else { 2 };
         (self.members, self.table) =
             if members.len() < quorum { Default::default() } else { (members, Some(table)) };
         let running = &mut self.users.borrow_mut().running;
@@ -165,7 +171,6 @@ impl World {
     fn kill(&mut self, node: u32) {
         let own = &mut self.nodes[index(node)];
         (own.member, own.acting) = (None, None);
-        self.witness.iter_mut().for_each(|it| it.end_daemon(node));
         self.form(None);
     }
 
@@ -191,13 +196,10 @@ impl World {
         let Some(table) = self.table.as_ref().filter(|_| self.members.contains(&node)) else {
             return;
         };
-        let (group, installed) = (
-            table.group(GROUP),
-            self.nodes[index(node)].member.as_ref().unwrap().store.installed(),
-        );
-        let is_ready =
-            group.is_some_and(|it| it.change.is_none() && it.agreed.has_same_files(&installed));
-        if !is_ready || self.users.borrow().running.is_some() {
+        let Node { member, view, .. } = &self.nodes[index(node)];
+        let installed = member.as_ref().unwrap().store.installed();
+        let is_ready = table.change(GROUP).is_none() && view.version.as_ref() == Some(&installed);
+        if !is_ready || table.reports().next().is_none() || self.users.borrow().running.is_some() {
             return;
         }
         let (random, mut request) =
@@ -231,11 +233,14 @@ impl World {
         else {
             return;
         };
-        if !self.is_admitted(node, request.force) {
-            return;
-        }
+        let is_foreign = |it: &Arc<Entry>| name_of(&it.path) == variants::FOREIGN;
+        assert!(!plan.proposal.entries.iter().any(is_foreign), "a foreign file is distributed");
+        let base = &self.nodes[index(node)].member.as_ref().unwrap().store.base().manifest;
+        let has_files = |it: &Manifest| it.entries().any(|it| it.kind() != Kind::Directory);
+        let is_emptied = has_files(base) && !has_files(&base.with(&plan.proposal.entries));
+        assert!(request.allow_removals || !is_emptied, "the whole tree is removed");
         self.send(node, plan.command(GROUP, node, &request));
-        if self.table.as_ref().unwrap().group(GROUP).is_some_and(|it| it.change.is_some()) {
+        if self.table.as_ref().unwrap().change(GROUP).is_some() {
             self.expect(node, &request, &plan);
         }
     }
@@ -247,12 +252,6 @@ impl World {
             &plan.proposal.entries,
         );
         let (result, users) = (base.with(entries), &mut *self.users.borrow_mut());
-        let has_files =
-            |it: &crate::manifest::Manifest| it.entries().any(|it| it.kind() != Kind::Directory);
-        assert!(
-            request.allow_removals || has_files(&result) || !has_files(base),
-            "the whole tree is removed"
-        );
         let id = request.details.record.id.clone();
         if request.force || request.source != node || request.version.is_some() {
             users.overruled.extend(entries.iter().map(|it| base.inode(&it.path).content.clone()));
@@ -296,6 +295,7 @@ impl World {
             id,
             node,
             version: plan.result.clone(),
+            expected: self.nodes[index(node)].view.stamp,
             is_agreed: false,
             result,
             files,
@@ -311,7 +311,7 @@ impl World {
         let Some(table) = self.table.as_mut().filter(|_| self.members.contains(&node)) else {
             return;
         };
-        let Node { member: Some(member), agreed, acting, may_act } = &mut self.nodes[index(node)]
+        let Node { member: Some(member), acting, may_act, .. } = &mut self.nodes[index(node)]
         else {
             return;
         };
@@ -325,22 +325,19 @@ impl World {
             self.users.borrow_mut().owed[index(node)].retain(|it| !has_run(it));
             member.acted(&changed, Vec::new());
         }
-        let (local, mut note) = (member.local(), member.note(0));
-        let installed = BTreeMap::from([(GROUP.to_owned(), local.installed.clone())]);
-        let mut report = Report { installed, agreed: agreed.clone(), ..Report::default() };
-        *agreed = to_record(table, &report);
-        report.agreed.clone_from(agreed);
-        table.on_command(node, Message::Command(Command::Report(report)));
-        note.awaited = awaited(table, GROUP, node, &local);
-        note.ballot = self.witness.as_mut().map(|it| it.step(table, node, &mut self.random));
-        table.on_command(node, Message::Notes([(GROUP.to_owned(), note.clone())].into()));
-        if let Some((id, refusal)) = refusal(table, GROUP, node, &local) {
-            let command = Command::Refuse { group: GROUP.to_owned(), id, refusal };
-            table.on_command(node, Message::Command(command));
-        }
-        match next_among(&[0, 1, 2], table, GROUP, node, &local) {
+        let (local, note) = (member.local(), member.note(0));
+        let groups = BTreeMap::from([(GROUP.to_owned(), local.clone())]);
+        let report = Command::Report(Report { groups, ..Report::default() });
+        table.on_command(node, Message::Command(report));
+        self.use_register(node, note.clone(), has_faults);
+        match next(self.table.as_ref().unwrap(), GROUP, node, &local, self.agreed(node, &local)) {
             Next::Confirm(id) => self.send(node, Command::Prepared { group: GROUP.to_owned(), id }),
-            Next::WaitFor(_) => {}
+            Next::Revoke(_) => {
+                if self.revoke(node) {
+                    self.work(node, &Next::Discard, has_faults, false);
+                }
+            }
+            Next::Wait => {}
             Next::Nothing
                 if local.prepared.is_some()
                     || (note.pending.is_none() && note.failure.is_none()) => {}
@@ -349,6 +346,7 @@ impl World {
             | Next::Prepare { .. }
             | Next::Commit
             | Next::Discard
+            | Next::SetAside
             | Next::Update { .. }) => {
                 self.work(
                     node,
@@ -358,8 +356,8 @@ impl World {
                 );
             }
         }
+        self.commit(node);
         self.check_push();
-        self.acknowledge(node);
     }
 
     fn work(&mut self, node: u32, step: &Next, has_faults: bool, is_forced: bool) {
@@ -391,8 +389,9 @@ impl World {
             note.problems()
         ));
         self.check_step(host, is_forced);
-        // A merge and a wiped state make conflicts of files that no user has edited.
-        if !is_killed && !self.variant.diverges() {
+        self.check_installed(host);
+        // A state that was wiped or set aside makes conflicts of files that no user has edited.
+        if !is_killed && !self.variant.loses_state() {
             self.check_edits(host);
         }
         if is_killed {
@@ -433,8 +432,10 @@ impl World {
         self.users.borrow().hosts.iter().for_each(Host::free_disks);
         (0..NODES).for_each(|node| self.join(node));
         (0..16 * NODES).for_each(|turn| self.act(turn % NODES, false));
+        if self.variant.loses_state() && self.consent(0) {
+            (0..16 * NODES).for_each(|turn| self.act(turn % NODES, false));
+        }
         self.check_end();
-        self.check_restart();
     }
 }
 

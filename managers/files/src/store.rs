@@ -10,6 +10,7 @@
 //! is based on. If a user has edited it, it is a conflict. Otherwise it is *pending*, and is
 //! installed as soon as that is possible.
 
+mod aside;
 mod commit;
 mod compare;
 pub(crate) mod fuzz;
@@ -40,19 +41,21 @@ use crate::backup::Backups;
 use crate::entry::{Entry, display};
 use crate::history::History;
 use crate::index::Index;
-use crate::lineage::{Lineage, Side};
+use crate::lineage::Lineage;
 use crate::manifest::Base;
 use crate::protected::Protected;
 use crate::rules::{Rules, TEMPORARY, is_below};
 use crate::scan::{Found, Reader, Scan, Scanner, Scope};
 use crate::version::Version;
 
+pub(crate) use self::aside::set_aside_unopened;
 pub(crate) use self::stage::fetch;
 pub(crate) use self::update::{Contest, Mode, Refusal, Update};
 
 /// Files in the directory of a group.
 const INDEX: &str = "index";
 const CHANGED: &str = "changed";
+const HISTORY: &str = "history";
 
 /// With more paths than this, all files are scanned.
 pub(crate) const MAX_PATHS: usize = 1000;
@@ -204,7 +207,7 @@ impl Store {
             scope: Arc::new(Scope::new(rules, options.protected.clone())),
             backups,
             state: State::load(directory).map_err(damaged)?,
-            history: Arc::new(History::open(directory.join("history"), options.history_size)),
+            history: Arc::new(History::open(directory.join(HISTORY), options.history_size)),
             options,
             index: Index::load(&directory.join(INDEX)),
             scan: Scan::default(),
@@ -305,15 +308,6 @@ impl Store {
 
     pub(crate) const fn lineage(&self) -> &Arc<Lineage> {
         &self.state.lineage
-    }
-
-    /// The installed version with its ancestry.
-    pub(crate) fn side(&self) -> Side<'_> {
-        Side {
-            number: self.base().number,
-            manifest: &self.base().manifest,
-            lineage: self.lineage(),
-        }
     }
 
     /// Whether a file differs from the version without the work of a user: this host had it before
@@ -439,7 +433,7 @@ impl Store {
     #[must_use]
     pub(crate) fn prepared(&self) -> Option<Prepared> {
         let Journal { head, has_begun, .. } = self.journal.as_ref()?;
-        let version = Version { number: head.number, digest: head.digest.clone(), term: 0 };
+        let version = Version { number: head.number, digest: head.digest.clone() };
         Some(Prepared { id: head.id.clone(), version, has_begun: *has_begun })
     }
 
@@ -449,7 +443,7 @@ impl Store {
         let State { base, format, .. } = &self.state;
         match base.number {
             0 => Version::default(),
-            number => Version { number, digest: base.manifest.digest_as(*format), term: 0 },
+            number => Version { number, digest: base.manifest.digest_as(*format) },
         }
     }
 

@@ -1,7 +1,7 @@
 //! Connections between nodes, for lists of files and their contents.
 //!
-//! Each node has a TCP port and a secret, which the other nodes learn from the replicated state.
-//! That state travels through the encrypted ring, so only members of the cluster have the secret.
+//! Each node has a TCP port and a [secret](secrets), which the others learn from the replicated
+//! state. That state travels through the encrypted ring, so only members have the secret.
 //! Contents are encrypted and compressed, and only changed blocks are sent: both sides cut a file
 //! into blocks at places that its content determines ([FastCDC]), so an insertion changes one
 //! block.
@@ -14,6 +14,7 @@
 mod blocks;
 pub(crate) mod client;
 pub(crate) mod export;
+pub(crate) mod secrets;
 pub(crate) mod server;
 
 use std::io::{self, ErrorKind, Read, Write};

@@ -1,17 +1,25 @@
-//! The part of the control socket of `cluster-files` that every user can read.
+//! The part of the control socket of `cluster-files` that other programs use.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
 use crate::control::{Answer, Question};
 
-/// The only request that needs no privileges.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+/// Time that [`Request::AcceptLoss`] waits for the quorum, the register and the other nodes.
+pub const CONSENT_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// A request. Only root may send others than [`Request::Follow`].
+#[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Request {
     /// Return the summary now and after every change.
     Follow,
+    /// Return the versions that a consent would keep.
+    Kept,
+    /// Give each group that waits its version from this reply to [`Request::Kept`].
+    AcceptLoss(Vec<Kept>),
 }
 
 /// A reply to [`Request`].
@@ -19,7 +27,24 @@ pub enum Request {
 #[serde(rename_all = "snake_case")]
 pub enum Reply {
     Summary(Summary),
+    Kept(Vec<Kept>),
+    Done,
     Refused(String),
+}
+
+/// The version of a group that `cluster accept-loss` keeps.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Kept {
+    /// `host:NODE` for the copies of the files of a host.
+    pub group: String,
+    /// 0 if no present node has a version.
+    pub version: u64,
+    pub digest: String,
+    /// Name of a node that has the version.
+    pub node: String,
+    /// The group is known to wait. Without quorum, that is unknown.
+    pub needs_consent: bool,
 }
 
 /// The groups of a node by name.

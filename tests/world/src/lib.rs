@@ -75,7 +75,6 @@ mod scripts;
 #[cfg(test)]
 mod stalls;
 #[cfg(test)]
-#[path = "../../../managers/files/src/simulation/voters.rs"]
 mod voters;
 #[cfg(test)]
 mod watchdogs;

@@ -16,6 +16,7 @@ pub(crate) fn judge(reply: Result<Reply, crate::Unknown>) -> Vec<Problem> {
         // The package is optional. The report of the daemon shows whether this node needs it.
         Err(crate::Unknown::NotRunning) => Vec::new(),
         Ok(Reply::Refused(why)) => unknown(&why),
+        Ok(Reply::Kept(_) | Reply::Done) => unknown("has sent a wrong reply"),
         Err(why) => unknown(&why.to_string()),
     }
 }

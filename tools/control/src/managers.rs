@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use runtime::control::{Asker, Question};
+use runtime::files;
 
 use crate::{
     Code, FenceReply, FenceRequest, FenceView, Operation, Proof, ServiceReply, ServiceRequest,
@@ -94,7 +95,31 @@ impl Managers {
     /// The problems that `cluster-files` reports for all nodes. None if it does not run here.
     #[must_use]
     pub fn files(&self) -> Vec<health::Problem> {
-        crate::files::judge(self.send(&runtime::files::Request::Follow, self.query_timeout))
+        crate::files::judge(self.send(&files::Request::Follow, self.query_timeout))
+    }
+
+    /// The version of each group of files that a consent would keep.
+    ///
+    /// # Errors
+    /// `cluster-files` does not reply.
+    pub fn kept_files(&self) -> Result<Vec<files::Kept>, Unknown> {
+        match self.send(&files::Request::Kept, self.query_timeout)? {
+            files::Reply::Kept(kept) => Ok(kept),
+            files::Reply::Refused(why) => Err(Unknown::Refused(why)),
+            files::Reply::Summary(_) | files::Reply::Done => Err(wrong_reply()),
+        }
+    }
+
+    /// Gives each group of files that waits the version that [`Managers::kept_files`] has `shown`.
+    ///
+    /// # Errors
+    /// `cluster-files` does not reply, the register waits, or the nodes have other versions.
+    pub fn accept_file_loss(&self, shown: Vec<files::Kept>) -> Result<(), Unknown> {
+        match self.send(&files::Request::AcceptLoss(shown), 2 * files::CONSENT_TIMEOUT)? {
+            files::Reply::Done => Ok(()),
+            files::Reply::Refused(why) => Err(Unknown::Refused(why)),
+            files::Reply::Summary(_) | files::Reply::Kept(_) => Err(wrong_reply()),
+        }
     }
 
     /// The state of the fence domain.

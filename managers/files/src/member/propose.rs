@@ -86,11 +86,12 @@ impl Plan {
             id,
             proposer: me,
             source: request.source,
+            base: self.base.clone(),
             result,
             replaces: request.replaces(me),
             waiting: BTreeSet::new(),
         };
-        Command::Propose { group: group.to_owned(), base: self.base.clone(), change }
+        Command::Propose { group: group.to_owned(), change }
     }
 }
 
@@ -134,7 +135,7 @@ impl Member {
             result.digest_as(format)
         };
         let stamp = Stamp::of(base.number + 1, &result);
-        let result = Version { number: base.number + 1, digest, term: 0 };
+        let result = Version { number: base.number + 1, digest };
         let mut plan = Plan { base, result, stamp, ..self.left_out(request, &entries) };
         // Files that this host protects do not concern the edits of another one.
         plan.left_out.retain(|_, _| request.source == network.me);
@@ -167,11 +168,10 @@ impl Member {
         left_out: &mut BTreeMap<String, String>,
     ) -> Result<Vec<Arc<Entry>>, MemberError> {
         let (node, group) = (self.roles.name(request.source).to_owned(), network.group);
-        let report = network.table.report(request.source);
-        let Some(version) = report.and_then(|it| it.installed.get(group)) else {
+        let Some(version) = network.table.installed(request.source, group) else {
             return Err(MemberError::NotScanned { node, group: group.to_owned() });
         };
-        if !version.has_same_files(&self.store.installed()) {
+        if *version != self.store.installed() {
             return Err(MemberError::DifferentVersions);
         }
         let found = (network.connect)(request.source)?.differences()?;

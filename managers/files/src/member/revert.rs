@@ -28,7 +28,7 @@ impl Member {
             return Err(MemberError::NoSuchVersion(version));
         }
         let old = store.history().version(base.number, &base.manifest, version)?;
-        // An interrupted merge may have left logs of both sides.
+        // A merge of release 0.5 may have left logs of both sides.
         if !store.lineage().has(Stamp::of(version, &old)) {
             return Err(crate::history::lacks(version).into());
         }

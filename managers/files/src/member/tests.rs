@@ -60,18 +60,18 @@ impl Node {
         let mut table = Table::default();
         Shared::on_view(&mut table, versions.iter().map(|(id, _)| (*id, 1)));
         for (id, version) in versions {
-            let installed = [(GROUP.to_owned(), version.clone())].into();
-            table.apply(*id, Command::Report(Report { installed, ..Report::default() }));
+            let local = Local { installed: version.clone(), ..Local::default() };
+            let groups = [(GROUP.to_owned(), local)].into();
+            table.apply(*id, Command::Report(Report { groups, ..Report::default() }));
         }
         let connect = |id| Ok(direct::connect(exports[usize::try_from(id).unwrap()].clone()));
         let (me, table, connect) = (self.id, &table, &connect);
         work(&mut self.member, &Network { me, group: GROUP, table, connect, has_ended: &|_| false })
     }
 
-    /// Writes a file and pushes it, while the nodes with these `versions` are members.
-    fn push_among(&mut self, name: &str, content: &str, mut versions: Vec<(u32, Version)>) {
+    fn push(&mut self, name: &str, content: &str) {
         fs::write(self.path(name), content).unwrap();
-        versions.push((self.id, self.member.store.installed()));
+        let versions = [(self.id, self.member.store.installed())];
         let mut request = Request { source: self.id, ..Request::default() };
         request.details.record.id = format!("{name}{content}");
         self.with(&versions, &[], |member, network| {
@@ -80,19 +80,8 @@ impl Node {
                 panic!("it is no proposal");
             };
             member.prepare(&change, false, network).unwrap();
-            member.commit().unwrap();
+            member.store.commit().unwrap();
         });
-    }
-
-    fn push_alone(&mut self, name: &str, content: &str) {
-        self.push_among(name, content, Vec::new());
-    }
-
-    /// Pushes while all nodes have the version of this one.
-    fn push(&mut self, name: &str, content: &str) {
-        let others = (0..3).filter(|it| *it != self.id);
-        let versions = others.map(|id| (id, self.member.store.installed())).collect();
-        self.push_among(name, content, versions);
     }
 
     /// Catches up with the version of `agreed`, from nodes with these exports.
@@ -104,21 +93,36 @@ impl Node {
     }
 }
 
-/// A wiped node that has made three versions while the others were away.
-fn wiped() -> Node {
-    let mut node = Node::new(2);
-    ["1", "2", "3"].into_iter().for_each(|it| node.push_alone("junk", it));
-    node
+#[test]
+fn a_node_whose_version_is_no_ancestor_counts_as_new_and_loses_no_file() {
+    for pushes in [1, 3] {
+        let (mut agreed, mut other) = (Node::new(0), Node::new(1));
+        [("both", "real"), ("new", "real")].into_iter().for_each(|it| agreed.push(it.0, it.1));
+        fs::write(other.path("both"), "test").unwrap();
+        (0..pushes).for_each(|it| other.push("sudoers", &it.to_string()));
+        other.follow(&agreed, &[agreed.member.export()]);
+        assert_eq!(other.member.local(), agreed.member.local());
+        assert_eq!(["both", "new"].map(|it| other.content(it).unwrap()), ["test", "real"]);
+        let (store, history) = (&other.member.store, other.member.store.history());
+        let edits = store.user_edits();
+        assert!(edits.len() == 2 && edits.iter().all(|it| store.is_leftover(it)), "{edits:?}");
+        assert_eq!((history.log(1).unwrap().0.id, history.log(3)), ("bothreal".to_owned(), None));
+        let aside = store.unresolved_aside().unwrap();
+        let note = other.member.note(0);
+        assert!(note.conflicts.is_some() && note.set_aside.is_some(), "{note:?}");
+        fs::remove_dir_all(aside).unwrap();
+        assert_eq!(other.member.note(0).set_aside, None);
+    }
 }
 
 #[test]
-fn a_history_stays_provisional_while_a_member_has_not_merged_its_own() {
-    let (mut older, mut wiped) = (Node::new(0), wiped());
-    older.push("a", "real");
-    let versions = vec![(0, older.member.store.installed()), (1, wiped.member.store.installed())];
-    wiped.push_among("junk", "4", versions);
-    older.follow(&wiped, &[wiped.member.export()]);
-    assert_eq!([older.content("a"), older.content("junk")], [Some("real".to_owned()), None]);
+fn the_files_of_a_state_that_was_set_aside_are_in_no_first_version() {
+    let mut node = Node::new(0);
+    node.push("sudoers", "test");
+    node.member.set_aside().unwrap();
+    node.push("new", "real");
+    let names = node.member.store.base().manifest.entries().map(Entry::display);
+    assert_eq!(Vec::from_iter(names), ["%root%/etc", "%root%/etc/new"]);
 }
 
 #[test]

@@ -1,15 +1,14 @@
-//! Catches up with the agreed version, by the rule of [`Side::follow`].
+//! Catches up with the agreed version. A node whose own version is no ancestor of it starts again
+//! as a new one.
 
 use std::sync::Arc;
 
-use runtime::planted;
 use tracing::warn;
 
 use super::{Member, MemberError, Network};
-use crate::agent::is_ahead;
 use crate::entry::Entry;
-use crate::history::{Item, VersionLog};
-use crate::lineage::{Lineage, Side, Stamp, Successor};
+use crate::history::VersionLog;
+use crate::lineage::{FastForward, Lineage, Stamp};
 use crate::manifest::{Format, Manifest};
 use crate::store::{Mode, Update};
 use crate::transfer::client::{Peer, Peers};
@@ -19,42 +18,20 @@ use crate::version::Version;
 const MAX_IMPORTED: usize = 1000;
 
 impl Member {
-    /// Installs the agreed version, which the nodes in `sources` have, or merges it with the own
-    /// one. Edited files stay. Without sources the version is lost, and the own one succeeds it.
+    /// Installs the agreed version, which the nodes in `sources` have. Edited files stay.
     pub(super) fn update(
         &mut self,
         version: &Version,
         sources: &[u32],
         network: &Network<'_>,
     ) -> Result<(), MemberError> {
-        if !is_ahead(version, &self.store.installed()) && !planted!(HighestWins) {
-            return Ok(());
-        }
         let (group, before) = (network.group, self.store.base().number);
-        if sources.is_empty() {
-            self.install(self.store.side().replace(version.number), version, Vec::new())?;
-            let lost = version.number;
-            warn!(group, "group {group}: no node has version {lost} any more, skipping it");
-            return Ok(());
-        }
         let (manifest, mut peers) = self.download(version, sources, network)?;
-        let lineage = self.lineage_of(version.number, &manifest, &mut peers)?;
-        let agreed = Side { number: version.number, manifest: &manifest, lineage: &lineage };
-        let successor = self.store.side().follow(&agreed);
-        let (is_merge, conflicts) = (successor.number > version.number, successor.contested.len());
-        let own = self.store.history().read(before, |_| Ok(())).unwrap_or_default();
-        let is_assumed = !lineage.lists(self.store.lineage().head());
-        let mut peers = self.install(successor, version, peers)?;
-        if is_merge {
-            warn!(
-                group,
-                conflicts,
-                "group {group}: merged version {before} of this node with the diverged version {} \
-                 of the cluster; files in conflict: {conflicts}",
-                version.number
-            );
-            self.log_merge(&agreed, VersionLog { number: before, ..own }, network.me);
-        } else if is_assumed {
+        let lineage = self.lineage_of(Stamp::of(version.number, &manifest), &mut peers)?;
+        let head = self.store.lineage().head();
+        if !lineage.has(head) {
+            self.set_aside()?;
+        } else if !lineage.lists(head) {
             warn!(
                 group,
                 "group {group}: no history reaches back to version {before} of this node, assuming \
@@ -62,6 +39,9 @@ impl Member {
                 version.number
             );
         }
+        let steps = self.store.lineage().follow(&self.store.base().manifest, &lineage, &manifest);
+        drop((manifest, lineage));
+        let mut peers = self.install(steps, version, peers)?;
         peers.first().into_iter().for_each(|peer| self.import_logs(version.number, peer));
         Ok(())
     }
@@ -97,67 +77,40 @@ impl Member {
 
     /// Gets the lineage of a version. A node may have derived its own from logs that were wrong or
     /// trimmed, so all nodes are asked in case of doubt.
-    fn lineage_of(
-        &self,
-        number: u64,
-        manifest: &Manifest,
-        peers: &mut [Peer],
-    ) -> Result<Lineage, MemberError> {
-        let (own, mut failure) = (self.store.lineage(), None);
+    fn lineage_of(&self, version: Stamp, peers: &mut [Peer]) -> Result<Lineage, MemberError> {
+        let (head, mut failure) = (self.store.lineage().head(), None);
         let mut uncertain = Vec::new();
         // Every lineage lists the head of a node without a version.
         let has_version = self.store.base().number > 0;
-        let is_certain = |it: &Lineage| it.lists(own.head()) && (has_version || it.is_complete());
+        let is_certain = |it: &Lineage| it.lists(head) && (has_version || it.horizon() == 0);
         for peer in peers {
-            match peer.lineage(Stamp::of(number, manifest)) {
+            match peer.lineage(version) {
                 Ok(lineage) if is_certain(&lineage) => return Ok(lineage),
                 Ok(lineage) => uncertain.push(lineage),
                 Err(why) => failure = Some(why.into()),
             }
         }
-        failure.map_or_else(|| Ok(own.closest(uncertain.into_iter())), Err)
+        let longest = uncertain.into_iter().min_by_key(Lineage::horizon);
+        failure.map_or_else(|| longest.ok_or(MemberError::NoSource), Err)
     }
 
     fn install(
         &mut self,
-        successor: Successor,
+        steps: FastForward,
         agreed: &Version,
         peers: Vec<Peer>,
     ) -> Result<Peers, MemberError> {
-        let Successor { number, manifest, mut entries, contested, facts } = successor;
-        drop(manifest);
+        let (FastForward { mut entries, facts }, number) = (steps, agreed.number);
         let (scope, base) = (self.store.scope(), &self.store.base().manifest);
         let is_change = |entry: &Arc<Entry>| !base.version_shared(&entry.path).is_same(entry);
         entries.retain(|it| is_change(it) || scope.includes(&scope.local(&it.path)));
         let (id, time) = (format!("update{number}"), jiff::Timestamp::now().as_second());
         let record = VersionLog { id, number, time, ..VersionLog::default() };
-        let update =
-            Update { contested, facts, ..Update::new(record, entries, Mode::Keep, &agreed.digest) };
+        let update = Update { facts, ..Update::new(record, entries, Mode::Keep, &agreed.digest) };
         let mut peers = Peers::new(peers);
         self.store.prepare(update, &mut peers)?;
-        self.commit().map(|()| peers)
-    }
-
-    /// Describes a merge as a change of the agreed version, so that all nodes have the same logs.
-    /// `own` is the last version of this node before it.
-    fn log_merge(&self, agreed: &Side<'_>, own: VersionLog, me: u32) {
-        let base = self.store.base();
-        let item = |after: Arc<Entry>| Item {
-            before: agreed.manifest.version(&after.path),
-            is_removed: after.is_missing(),
-        };
-        let items = agreed.manifest.differences(&base.manifest).into_iter().map(item).collect();
-        let record = VersionLog {
-            id: format!("merge{}", self.store.installed().digest),
-            number: base.number,
-            previous: agreed.number,
-            time: jiff::Timestamp::now().as_second(),
-            node: self.roles.name(me).to_owned(),
-            user: own.user,
-            message: format!("merge of the diverged version {}\n{}", own.number, own.message),
-        };
-        // The history is no condition of an installation.
-        let _ = self.store.history().import(&record, items);
+        self.store.commit()?;
+        Ok(peers)
     }
 
     /// Copies the logs from the version `number` back to the last one that both nodes have.

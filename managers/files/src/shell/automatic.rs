@@ -36,12 +36,13 @@ pub(super) struct Automatic {
 }
 
 impl Manager {
-    /// Whether the edits of this node may be the work of its users. A node without a version may be
-    /// new while the others are away, and the packages of an adoption bring files of their own.
+    /// Whether the edits of this node may be the work of its users. The first version waits for all
+    /// nodes, and the packages of an adoption bring files of their own.
     fn may_push(&self, table: &Table, name: &str) -> bool {
         let has_version = self.groups.get(name).is_some_and(|it| it.local.installed.number > 0);
-        let is_present = |node: &u32| table.members(name).any(|it| it == *node);
-        (has_version || self.nodes_of(name).iter().all(is_present))
+        let is_present = |node: &u32| table.local(*node, name).is_some();
+        self.is_current(table, name)
+            && (has_version || self.layout.get(name).into_iter().flatten().all(is_present))
             && !self.paths.lib_dir.join(DIRECTORY).join(OWN).join(ADOPTION).exists()
     }
 

@@ -14,29 +14,33 @@ use client::tasks::Daemon;
 use client::{Connection, Error};
 use confdb::cluster::Cluster;
 use confdb::cluster::files::{Files, Group, Policies};
-use os::channel::Token;
-use runtime::copies::Link;
 use runtime::faults::FaultReporter;
 use runtime::host_paths::HostPaths;
 use runtime::outbox::Outbox;
+use runtime::register::Link;
 use runtime::replica::{ReplicaHandle, State};
 use tokio::sync::{mpsc, watch};
 use tracing::{info, warn};
 
+use super::peers::Peers;
+use super::register::{Layout, PREFIX};
 use super::save::Save;
+use super::summary::Delayed;
+use super::upkeep::Upkeep;
 use super::watch::Watch;
 use super::worker::{self, Handle, Job, Settings};
-use super::{AGREED, DIRECTORY, GROUP, Manager, SCAN_INTERVAL};
+use super::{DIRECTORY, GROUP, Manager, OWNER, SCAN_INTERVAL};
 use crate::accounts::{Accounts, Class};
 use crate::backup::Backups;
 use crate::control::Reply;
 use crate::hosts;
 use crate::member::Roles;
+use crate::ownership::Owner;
 use crate::place::Tree;
 use crate::protected::Protected;
 use crate::rules::Rules;
 use crate::store::Options;
-use crate::table::Report;
+use crate::transfer::secrets::Secrets;
 use crate::transfer::server;
 
 impl Manager {
@@ -47,10 +51,10 @@ impl Manager {
         let directory = paths.lib_dir.join(DIRECTORY);
         // The copies of other hosts contain secrets.
         DirBuilder::new().recursive(true).mode(0o700).create(&directory)?;
-        let agreed = std::fs::read(directory.join(AGREED)).ok();
-        let agreed = agreed.and_then(|text| serde_json::from_slice(&text).ok()).unwrap_or_default();
-        let token = Token::random()?;
-        let report = Report { token: token.to_string(), agreed, ..Report::default() };
+        // A damaged file names no owner.
+        let owner = crate::place::optional(std::fs::read(directory.join(OWNER)))?;
+        let upkeep = Upkeep::new(owner.and_then(|text| serde_json::from_slice(&text).ok()));
+        let (peers, secrets) = (Peers::new(&paths.lib_dir), Secrets::new()?);
         let states = watch::Sender::new(State::default());
         let (worker, done) = worker::start(directory, me.id, me.name.clone(), states.subscribe());
         let mut manager = Self {
@@ -62,8 +66,15 @@ impl Manager {
             worker_names: Arc::default(),
             settings: None,
             policies: Policies::default(),
-            server: Server { token, worker: worker.clone(), port: None, ports: BTreeSet::new() },
-            report,
+            server: Server { secrets, worker: worker.clone(), port: None, ports: BTreeSet::new() },
+            layout: Arc::default(),
+            cluster: Owner::default(),
+            addresses: Vec::new(),
+            link: Link::start(&paths.socket, "cluster-files", PREFIX),
+            registers: watch::Sender::default(),
+            register_wait: Delayed::default(),
+            upkeep,
+            peers,
             states,
             summaries: watch::Sender::new(Reply::Summary(BTreeMap::new())),
             faults: FaultReporter::start(&paths.socket, client::faults::FILES),
@@ -71,7 +82,6 @@ impl Manager {
             worker,
             done,
             damaged: BTreeMap::new(),
-            record_failure: None,
             groups: BTreeMap::new(),
             watch: Watch::default(),
             proposed: BTreeMap::new(),
@@ -79,7 +89,6 @@ impl Manager {
             push_lock: Arc::default(),
             events: mpsc::unbounded_channel(),
             save: Save::default(),
-            witness: Link::default(),
             scan_at: SCAN_INTERVAL,
             began: Instant::now(),
             paths,
@@ -96,7 +105,7 @@ impl Manager {
         if let Some(me) = nodes.iter().find(|node| node.id == self.me) {
             let port = self.server.port.unwrap_or_default();
             let addresses = me.addresses.iter().map(|ip| SocketAddr::new(*ip, port).to_string());
-            self.report.addresses = addresses.collect();
+            self.addresses = addresses.collect();
         }
         self.names = Arc::new(nodes.into_iter().map(|node| (node.id, node.name)).collect());
         Ok(())
@@ -108,7 +117,11 @@ impl Manager {
         let running = self.daemon.ask(Connection::running).await?;
         let tree = confdb::load::parse("cluster.conf", &running.text).tree;
         let settings = match Cluster::read(&tree) {
-            Ok(reading) => reading.cluster.files,
+            Ok(reading) => {
+                let Cluster { name, uuid, files, .. } = reading.cluster;
+                self.cluster = Owner { name, uuid: uuid.map(|it| it.to_string()), origin: 0 };
+                files
+            }
             // The daemon has accepted it, so this program is older.
             Err(problems) => {
                 let why = problems.first().map_or_else(String::new, ToString::to_string);
@@ -116,10 +129,12 @@ impl Manager {
                     error = why,
                     "the configuration cannot be used, the previous one stays: {why}"
                 );
+                self.find_orphans(false);
                 return Ok(());
             }
         };
-        self.witness.configure(&self.paths.run_dir, confdb::witness::of(&tree).is_some());
+        self.layout = Arc::new(settings.as_ref().map(|it| self.layout_of(it)).unwrap_or_default());
+        self.find_orphans(true);
         let policies = Policies::read(&tree);
         if settings == self.settings && policies == self.policies && self.names == self.worker_names
         {
@@ -144,6 +159,18 @@ impl Manager {
         }
         self.settings = settings;
         self.look().await
+    }
+
+    /// The configured nodes of each group. All nodes keep the files of a host.
+    fn layout_of(&self, files: &Files) -> Layout {
+        let nodes = |group: Option<&Group>| {
+            let nodes =
+                self.names.iter().filter(|it| group.is_none_or(|group| group.has_node(it.1)));
+            nodes.map(|(id, _)| *id).collect::<Vec<u32>>()
+        };
+        let groups = files.groups.iter().map(|group| (group.name.clone(), nodes(Some(group))));
+        let hosts = self.names.values().filter(|_| files.host.is_some());
+        groups.chain(hosts.map(|host| (hosts::group_of(host), nodes(None)))).collect()
     }
 
     /// Settings of all groups that this node belongs to.
@@ -218,7 +245,7 @@ impl Manager {
 
 /// The server for other nodes.
 pub(super) struct Server {
-    token: Token,
+    pub(super) secrets: Secrets,
     worker: Handle,
     port: Option<u16>,
     /// All ports since the start. Other nodes may still use the previous one.
@@ -226,6 +253,11 @@ pub(super) struct Server {
 }
 
 impl Server {
+    /// Whether no configuration has had the element `files` since the start.
+    pub(super) const fn is_unused(&self) -> bool {
+        self.port.is_none()
+    }
+
     /// Listens on a port, unless the server already does.
     fn listen(&mut self, port: u16) -> io::Result<()> {
         if self.ports.contains(&port) {
@@ -235,7 +267,7 @@ impl Server {
         // One socket for both families, unless IPv6 is turned off.
         let listener = TcpListener::bind((Ipv6Addr::UNSPECIFIED, port))
             .or_else(|_| TcpListener::bind((Ipv4Addr::UNSPECIFIED, port)))?;
-        server::start(listener, self.token.clone(), Box::new(self.worker.clone()));
+        server::start(listener, self.secrets.clone(), Box::new(self.worker.clone()));
         self.port = Some(port);
         self.ports.insert(port);
         Ok(())

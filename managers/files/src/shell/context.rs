@@ -1,10 +1,10 @@
 //! Access of a user's request to the state of the daemon.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use client::register::{Failure, Stamp};
 use confdb::cluster::files;
 use runtime::replica::{HANG_TIMEOUT, Standing, State};
 use tokio::sync::{Mutex, mpsc, oneshot, watch};
@@ -12,6 +12,8 @@ use tokio::time::{Instant, timeout, timeout_at};
 
 use super::Event;
 use super::error::RequestError;
+use super::register::{Layout, Register, Swap};
+use super::upkeep::Purpose;
 use super::worker::Handle;
 use crate::control::Reply;
 use crate::entry::{display, parse};
@@ -45,14 +47,21 @@ pub(super) struct Context {
     pub(super) push_lock: Arc<Mutex<()>>,
     /// The channel to a client that follows its request.
     pub(super) progress: Option<watch::Sender<Reply>>,
-    pub(super) has_witness: bool,
-    pub(super) lib_dir: PathBuf,
+    pub(super) layout: Arc<Layout>,
+    /// A change wakes the receivers of `states` too.
+    pub(super) registers: watch::Receiver<Arc<Register>>,
     pub(super) events: mpsc::UnboundedSender<Event>,
+}
+
+/// The names of nodes, for messages.
+pub(super) fn list(names: &BTreeMap<u32, String>, nodes: &[u32]) -> String {
+    let name = |node: &u32| names.get(node).cloned().unwrap_or_else(|| format!("node {node}"));
+    nodes.iter().map(name).collect::<Vec<_>>().join(", ")
 }
 
 impl Context {
     pub(super) fn name(&self, node: u32) -> String {
-        self.names.get(&node).cloned().unwrap_or_else(|| format!("node {node}"))
+        list(&self.names, &[node])
     }
 
     /// A node by its name; this one without a name.
@@ -84,6 +93,18 @@ impl Context {
 
     pub(super) fn shared(&self) -> Arc<Table> {
         Arc::clone(&self.states.borrow().shared)
+    }
+
+    pub(super) fn register(&self) -> Arc<Register> {
+        Arc::clone(&self.registers.borrow())
+    }
+
+    /// Writes to the register. Afterwards, [`Context::register`] is at least as new as the result.
+    pub(super) async fn swap(&self, swap: Swap) -> Result<Stamp, Failure> {
+        let (to, answer) = oneshot::channel();
+        // Without a receiver, the daemon is ending.
+        let _ = self.events.send(Event::Swap(swap, Purpose::Task(to)));
+        answer.await.unwrap_or(Err(Failure::Unknown))
     }
 
     pub(super) fn is_quorate(&self) -> bool {
@@ -120,9 +141,8 @@ impl Context {
         progress.send_replace(reply);
     }
 
-    /// The names of nodes, for messages.
     pub(super) fn list(&self, nodes: &[u32]) -> String {
-        nodes.iter().map(|node| self.name(*node)).collect::<Vec<_>>().join(", ")
+        list(&self.names, nodes)
     }
 
     /// Shows the user what the request waits for.
@@ -156,20 +176,12 @@ impl Context {
         }
     }
 
-    /// Whether this node has the agreed version of a group. After a start, that is decided only
-    /// when all nodes have reported.
-    pub(super) fn is_current(table: &Table, me: u32, group: &str) -> bool {
-        let own = table.report(me).and_then(|report| report.installed.get(group));
-        let agreed = table.group(group).map(|group| &group.agreed);
-        table.silent().next().is_none()
-            && own.is_some_and(|own| agreed.is_none_or(|it| own.has_same_files(it)))
-    }
-
     /// Waits until this node has the agreed versions of all its groups.
     pub(super) async fn catch_up(&mut self) -> Result<(), RequestError> {
-        let (names, me) = (self.configured.clone(), self.me);
-        let is_current =
-            |table: &Table| names.iter().all(|it| Self::is_current(table, me, it)).then_some(());
+        let (names, me, registers) = (self.configured.clone(), self.me, self.registers.clone());
+        let is_current = |table: &Table| {
+            names.iter().all(|it| registers.borrow().is_installed(table, me, it)).then_some(())
+        };
         self.wait(CATCH_UP_TIMEOUT, is_current).await.ok_or(RequestError::NotCurrent)
     }
 }

@@ -2,6 +2,7 @@
 
 use std::io;
 
+use client::register::Failure;
 use thiserror::Error;
 use tokio::task::JoinError;
 
@@ -23,6 +24,8 @@ pub(super) enum RequestError {
     Peer(#[from] PeerError),
     #[error(transparent)]
     Fetch(#[from] FetchError),
+    #[error(transparent)]
+    Register(#[from] Failure),
     #[error("group {group}: {source}")]
     InGroup { group: String, source: Box<Self> },
     #[error("{file} on {node}: {source}")]
@@ -85,40 +88,20 @@ pub(super) enum RequestError {
     // The end of a push that has begun.
     #[error("the user has cancelled the push")]
     Cancelled,
-    #[error("this node has lost the quorum")]
-    LostQuorum,
     #[error("{node}: {source}")]
     NodeLost { node: String, source: PeerError },
     #[error("{0} did not copy the files in time")]
     CopyTimeout(String),
-    #[error("{0}; cluster files log shows later whether the others have the version")]
-    UnknownResult(Box<Self>),
+    #[error("the result is unknown; cluster files log shows later whether the version exists")]
+    UnknownResult,
     #[error("other changes were faster: try again")]
     Overtaken,
 
-    // The witness.
-    #[error("the witness has not recorded which nodes have the newest version: see cluster status")]
-    NotRecorded,
-    #[error(
-        "{cause}, and waits for cluster-files on {absent}.\n\
-         Accept the loss of newer versions:  cluster files push --force --group {}",
-        text::quote(.group)
-    )]
-    NeedsConsent { cause: Doubt, absent: String, group: String },
-    #[error(
-        "no present node has the newest version. Start cluster-files on {absent}. If a host is \
-         lost for good, replace it or remove it from the group"
-    )]
-    VersionAbsent { absent: String },
-}
-
-/// Why an absent node may have a newer version.
-#[derive(Debug, Error)]
-pub(super) enum Doubt {
-    #[error("this node has missed a version")]
-    Outdated,
-    #[error("the witness has no record of the group")]
-    NoRecord,
+    // A consent.
+    #[error("cluster-files waits for the quorum, the register or a node: see cluster status")]
+    Undecided,
+    #[error("the version to keep is {version} on {node}, which was not shown: run this again")]
+    OtherLoss { version: u64, node: String },
 }
 
 impl RequestError {

@@ -15,21 +15,24 @@ use self::waiting::{Outcome, agree, finish};
 use super::affected::Affected;
 use super::context::Context;
 use super::error::RequestError;
-use super::witness;
+use super::register::Register;
 use super::worker::Job;
 use crate::control::{Push, Pushed, Reply};
 use crate::entry::{display, parse};
 use crate::history::VersionLog;
 use crate::member::{Plan, Request};
+use crate::notes::Note;
 use crate::table::{Refusal, Table};
 use crate::transfer::Details;
 use crate::transfer::client::PeerError;
-use crate::transfer::export::{Export, Provider};
+use crate::transfer::export::Export;
 use crate::version::Version;
-use crate::witness::{Need, Selection};
 
-/// Time for this node to become ready for a change, or to see its cancellation.
+/// Time for this node to become ready for a change, or to learn its result.
 const READY_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Time for a fencing or a starting node to end a wait of the register, or of a group.
+const WAIT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Interval of the check whether the user still waits.
 const TICK: Duration = Duration::from_millis(200);
@@ -44,9 +47,6 @@ const MAX_MESSAGE: usize = 4096;
 const MIN_FOR_SUM: usize = 5000;
 
 const UNKNOWN: &str = "does not know the result of this push";
-
-const SUPERSEDED: &str =
-    "has dropped the version of this push for that of a joining node. Other nodes may have it";
 
 /// The dry run of a push for one group.
 struct Planned {
@@ -110,7 +110,7 @@ async fn carry_out(
         listing.add(context, &plan, pushed);
         return Ok(());
     } else if listing.affected.is_idle(&listing.export.installed.1, &plan) {
-        finish_idle(context, push, group, &plan, pushed).await;
+        finish_idle(context, group, pushed).await;
         return Ok(());
     }
     drop(plan);
@@ -118,7 +118,7 @@ async fn carry_out(
     let plan = push_group(context, group, request, pushed).await?;
     // Another node may have been faster with the same edits.
     if plan.proposal.entries.is_empty() {
-        finish_idle(context, push, group, &plan, pushed).await;
+        finish_idle(context, group, pushed).await;
     }
     // A file may have been readable for the first plan only.
     add_left_out(push, &plan, pushed);
@@ -140,31 +140,11 @@ fn add_left_out(push: &Push, plan: &Plan, pushed: &mut Pushed) {
 }
 
 /// Waits for the present version: a node may still lack it, or its command may have failed.
-async fn finish_idle(
-    context: &mut Context,
-    push: &Push,
-    group: &files::Group,
-    idle: &Plan,
-    pushed: &mut Pushed,
-) {
+async fn finish_idle(context: &mut Context, group: &files::Group, pushed: &mut Pushed) {
     let Export { number, installed: (digest, _), .. } = context.export(&group.name);
     if number > 0 {
-        let idle = Plan { base: Version { number, digest, term: 0 }, ..idle.clone() };
-        let need = need_of(context, push, &group.name, &idle);
-        finish(context, group, &idle.base, need, pushed).await;
+        finish(context, group, &Version { number, digest }, pushed).await;
     }
-}
-
-/// What a command needs from the witness for a group that is idle.
-fn need_of(context: &Context, push: &Push, group: &str, idle: &Plan) -> Option<Need> {
-    let files = &push.files;
-    let is_named = push.group.is_some()
-        || push.revert.is_some()
-        || !idle.proposal.entries.is_empty()
-        || files.iter().any(|file| super::history::contains(context, group, file));
-    let unnamed = if files.is_empty() { Selection::Implied } else { Selection::Other };
-    let is_confirmed = witness::is_confirmed(context, group, &idle.base);
-    Need::of(if is_named { Selection::Named } else { unnamed }, push.force, is_confirmed)
 }
 
 /// Finds the files in each group, before anything changes.
@@ -182,7 +162,7 @@ async fn plan(context: &mut Context, push: &Push) -> Result<Vec<Planned>, Reques
     };
     let (mut planned, mut unmatched) = (Vec::new(), None::<BTreeMap<String, String>>);
     for group in groups {
-        ready(context, &group).await?;
+        ready(context, &group.name).await?;
         let files = context.paths(&group.name, &push.files);
         context.report("the search for changed files".to_owned());
         let needs_edits = push.force || source != context.me || push.revert.is_some();
@@ -284,38 +264,52 @@ impl Listing<'_> {
     }
 }
 
-/// Waits until this node has the agreed version, and no other change is being made.
-async fn ready(context: &mut Context, settings: &files::Group) -> Result<(), RequestError> {
-    let (me, group, end) = (context.me, &settings.name[..], Instant::now() + READY_TIMEOUT);
+/// What a push has to wait for, if anything.
+fn hindrance(context: &Context, table: &Table, register: &Register, group: &str) -> Option<String> {
+    let note = |node| table.note(node, group);
+    // The revocation of an abandoned change would make this one fail.
+    let is_discarding = |node: &u32| {
+        let prepared = table.local(*node, group).and_then(|it| it.prepared.as_ref());
+        prepared.is_some_and(|it| Some(&it.version) != register.agreed(group))
+            && note(*node).is_some_and(|it| it.obstacle().is_none())
+    };
+    if let Some(node) = table.silent().next() {
+        Some(format!("cluster-files on {}, which has not reported", context.name(node)))
+    } else if let Some(change) = table.change(group) {
+        Some(format!("a push of {} in the group {group}", context.name(change.proposer)))
+    } else if !register.is_current() {
+        Some("the register".to_owned())
+    } else if !register.is_installed(table, context.me, group)
+        || note(context.me).is_some_and(|it| it.waiting.is_some())
+    {
+        Some(format!("the newest version of the group {group}"))
+    } else {
+        let node = table.members(group).find(is_discarding)?;
+        Some(format!("{} to discard an earlier push", context.name(node)))
+    }
+}
+
+/// Waits until this node has the agreed version, and no other change is being made. Returns the
+/// register at that time.
+async fn ready(context: &mut Context, group: &str) -> Result<Arc<Register>, RequestError> {
+    let (reader, began) = (context.clone(), Instant::now());
     loop {
         let is_ready = |table: &Table| {
-            let is_idle = table.group(group).is_none_or(|it| it.change.is_none());
-            (is_idle && Context::is_current(table, me, group)).then_some(())
+            Some(reader.register()).filter(|it| hindrance(&reader, table, it, group).is_none())
         };
-        if context.wait(TICK, is_ready).await.is_some() {
-            return Ok(());
+        if let Some(register) = context.wait(TICK, is_ready).await {
+            return Ok(register);
+        } else if context.has_lost_quorum().await {
+            return Err(RequestError::NoQuorum);
         }
         let shared = context.shared();
-        let why =
-            match (shared.silent().next(), shared.group(group).and_then(|it| it.change.as_ref())) {
-                _ if context.has_lost_quorum().await => {
-                    return Err(RequestError::NoQuorum);
-                }
-                (Some(node), _) => {
-                    format!("cluster-files on {}, which has not reported", context.name(node))
-                }
-                (None, Some(change)) => {
-                    format!("a push of {} in the group {group}", context.name(change.proposer))
-                }
-                (None, None) => format!("the newest version of the group {group}"),
-            };
+        let Some(why) = hindrance(context, &shared, &context.register(), group) else { continue };
         // The first scan reads all files.
-        let is_scanned = shared.note(me, group).is_some();
-        if let Some(failure) = shared.note(me, group).and_then(|it| it.failure.as_ref()) {
-            return Err(RequestError::OwnProblem(failure.clone()).in_group(group));
-        }
-        witness::require_version(context, settings)?;
-        if context.is_cancelled() || (Instant::now() > end && is_scanned) {
+        let note = shared.note(context.me, group);
+        let is_final = note.filter(|it| it.failure.is_some() || began.elapsed() > WAIT_TIMEOUT);
+        if let Some(obstacle) = is_final.and_then(Note::obstacle) {
+            return Err(RequestError::OwnProblem(obstacle.clone()).in_group(group));
+        } else if context.is_cancelled() || (began.elapsed() > READY_TIMEOUT && note.is_some()) {
             return Err(RequestError::NotReady(why));
         }
         context.report(why);
@@ -324,18 +318,18 @@ async fn ready(context: &mut Context, settings: &files::Group) -> Result<(), Req
 
 /// Distributes files of a group, and returns them. A file that a program writes all the time is
 /// left out, and so is a conflict of an automatic push. After an error, `pushed` has a new problem
-/// if nodes may have installed one of the attempts.
+/// if the register may have the version.
 pub(super) async fn push_group(
     context: &mut Context,
     group: &files::Group,
     mut request: Request,
     pushed: &mut Pushed,
 ) -> Result<Plan, Reply> {
-    let (name, problems) = (&group.name[..], pushed.problems.len());
+    let name = &group.name[..];
     let refused = |why: RequestError| Reply::from(why.in_group(name));
-    let (mut last, need) = (None, Need::of(Selection::Named, request.force, false));
+    let mut last = None;
     for _ in 0..MAX_ATTEMPTS {
-        ready(context, group).await?;
+        let register = ready(context, name).await?;
         let (shared, export) = (context.shared(), context.export(name));
         let is_present = |node: &u32| shared.report(*node).is_some();
         let size = export.installed.1.len() + export.edits.len();
@@ -348,39 +342,20 @@ pub(super) async fn push_group(
         if let Some(why) = plan.large_removal {
             return Err(refused(RequestError::LargeRemoval(why)));
         } else if plan.proposal.entries.is_empty() {
-            if last.is_none() && pushed.problems.len() > problems {
-                // The superseded attempt has left nothing to push, usually because of a merge.
-                pushed.problems.truncate(problems);
-                pushed.versions.insert(name.to_owned(), plan.base.number);
-            }
             return last.map_or(Ok(plan), Err);
         }
-        let obstacle = witness::admit(context, group, need).await.err();
-        let cancelled = context.is_cancelled().then_some(RequestError::Cancelled);
-        if let Some(why) = obstacle.or(cancelled) {
-            context.worker.give(Job::EndProposal(name.to_owned()));
-            return Err(refused(why));
-        }
-        let outcome = agree(context, name, plan.command(name, context.me, &request), &plan).await;
-        // Without a receiver, the daemon is ending.
-        let _ = context.proposals.send((name.to_owned(), None));
+        let outcome = agree(context, name, &request, &plan, &register).await;
         context.worker.give(Job::EndProposal(name.to_owned()));
         let (node, mut refusal) = match outcome.map_err(refused)? {
             Outcome::Agreed => {
-                pushed.problems.truncate(problems);
-                finish(context, group, &plan.result, need, pushed).await;
-                if is_superseded(context, name, &plan) {
-                    pushed.problems.truncate(problems);
-                    pushed.problems.push((context.name(context.me), SUPERSEDED.to_owned()));
-                    continue;
-                }
+                finish(context, group, &plan.result, pushed).await;
                 pushed.versions.insert(name.to_owned(), plan.result.number);
                 return Ok(plan);
             }
             Outcome::Overtaken => continue,
-            Outcome::Unknown(why) => {
+            Outcome::Unknown => {
                 pushed.problems.push((context.name(context.me), UNKNOWN.to_owned()));
-                return Err(refused(RequestError::UnknownResult(why.into())));
+                return Err(refused(RequestError::UnknownResult));
             }
             Outcome::Refused(node, refusal) => (context.name(node), refusal),
         };
@@ -410,11 +385,4 @@ fn leave_out(
         .extend(refusal.unavailable.iter().map(|(it, why)| (context.local(name, it), why.clone())));
     refusal.conflicts.iter_mut().for_each(|path| *path = context.local(name, path));
     request.without.len() > before
-}
-
-/// Whether the version of a joining node has replaced an agreed one before its installation.
-fn is_superseded(context: &Context, group: &str, plan: &Plan) -> bool {
-    let agreed = context.shared().group(group).map(|it| it.agreed.clone()).unwrap_or_default();
-    !agreed.has_same_files(&plan.result)
-        && context.worker.export(group).is_some_and(|export| !export.lineage.has(plan.stamp))
 }

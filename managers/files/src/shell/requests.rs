@@ -7,7 +7,7 @@ use runtime::control::PendingRequest;
 use super::context::Context;
 use super::error::RequestError;
 use super::worker::Job;
-use super::{Manager, history, push, save, status};
+use super::{Manager, history, loss, push, save, status};
 use crate::control::{Reply, Request};
 use crate::entry::parse;
 use crate::hosts;
@@ -26,6 +26,8 @@ impl Manager {
                     let work = async |it: &mut Context| status::compare(it, file.as_deref()).await;
                     return context.follow(answer, work).await;
                 }
+                Request::Kept => Ok(Reply::Kept(loss::kept(&context))),
+                Request::AcceptLoss(shown) => loss::accept(&mut context, &shown).await,
                 Request::Inventory => save::inventory(&mut context).await,
                 Request::Adopt { keep, files } => save::adopt(&mut context, keep, &files).await,
                 Request::Show { file, node } => {
@@ -68,8 +70,8 @@ impl Manager {
             proposals: self.proposals.0.clone(),
             push_lock: Arc::clone(&self.push_lock),
             progress: None,
-            has_witness: self.witness.has_witness(),
-            lib_dir: self.paths.lib_dir.clone(),
+            layout: Arc::clone(&self.layout),
+            registers: self.registers.subscribe(),
             events: self.events.0.clone(),
         }
     }

@@ -21,6 +21,7 @@ use crate::control::{Pushed, Reply};
 use crate::entry::parse;
 use crate::hosts::{INVENTORY_PATH, OWN, group_of};
 use crate::member::Request;
+use crate::table::Table;
 use crate::transfer::client::Peer;
 
 /// Time between two copies of changed files.
@@ -58,7 +59,7 @@ impl Save {
 
 impl Manager {
     /// Distributes changed files of this host to the other nodes, which keep them.
-    pub(super) fn save(&mut self, now: Duration) {
+    pub(super) fn save(&mut self, table: &Table, now: Duration) {
         let name = group_of(&self.name);
         let Some(group) = self.groups.get(&name) else { return };
         if now >= self.save.inventory_at {
@@ -83,16 +84,8 @@ impl Manager {
                 }
             });
         }
-        let table = &Arc::clone(&self.states.borrow().shared);
-        // Without a version, this may be a new machine, and absent nodes may have the real files.
-        let is_known =
-            group.local.installed.number > 0 || 2 * table.members(&name).count() > self.names.len();
-        let is_ready = table.report(self.me).is_some() && is_known;
-        let is_current =
-            table.group(&name).is_none_or(|it| it.agreed.has_same_files(&group.local.installed));
         self.save.is_needed = group.note.as_ref().is_some_and(|it| it.edited > 0)
-            && is_ready
-            && is_current
+            && self.is_current(table, &name)
             && !self.save.is_busy;
         if !self.save.is_needed || now < self.save.at {
             return;

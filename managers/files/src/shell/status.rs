@@ -95,23 +95,24 @@ fn describe(
     edits: &Edits,
     is_one_file: bool,
 ) -> Group {
-    let agreed = table.group(&group.name).map(|group| group.agreed.clone()).unwrap_or_default();
+    let agreed = context.register().hint(&group.name).cloned().unwrap_or_default();
     let since = if is_one_file { u64::MAX } else { 0 };
     let manifest = context.export(&group.name).installed.1;
     let configured = context.names.iter().filter(|(_, name)| group.has_node(name));
     let nodes = configured.map(|(node, name)| {
-        let report = table.report(*node);
-        let installed = report.and_then(|it| it.installed.get(&group.name));
-        let is_starting = report.is_some() && installed.is_none();
+        let installed = table.installed(*node, &group.name);
+        let is_starting = table.report(*node).is_some() && installed.is_none();
         let starting = is_starting.then(|| "is reading its files for the first time".to_owned());
         let failure =
             edits.get(node).and_then(|edits| edits.as_ref().err().map(ToString::to_string));
         // A file that cannot be read has a line of its own.
-        let problems = table.note(*node, &group.name).map(|it| it.problems_since(since).join("; "));
-        let has_diverged =
-            installed.is_some_and(|it| it.number >= agreed.number && !it.has_same_files(&agreed));
-        let merging = has_diverged.then(|| "has a diverged version, and is merging it".to_owned());
-        let failure = problems.filter(|it| !it.is_empty()).or(failure).or(merging);
+        let problems = table.note(*node, &group.name).map(|note| {
+            let aside = note.set_aside.clone().filter(|_| !is_one_file);
+            note.problems_since(since).into_iter().chain(aside).collect::<Vec<_>>().join("; ")
+        });
+        let other = installed.filter(|it| it.number >= agreed.number && **it != agreed);
+        let other = other.map(|it| format!("has a version {} that is not agreed", it.number));
+        let failure = problems.filter(|it| !it.is_empty()).or(failure).or(other);
         let unreadable = edits.get(node).into_iter().flatten().flat_map(|it| &it.unreadable);
         let is_hidden =
             |entry: &Entry| unreadable.clone().any(|it| is_below(&entry.path, &it.path));

@@ -2,6 +2,7 @@
 //! waits for a slow disk or another node.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError, mpsc};
 use std::thread;
@@ -11,6 +12,7 @@ use runtime::replica::State;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::{oneshot, watch};
 
+use super::OWNER;
 use super::error::RequestError;
 use crate::agent::{Local, Next};
 use crate::backup::Backups;
@@ -19,8 +21,9 @@ use crate::entry::as_path;
 use crate::hosts;
 use crate::member::{Member, MemberError, Network, Plan, Request, Roles, actions};
 use crate::notes::Note;
+use crate::ownership::{Claim, Owner};
 use crate::rules::Rules;
-use crate::store::{Changed, Options, Store, migrate};
+use crate::store::{Changed, Options, Store, migrate, set_aside_unopened};
 use crate::table::{Refusal, Table};
 use crate::transfer::client::{Peer, PeerError};
 use crate::transfer::export::{Busy, Export, Provider};
@@ -38,6 +41,8 @@ const DAY: Duration = Duration::from_secs(24 * 3600);
 pub(super) enum Job {
     /// Use these settings from now on, and scan all groups.
     Configure(Vec<Settings>),
+    /// Store this owner of the state.
+    Claim(Owner, Claim),
     /// Search for changes below these local paths, or everywhere. The main loop has at most one
     /// such job for each group.
     Scan(String, Vec<Vec<u8>>),
@@ -98,6 +103,7 @@ pub(super) enum Done {
     State(Box<Published>),
     /// The groups of this node, and those whose state cannot be read, with the reason.
     Groups(Vec<String>, BTreeMap<String, String>),
+    Claimed(Result<Owner, String>),
 }
 
 /// Access to the thread and its results, for tasks and for other nodes.
@@ -169,6 +175,11 @@ impl Worker {
     fn run(&mut self, job: Job) {
         match job {
             Job::Configure(groups) => self.configure(groups),
+            Job::Claim(owner, claim) => {
+                let result = self.claim(&owner, claim).map(|()| owner);
+                // Without a receiver, the daemon is ending.
+                let _ = self.to.send(Done::Claimed(result.map_err(|why| why.to_string())));
+            }
             Job::Scan(group, paths) => {
                 let began = Instant::now();
                 self.scan(&group, &paths);
@@ -209,6 +220,23 @@ impl Worker {
         }
     }
 
+    /// Stores the owner last, so that a crash repeats the other steps.
+    fn claim(&mut self, owner: &Owner, claim: Claim) -> io::Result<()> {
+        let groups = crate::place::optional(std::fs::read_dir(self.directory.join("groups")))?;
+        for group in groups.into_iter().flatten().filter(|_| claim == Claim::SetAside) {
+            let group = group?;
+            let name = group.file_name().to_string_lossy().into_owned();
+            match self.members.get_mut(&name) {
+                Some(member) => member.set_aside()?,
+                None => set_aside_unopened(&group.path())?,
+            }
+            self.publish(&name, Finished::Other);
+        }
+        // The releases up to 0.5 have kept the agreed versions there.
+        crate::disk::remove(&self.directory.join("agreed.json"))?;
+        crate::disk::replace(&self.directory.join(OWNER), &serde_json::to_vec(owner)?)
+    }
+
     fn scan(&mut self, group: &str, paths: &[Vec<u8>]) {
         let Some(Member { store, .. }) = self.members.get_mut(group) else { return };
         if paths.is_empty() {
@@ -231,7 +259,7 @@ impl Worker {
         let connect = |node| Peer::connect(shared.report(node).ok_or(PeerError::Left)?, group);
         let has_ended = |id: &str| {
             let state = self.states.borrow();
-            state.shared.group(group).and_then(|it| it.change.as_ref()).is_none_or(|it| it.id != id)
+            state.shared.change(group).is_none_or(|it| it.id != id)
         };
         let network = Network {
             me: self.me,

@@ -28,7 +28,7 @@ impl World {
         let prepared = self.nodes[host].member.as_ref().unwrap().store.prepared();
         let users = &mut *self.users.borrow_mut();
         let Some((push, prepared)) = users.running.as_mut().zip(prepared) else { return };
-        if prepared.id != push.id && prepared.version.has_same_files(&push.version) {
+        if prepared.id != push.id && prepared.version == push.version {
             push.arrived.extend(users.touched[host].iter().map(|name| (host, (*name).to_owned())));
         }
     }
@@ -109,17 +109,12 @@ impl World {
     pub(super) fn check_push(&mut self) {
         let users = &mut *self.users.borrow_mut();
         let (Some(table), Some(push)) = (&self.table, &mut users.running) else { return };
-
-        let last = table.group(GROUP).and_then(|it| it.last.as_ref()).filter(|it| it.id == push.id);
-        push.is_agreed |= last.is_some_and(|it| it.refused.is_none());
-        let agreed = table.group(GROUP).map(|it| &it.agreed);
-        let is_superseded =
-            push.is_agreed && agreed.is_some_and(|it| !it.has_same_files(&push.version));
         let progress = |node: &u32| table.progress(*node, GROUP, &push.version, push.node);
-        if is_superseded && self.variant.diverges() {
-            // A merge may have contested its files.
-        } else if push.is_agreed && self.members.iter().all(|it| progress(it) != Progress::Working)
-        {
+        if !push.is_agreed {
+            return;
+        } else if self.register.present.version.as_ref() != Some(&push.version) {
+            assert!(self.variant.loses_state(), "an agreed version was replaced");
+        } else if self.members.iter().all(|it| progress(it) != Progress::Working) {
             for node in self
                 .members
                 .iter()
@@ -139,31 +134,31 @@ impl World {
                 assert!(has_acted, "node {node} has not run its action");
             }
             self.completed += 1;
-        } else if push.is_agreed || last.is_none() {
+        } else {
             return;
         }
-        self.nodes[index(push.node)]
-            .member
-            .iter_mut()
-            .for_each(crate::member::Member::end_proposal);
+        let node = push.node;
+        self.nodes[index(node)].member.iter_mut().for_each(crate::member::Member::end_proposal);
         users.running = None;
+    }
+
+    /// A node installs only versions that the register has had.
+    pub(super) fn check_installed(&self, host: usize) {
+        let installed = self.nodes[host].member.as_ref().unwrap().store.installed();
+        let is_committed = installed.number == 0 || self.register.committed.contains(&installed);
+        assert!(is_committed, "host {host} has installed {installed:?}, which was never agreed");
     }
 
     /// All nodes have the agreed version, all actions have run, and no temporary file is left. A
     /// node reports each file that differs from that version.
     pub(super) fn check_end(&mut self) {
-        let agreed = self
-            .table
-            .as_ref()
-            .and_then(|it| it.group(GROUP))
-            .map(|it| it.agreed.clone())
-            .unwrap_or_default();
+        let agreed = self.register.present.version.clone().unwrap();
         let users = &mut *self.users.borrow_mut();
         for (host, node) in users.hosts.iter_mut().zip(&mut self.nodes) {
             let member = node.member.as_mut().unwrap();
             let local = member.local();
             assert!(
-                local.prepared.is_none() && local.installed.has_same_files(&agreed),
+                local.prepared.is_none() && local.installed == agreed,
                 "{local:?} {:?}",
                 member.note(0)
             );

@@ -21,7 +21,7 @@ const BUGS: [(&str, u64); 21] = [
     ("OutdatedPush", 17),
     ("OverwriteLateEdit", 0),
     ("OwnState", 3),
-    ("PendingIsEdit", 15),
+    ("PendingIsEdit", 25),
     ("SilentFailure", 2),
     ("StaleLinks", 477),
     ("StuckOnObstacle", 9),

@@ -25,6 +25,8 @@ pub(super) struct Running {
     pub(super) id: String,
     pub(super) node: u32,
     pub(super) version: Version,
+    /// The stamp that the swap expects.
+    pub(super) expected: u64,
     pub(super) is_agreed: bool,
     pub(super) result: Manifest,
     pub(super) files: BTreeMap<String, Expected>,

@@ -1,4 +1,5 @@
-//! The model with nodes that run alone or lose their state, and on XFS. `SEEDS=A..B` selects seeds.
+//! The model with nodes that run alone or have another state, and on XFS. `SEEDS=A..B` selects
+//! seeds.
 
 use std::fs::{self, File};
 use std::ops::Range;
@@ -9,21 +10,24 @@ use nix::mount::{MsFlags, mount};
 use runtime::planted;
 
 use super::{World, index, private_mounts, run};
+use crate::ownership::Owner;
+
+/// A file that a host brings from another cluster.
+pub(super) const FOREIGN: &str = "foreign";
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Variant {
     Plain,
-    /// A single daemon can push, so versions diverge. Hosts lose their state.
+    /// All hosts lose their power, and a single daemon can push. Hosts are wiped, restored, or come
+    /// from another cluster. Users consent to losses.
     Returning,
     /// The files are on XFS, and disks are formatted.
     Xfs,
-    /// Like [`Variant::Returning`], with a witness.
-    Witness,
 }
 
 impl Variant {
-    pub(super) const fn diverges(self) -> bool {
-        matches!(self, Self::Returning | Self::Witness)
+    pub(super) const fn loses_state(self) -> bool {
+        matches!(self, Self::Returning)
     }
 }
 
@@ -64,13 +68,18 @@ impl World {
         if self.variant == Variant::Plain {
             return;
         }
-        self.harm_witness(node);
         match (self.variant, self.random.u8(..100)) {
-            (Variant::Returning | Variant::Witness, 0..3) => {
+            (Variant::Returning, 0..2) => {
                 (0..3).for_each(|node| self.kill(node));
                 self.join(node);
             }
-            (Variant::Returning | Variant::Witness, 3) if self.random.bool() => self.wipe(node),
+            (Variant::Returning, 2) => match self.random.u8(..3) {
+                0 => self.restore(node, &[]),
+                1 => self.restore(node, &self.nodes[index(node)].copy.clone()),
+                _ => self.estrange(node),
+            },
+            (Variant::Returning, 3..6) => self.copy(node),
+            (Variant::Returning, 6..12) => drop(self.consent(node)),
             (Variant::Xfs, 0) if self.users.borrow().hosts[index(node)].is_mounted => {
                 self.trace(format!("host {node}: format"));
                 let users = &mut *self.users.borrow_mut();
@@ -83,13 +92,47 @@ impl World {
         }
     }
 
-    fn wipe(&mut self, node: u32) {
-        self.trace(format!("host {node}: wipe"));
+    fn state_of(&self, node: u32) -> PathBuf {
+        self.users.borrow().hosts[index(node)].root.join("state/etc")
+    }
+
+    fn copy(&mut self, node: u32) {
+        let state = self.state_of(node);
+        let read = |name| Some((name, fs::read(state.join(name)).ok()?));
+        if self.nodes[index(node)].owner == Some(super::register::owner()) {
+            self.nodes[index(node)].copy =
+                ["installed", "index"].into_iter().filter_map(read).collect();
+        }
+    }
+
+    /// Replaces the state of a host by these files.
+    fn restore(&mut self, node: u32, files: &[(&str, Vec<u8>)]) {
+        self.trace(format!("host {node}: restore {} files", files.len()));
         self.kill(node);
-        self.nodes[index(node)].agreed.clear();
-        self.witness.iter_mut().for_each(|it| it.wipe(node));
+        let (state, users) = (self.state_of(node), &mut *self.users.borrow_mut());
+        let host = &mut users.hosts[index(node)];
+        host.unlock();
+        host.free_disks();
+        let _ = fs::remove_dir_all(&state);
+        // Without the state, it would be an ordinary file.
+        let _ = fs::remove_file(host.path(FOREIGN));
+        fs::create_dir(&state).unwrap();
+        files.iter().for_each(|(name, bytes)| fs::write(state.join(name), bytes).unwrap());
+        self.nodes[index(node)].owner = files.first().map(|_| super::register::owner());
+        users.owed[index(node)].clear();
+    }
+
+    /// The host has been in another cluster. Only the owner of its state shows that.
+    fn estrange(&mut self, node: u32) {
+        if self.nodes[index(node)].member.as_ref().is_none_or(|it| it.store.base().number == 0) {
+            return;
+        }
+        self.trace(format!("host {node}: from another cluster"));
+        self.kill(node);
+        self.nodes[index(node)].owner = Some(Owner { origin: 2, ..Owner::default() });
         let users = &mut *self.users.borrow_mut();
-        let _ = fs::remove_dir_all(users.hosts[index(node)].root.join("state/etc"));
+        // Its directory may be missing, locked or full.
+        let _ = fs::write(users.hosts[index(node)].path(FOREIGN), "");
         users.owed[index(node)].clear();
     }
 }
@@ -107,14 +150,8 @@ fn campaign(variant: Variant, default: Range<u64>, bug: &'static str, first: u64
 
 #[test]
 #[ignore = "root"]
-fn no_edit_is_lost_when_nodes_push_alone_or_are_wiped() {
-    campaign(Variant::Returning, 0..12, "HighestWins", 2);
-}
-
-#[test]
-#[ignore = "root"]
-fn no_edit_is_lost_and_no_outdated_node_pushes_with_a_witness() {
-    campaign(Variant::Witness, 0..8, "WitnessIgnored", 0);
+fn no_edit_is_lost_when_hosts_are_wiped_restored_or_from_another_cluster() {
+    campaign(Variant::Returning, 0..20, "ForeignState", 0);
 }
 
 #[test]
@@ -123,31 +160,9 @@ fn no_edit_is_lost_on_xfs_and_a_new_file_system_removes_nothing() {
     campaign(Variant::Xfs, 0..2, "DeviceIsIdentity", 17);
 }
 
-/// In this seed, a current node could not push alone after a restart.
-#[test]
-#[ignore = "root"]
-fn a_current_node_pushes_alone_after_faults_of_the_witness() {
-    let directory = private_mounts();
-    run(Variant::Witness, 112, directory.path()).unwrap_or_else(|trace| panic!("{trace}"));
-}
-
-#[test]
-#[ignore = "root"]
-fn a_push_waits_for_the_actions_of_a_file_that_is_repaired_during_other_actions() {
-    let directory = private_mounts();
-    run(Variant::Returning, 576, directory.path()).unwrap_or_else(|trace| panic!("{trace}"));
-}
-
 #[test]
 #[ignore = "root"]
 fn a_file_is_installed_if_its_disk_is_unmounted_during_the_rename() {
     let directory = private_mounts();
     run(Variant::Xfs, 1341, directory.path()).unwrap_or_else(|trace| panic!("{trace}"));
-}
-
-#[test]
-#[ignore = "root"]
-fn a_push_ends_if_a_joining_node_knows_a_version_that_is_lost() {
-    let directory = private_mounts();
-    run(Variant::Witness, 2006, directory.path()).unwrap_or_else(|trace| panic!("{trace}"));
 }

@@ -106,11 +106,7 @@ impl Store {
         }
         kept.extend(journal.held.iter().map(|held| (held.path.clone(), held.why.clone())));
         let agreed = self.base().manifest.with(&journal.entries);
-        let mut origins: BTreeMap<_, _> =
-            kept.keys().map(|path| (path, self.base().origin(path))).collect();
-        // With its own version as the origin, a contested file would be pending, and be replaced.
-        let contested = journal.held.iter().filter(|it| it.is_contested);
-        origins.extend(contested.map(|it| (&it.path, agreed.version(&it.path))));
+        let origins = kept.keys().map(|path| self.base().origin(path)).collect();
         let leftovers = self.leftovers(journal, &agreed, &kept);
         let settled = done.iter().filter(|it| self.base().kept.contains_key(&it.path));
         let settled = settled.map(|it| it.path.clone()).collect();
@@ -118,7 +114,7 @@ impl Store {
         let is_repair = journal.head.number == self.base().number;
         let missing = journal.entries.iter().filter(|it| it.is_missing()).map(|it| &it.path);
         let excluded = missing.filter(|it| !self.scope.includes(&self.scope.local(it)));
-        let (origins, excluded) = (origins.into_values().collect(), excluded.cloned().collect());
+        let excluded = excluded.cloned().collect();
         let exceptions = Exceptions { kept: origins, settled, leftovers, excluded };
         self.state.install(journal, exceptions)?;
         for (path, why) in kept {
@@ -137,8 +133,7 @@ impl Store {
         kept: &BTreeMap<Vec<u8>, String>,
     ) -> Vec<Entry> {
         let is_first = self.base().number == 0 && journal.facts.iter().any(Fact::is_version);
-        let is_joining = (is_first || self.lineage().is_replaced_by(&journal.facts))
-            && !self.options.is_own_host;
+        let is_joining = is_first && !self.options.is_own_host;
         let before = self.scan.manifest.entries().take_while(|_| is_joining);
         let has_stayed = |entry: &&Entry| {
             entry.kind() == Kind::Directory

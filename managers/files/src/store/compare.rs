@@ -126,7 +126,7 @@ impl Comparison<'_> {
         let is_replaced = matches!(mode, Mode::Replace | Mode::Adopt)
             || self.accounts.is_same(&present, &store.base().origin(path))
             || self.update.contest.wins(entry, &present);
-        if is_replaced && !self.update.contested.contains(path) {
+        if is_replaced {
             self.future.set_shared(entry);
             return true;
         } else if mode == Mode::Refuse {

@@ -65,9 +65,6 @@ pub(super) struct Held {
     pub(super) path: Vec<u8>,
     #[prost(string, tag = "2")]
     pub(super) why: String,
-    /// The file has a diverged version. It becomes a conflict, although no user has edited it.
-    #[prost(bool, tag = "3")]
-    pub(super) is_contested: bool,
 }
 
 /// A file of this host that will be replaced, created or removed.

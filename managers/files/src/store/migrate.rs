@@ -4,6 +4,7 @@
 //! |---|---|
 //! | 0.3 | one journal in another format; devices in the index; backups that never expire |
 //! | 0.3, 0.4 | no lineage |
+//! | 0.3 to 0.5 | no [owner](crate::ownership), and no version in the register |
 //!
 //! The identity that 0.4 has recorded for an XFS cannot be converted while the file system is
 //! absent, so each scan compares it: see [`former_identity`](crate::mounts::former_identity).
@@ -22,7 +23,7 @@ use crate::disk;
 use crate::entry::{Entry, as_path};
 use crate::history::{Item, VersionLog};
 use crate::index::Identity;
-use crate::lineage::{Lineage, Stamp};
+use crate::lineage::{Fact, Lineage, Stamp};
 use crate::manifest::{Base, Manifest};
 use crate::place::{optional, parents};
 
@@ -134,8 +135,7 @@ impl Store {
                 let digest = self.base().manifest.with(&entries).digest();
                 let held = steps.into_iter().map(|step| step.entry).chain(kept);
                 let why = "an upgrade has interrupted the installation";
-                let held =
-                    held.map(|it| Held { path: it.path, why: why.into(), is_contested: false });
+                let held = held.map(|it| Held { path: it.path, why: why.into() });
                 let held = held.collect();
                 let head = Head { id: change, number, digest, is_own, anchors: Vec::new() };
                 let journal = Journal { head, entries, held, ..Journal::default() };
@@ -164,7 +164,7 @@ impl Lineage {
             if found.is_none() && lower.any(|it| log(it).is_some()) {
                 // Trimming removes the oldest logs, and a rollback in release 0.4 leaves a gap.
                 // After a rollback, a lower number is no sign of an ancestor.
-                steps.push(Self::gap(stamp));
+                steps.push(vec![Fact::version(stamp)]);
                 number = 0;
                 break;
             }

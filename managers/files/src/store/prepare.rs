@@ -35,10 +35,6 @@ impl Store {
             update.entries.sort_by(|one, other| one.path.cmp(&other.path));
         }
         self.rescan_entries(&update.entries);
-        // A kept file does not have the diverged version, and the owner of a copy has its original.
-        update
-            .contested
-            .retain(|it| !self.base().kept.contains_key(it) && !self.options.is_private);
         let agreed = self.base().manifest.with(&update.entries);
         let compared = self.compare(&update, &agreed)?;
         let VersionLog { id, number, .. } = update.record.clone();
@@ -53,10 +49,7 @@ impl Store {
             });
             let obstacles: BTreeMap<_, _> =
                 blocked.map(|(path, why)| (path.clone(), why.to_string())).collect();
-            let held = held.into_iter().map(|(path, why)| {
-                let is_contested = update.contested.contains(&path);
-                Held { path, why: why.to_string(), is_contested }
-            });
+            let held = held.into_iter().map(|(path, why)| Held { path, why: why.to_string() });
             let (held, facts) = (held.collect(), update.facts.clone());
             let (head, entries) = (head.clone(), update.entries.clone());
             let journal = Journal { head, entries, steps, held, facts, has_begun: false };

@@ -17,7 +17,7 @@ use crate::entry::Entry;
 use crate::lineage::{Fact, Lineage, Stamp};
 use crate::manifest::{Base, Format};
 
-const INSTALLED: &str = "installed";
+pub(super) const INSTALLED: &str = "installed";
 
 /// Tags of the records.
 const NUMBER: u32 = 1;
@@ -187,6 +187,16 @@ impl State {
         leftovers: Vec<Entry>,
     ) -> io::Result<()> {
         self.store(Delta { kept, leftovers, ..self.unchanged() }, &[])
+    }
+
+    /// Forgets the version and its lineage. The files of this host become `kept` or `leftovers`.
+    pub(super) fn reset(&mut self, kept: Vec<Entry>, leftovers: Vec<Entry>) -> io::Result<()> {
+        let mut empty = Self { path: self.path.clone(), ..Self::default() };
+        // A failed write may have replaced the file.
+        self.appended = None;
+        empty.set_foreign(kept, leftovers)?;
+        *self = empty;
+        Ok(())
     }
 
     /// Records an installation.

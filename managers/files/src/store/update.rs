@@ -30,8 +30,7 @@ pub(crate) struct Update {
     pub(crate) may_renumber: bool,
     /// A refusal lists obstacles as conflicts, which the next attempt leaves out.
     pub(crate) is_automatic: bool,
-    /// See [`Successor`](crate::lineage::Successor).
-    pub(crate) contested: BTreeSet<Vec<u8>>,
+    /// See [`FastForward`](crate::lineage::FastForward).
     pub(crate) facts: Vec<Fact>,
 }
 
@@ -52,7 +51,6 @@ impl Update {
             contest,
             may_renumber: mode == Mode::Adopt,
             is_automatic: false,
-            contested: BTreeSet::new(),
             facts: Vec::new(),
         }
     }

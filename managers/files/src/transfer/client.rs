@@ -47,23 +47,25 @@ pub(super) trait Link:
 struct Connection {
     address: SocketAddr,
     token: Token,
+    generation: u8,
     stream: BufReader<TcpStream>,
     keys: Keys,
     used: Instant,
 }
 
 impl Connection {
-    fn open(address: SocketAddr, token: Token) -> io::Result<Self> {
-        let stream = TcpStream::connect_timeout(&address, CONNECT_TIMEOUT)?;
+    fn open(address: SocketAddr, token: Token, generation: u8) -> io::Result<Self> {
+        let mut stream = TcpStream::connect_timeout(&address, CONNECT_TIMEOUT)?;
         configure(&stream)?;
         stream.set_read_timeout(Some(CONNECT_TIMEOUT))?;
+        stream.write_all(&[generation])?;
         let keys = channel::connect(&stream, &token).map_err(|why| {
             let is_late = why.kind() == io::ErrorKind::WouldBlock;
             if is_late { io::Error::other("cluster-files does not answer") } else { why }
         })?;
         stream.set_read_timeout(Some(TIMEOUT))?;
         let stream = BufReader::with_capacity(64 << 10, stream);
-        Ok(Self { address, token, stream, keys, used: Instant::now() })
+        Ok(Self { address, token, generation, stream, keys, used: Instant::now() })
     }
 }
 
@@ -71,7 +73,7 @@ impl Link for Connection {
     fn send(&mut self, requests: &[Request]) -> io::Result<()> {
         // The server closes an idle connection.
         if self.used.elapsed() > TIMEOUT / 2 {
-            *self = Self::open(self.address, self.token.clone())?;
+            *self = Self::open(self.address, self.token.clone(), self.generation)?;
         }
         let mut writer = BufWriter::with_capacity(2 * MAX_PIPELINE, self.stream.get_ref());
         requests.iter().try_for_each(|request| send(&mut writer, &mut self.keys, request))?;
@@ -135,7 +137,7 @@ impl Peer {
         let mut failure = PeerError::NoAddress;
         for address in &report.addresses {
             let parsed = address.parse().map_err(io::Error::other);
-            match parsed.and_then(|address| Connection::open(address, token.clone())) {
+            match parsed.and_then(|it| Connection::open(it, token.clone(), report.generation)) {
                 Ok(connection) => return Ok(Self::new(Box::new(connection), group)),
                 Err(source) => {
                     failure = PeerError::Unreachable { address: address.clone(), source }

@@ -1,6 +1,5 @@
 //! Replies to the requests of other nodes from the files of this one.
 
-use std::collections::VecDeque;
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom};
 use std::path::PathBuf;
@@ -45,8 +44,6 @@ pub(crate) struct Export {
     /// The installed version with its digest, and its number.
     pub(crate) installed: (String, Manifest),
     pub(crate) number: u64,
-    /// Ids of the last changes that were installed.
-    pub(crate) recent: Arc<VecDeque<String>>,
     pub(crate) edits: Arc<Vec<Arc<Entry>>>,
     /// The edits that are leftovers, including conflicts.
     pub(crate) leftovers: Arc<Vec<Arc<Entry>>>,
@@ -261,6 +258,7 @@ impl<'s> Batch<'s> {
 /// A connection without a network, for the simulation.
 #[cfg(test)]
 pub(crate) mod direct {
+    use std::collections::VecDeque;
     use std::panic::AssertUnwindSafe;
 
     use super::super::client::{Link, Peer};

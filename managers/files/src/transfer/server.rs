@@ -4,15 +4,16 @@
 //! a limit of their own, and a new one closes the oldest of the busiest address. So idle
 //! connections cannot lock the members out.
 
-use std::io::{self, BufReader, BufWriter, Write};
+use std::io::{self, BufReader, BufWriter, ErrorKind, Read, Write};
 use std::net::{IpAddr, Shutdown, TcpListener, TcpStream};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 
-use os::channel::{self, Token};
+use os::channel;
 
 use super::export::{Provider, answer};
+use super::secrets::Secrets;
 use super::{Request, configure, receive, send};
 
 /// Maximum number of connections that have not sent a request yet.
@@ -25,7 +26,7 @@ const MAX_CONNECTIONS: usize = 640;
 const RETRY_DELAY: Duration = Duration::from_millis(200);
 
 struct Server {
-    token: Token,
+    secrets: Secrets,
     provider: Box<dyn Provider + Send + Sync>,
     /// The oldest first.
     strangers: Mutex<Vec<(IpAddr, Arc<TcpStream>)>>,
@@ -34,10 +35,10 @@ struct Server {
 /// Accepts connections in the background until the process ends.
 pub(crate) fn start(
     listener: TcpListener,
-    token: Token,
+    secrets: Secrets,
     provider: Box<dyn Provider + Send + Sync>,
 ) {
-    let server = Arc::new(Server { token, provider, strangers: Mutex::default() });
+    let server = Arc::new(Server { secrets, provider, strangers: Mutex::default() });
     thread::spawn(move || {
         loop {
             match listener.accept() {
@@ -78,12 +79,19 @@ impl Server {
 
     fn serve(&self, stream: &Arc<TcpStream>) -> io::Result<()> {
         configure(stream)?;
-        let mut keys = channel::accept(&**stream, &self.token)?;
+        let mut generation = [0];
+        (&**stream).read_exact(&mut generation)?;
+        let secret = || self.secrets.valid(generation[0]).ok_or(ErrorKind::PermissionDenied);
+        let token = secret()?;
+        let mut keys = channel::accept(&**stream, &token)?;
         let mut reader = BufReader::new(&**stream);
         let mut request: Request = receive(&mut reader, &mut keys)?;
         self.forget(stream);
         let mut writer = BufWriter::with_capacity(64 << 10, &**stream);
         loop {
+            if secret()? != token {
+                return Err(ErrorKind::PermissionDenied.into());
+            }
             answer(&*self.provider, request, &mut |reply| send(&mut writer, &mut keys, &reply))?;
             // Replies to requests that have arrived together leave together.
             if reader.buffer().is_empty() {

@@ -9,6 +9,7 @@ use os::channel::Token;
 
 use super::client::Peer;
 use super::export::Export;
+use super::secrets::{GRACE, Secrets};
 use super::server::start;
 use crate::entry::{Entry, Kind};
 
@@ -20,6 +21,10 @@ use crate::table::Report;
 
 /// A server for all files in `directory`.
 fn serve(directory: &Path) -> (Report, Manifest) {
+    serve_with(directory, &Secrets::new().unwrap())
+}
+
+fn serve_with(directory: &Path, secrets: &Secrets) -> (Report, Manifest) {
     let path = directory.to_str().unwrap().to_owned();
     let group = Group { patterns: vec![Pattern { path, include: true }], ..Group::default() };
     let rules = Rules::new(&group, &[], "node");
@@ -31,9 +36,30 @@ fn serve(directory: &Path) -> (Report, Manifest) {
     let export = Export { scope: Arc::clone(store.scope()), installed, ..Export::default() };
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let addresses = vec![listener.local_addr().unwrap().to_string()];
-    let token = Token::random().unwrap();
-    start(listener, token.clone(), Box::new(export));
-    (Report { addresses, token: token.to_string(), ..Report::default() }, manifest)
+    start(listener, secrets.clone(), Box::new(export));
+    let (generation, token) = secrets.current();
+    (Report { addresses, token, generation, ..Report::default() }, manifest)
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_replaced_secret_ends_after_its_grace_time_also_for_an_open_connection() {
+    let (directory, secrets) = (tempfile::tempdir().unwrap(), Secrets::new().unwrap());
+    let (old, _) = serve_with(directory.path(), &secrets);
+    let mut open = Peer::connect(&old, "web").unwrap();
+    open.edits().unwrap();
+    let began = std::time::Instant::now();
+    secrets.renew().unwrap();
+    while open.edits().is_ok() {
+        assert!(began.elapsed() < 20 * GRACE, "the connection stays open");
+        std::thread::park_timeout(GRACE / 50);
+    }
+    assert!(began.elapsed() >= GRACE);
+    let (generation, token) = secrets.current();
+    for stale in [old.clone(), Report { generation, ..old.clone() }] {
+        assert!(Peer::connect(&stale, "web").and_then(|mut peer| peer.edits()).is_err());
+    }
+    Peer::connect(&Report { generation, token, ..old }, "web").unwrap().edits().unwrap();
 }
 
 #[test]

@@ -6,29 +6,33 @@ use std::hash::{Hash, Hasher};
 use super::{GROUP, Violation};
 use crate::agent::{Local, Prepared};
 use crate::entry::{Entry, Kind};
-use crate::lineage::{Fact, Lineage, Side, Stamp};
+use crate::lineage::{Lineage, Stamp};
 use crate::manifest::{Format, Manifest};
+use crate::ownership::Owner;
 use crate::table::{Change, Command, Replaces};
 use crate::version::Version;
 
 pub(super) const FILES: usize = 2;
 const PATHS: [&[u8]; FILES] = [b"/a", b"/b"];
 
+/// The content of a file from another cluster.
+const FOREIGN: u8 = 9;
+
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 struct File {
     /// 0 if the file is missing.
     content: u8,
-    /// Bits of the writes that have made it. Several nodes can remove a file at the same time.
-    writes: u8,
-    /// These and all earlier writes.
+    /// Bit of the write that has made it.
+    write: u8,
+    /// This and all earlier writes.
     past: u8,
 }
 
 impl File {
-    const MISSING: Self = Self { content: 0, writes: 1, past: 1 };
+    const MISSING: Self = Self { content: 0, write: 1, past: 1 };
 
     const fn follows(self, other: Self) -> bool {
-        self.past & other.writes != 0
+        self.past & other.write != 0
     }
 
     fn entry(self, file: usize) -> Entry {
@@ -43,23 +47,23 @@ pub(super) struct Write(usize, File);
 
 impl Write {
     /// The id of a change contains the change, so nodes need not fetch it.
-    fn id(self) -> String {
-        let Self(file, File { content, writes, past }) = self;
-        format!("{file} {content} {writes} {past}")
+    pub(super) fn id(self) -> String {
+        let Self(file, File { content, write, past }) = self;
+        format!("{file} {content} {write} {past}")
     }
 
     fn parse(id: &str) -> Self {
         let numbers: Vec<u8> = id.split(' ').map(|it| it.parse().unwrap()).collect();
-        Self(numbers[0].into(), File { content: numbers[1], writes: numbers[2], past: numbers[3] })
+        Self(numbers[0].into(), File { content: numbers[1], write: numbers[2], past: numbers[3] })
     }
 }
 
 #[derive(Clone)]
 pub(super) struct Host {
-    pub(super) agreed: Version,
-    local: Local,
+    pub(super) owner: Option<Owner>,
+    pub(super) local: Local,
     manifest: Manifest,
-    lineage: Lineage,
+    pub(super) lineage: Lineage,
     /// The files of the installed version, those on disk, and which of them are conflicts.
     version: [File; FILES],
     disk: [File; FILES],
@@ -68,23 +72,36 @@ pub(super) struct Host {
 
 impl Hash for Host {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        let (Version { term, number, digest }, prepared) = (&self.agreed, &self.local.prepared);
-        (term, number, digest, prepared.as_ref().map(|it| &it.id)).hash(state);
-        (&self.lineage, self.version, self.disk, self.is_kept).hash(state);
+        let origin = self.owner.as_ref().map(|it| it.origin);
+        (origin, &self.local, &self.lineage, self.version, self.disk, self.is_kept).hash(state);
     }
 }
 
 impl Host {
     fn new(disk: [File; FILES]) -> Self {
-        let (agreed, local, manifest, lineage, is_kept) = Default::default();
-        Self { agreed, local, manifest, lineage, version: [File::MISSING; FILES], disk, is_kept }
+        let (owner, local, manifest, lineage, is_kept) = Default::default();
+        Self { owner, local, manifest, lineage, version: [File::MISSING; FILES], disk, is_kept }
     }
 
-    /// A host with the first version, which has one of the files.
-    pub(super) fn first() -> Self {
+    /// A host whose versions have written these contents to the first file.
+    fn with(contents: &[(u8, u8)]) -> Self {
         let mut host = Self::new([File::MISSING; FILES]);
-        host.install(Write(0, File { content: 1, writes: 0x80, past: 0x81 })).unwrap();
+        for &(content, write) in contents {
+            let past = host.disk[0].past | write;
+            host.install(Write(0, File { content, write, past })).unwrap();
+        }
         host
+    }
+
+    /// A host with the first or the second version of the cluster.
+    pub(super) fn early(number: usize) -> Self {
+        Self::with(&[(1, 0x80), (8, 0x40)][..number])
+    }
+
+    /// A host of another cluster, whose history is the longest.
+    pub(super) fn foreign() -> Self {
+        let owner = Some(Owner { origin: 2, ..Owner::default() });
+        Self { owner, ..Self::with(&[(FOREIGN + 2, 0x20), (FOREIGN + 1, 0x20), (FOREIGN, 0x20)]) }
     }
 
     /// Removes the state. The files stay, but only the state has told a removed file from one that
@@ -93,38 +110,45 @@ impl Host {
         *self = Self::new(self.disk.map(|it| if it.content == 0 { File::MISSING } else { it }));
     }
 
-    pub(super) fn local(&self) -> &Local {
-        &self.local
+    pub(super) fn set_aside(&mut self) {
+        let owner = self.owner.take();
+        self.wipe();
+        self.owner = owner;
     }
 
-    fn side(&self) -> Side<'_> {
-        let number = self.local.installed.number;
-        Side { number, manifest: &self.manifest, lineage: &self.lineage }
-    }
-
-    /// The pushes that are possible here. `serial` is unique, from 1 to 6.
+    /// The pushes that are possible here. `serial` is unique, from 1 to 4.
     pub(super) fn writes(&self, serial: u8) -> impl Iterator<Item = Write> {
         let all = (0..FILES).flat_map(move |file| [(file, serial + 1), (file, 0)]);
         let possible = all.filter(|(file, content)| {
             !self.is_kept[*file] && *content != self.version[*file].content
         });
         possible.map(move |(file, content)| {
-            let writes = 1 << serial;
-            Write(file, File { content, writes, past: self.disk[file].past | writes })
+            let write = 1 << serial;
+            let past = self.disk[file].past | self.version[file].past | write;
+            Write(file, File { content, write, past })
         })
     }
 
-    fn result(&self, Write(file, new): Write) -> (Version, Manifest) {
-        let manifest = self.manifest.with(&[new.entry(file).into()]);
-        let (number, digest) = (self.local.installed.number + 1, manifest.digest_as(Format::Sum));
-        (Version { number, digest, term: 0 }, manifest)
+    fn files_after(&self, Write(file, new): Write) -> Manifest {
+        self.manifest.with(&[new.entry(file).into()])
+    }
+
+    pub(super) fn result(&self, write: Write) -> (Version, Stamp) {
+        let (number, manifest) = (self.local.installed.number + 1, self.files_after(write));
+        (Version { number, digest: manifest.digest_as(Format::Sum) }, Stamp::of(number, &manifest))
     }
 
     pub(super) fn propose(&self, me: u32, write: Write) -> Command {
-        let (id, result, waiting) = (write.id(), self.result(write).0, Default::default());
-        let change =
-            Change { id, proposer: me, source: me, result, replaces: Replaces::None, waiting };
-        Command::Propose { group: GROUP.to_owned(), base: self.local.installed.clone(), change }
+        let (id, base, result) = (write.id(), self.local.installed.clone(), self.result(write).0);
+        let (replaces, waiting) = (Replaces::None, Default::default());
+        let change = Change { id, proposer: me, source: me, base, result, replaces, waiting };
+        Command::Propose { group: GROUP.to_owned(), change }
+    }
+
+    /// Whether this host has the contents of a version.
+    pub(super) fn holds(&self, version: &Version) -> bool {
+        let Local { installed, prepared, .. } = &self.local;
+        installed == version || prepared.as_ref().is_some_and(|it| it.version == *version)
     }
 
     fn is_edited(&self, file: usize) -> bool {
@@ -135,14 +159,10 @@ impl Host {
     pub(super) fn prepare(&mut self, change: &Change, me: u32) -> bool {
         let write = Write::parse(&change.id);
         let (id, version) = (change.id.clone(), self.result(write).0);
-        let is_possible = version.has_same_files(&change.result)
-            && (change.source == me || !self.is_edited(write.0));
+        let is_possible =
+            version == change.result && (change.source == me || !self.is_edited(write.0));
         self.local.prepared = is_possible.then_some(Prepared { id, version, has_begun: false });
         is_possible
-    }
-
-    pub(super) fn discard(&mut self) {
-        self.local.prepared = None;
     }
 
     pub(super) fn commit(&mut self) -> Result<(), Violation> {
@@ -151,16 +171,10 @@ impl Host {
     }
 
     fn install(&mut self, write: Write) -> Result<(), Violation> {
-        let (Write(file, mut new), before) = (write, self.local.installed.number);
-        (self.local.installed, self.manifest) = self.result(write);
-        let stamp = Stamp::of(before + 1, &self.manifest);
-        self.lineage.extend(&Lineage::step(before, stamp, [PATHS[file]].into_iter()));
-        // Only wiped hosts make a further first version. Their clocks may be wrong.
-        if before == 0 && new.content > 1 {
-            self.lineage.extend([&Fact::provisional(new.content.into())]);
-        }
-        // A file that is missing on both nodes looks the same, whichever node has removed it.
-        new.past |= if self.disk[file].content == 0 { self.disk[file].past } else { 0 };
+        let (Write(file, new), before) = (write, self.local.installed.number);
+        let (result, manifest) = (self.result(write), self.files_after(write));
+        ((self.local.installed, self.local.head), self.manifest) = (result, manifest);
+        self.lineage.extend(&Lineage::step(before, self.local.head, [PATHS[file]].into_iter()));
         self.version[file] = new;
         self.replace(file)
     }
@@ -171,49 +185,41 @@ impl Host {
         match (old.content == new.content || new.follows(old), old.follows(new)) {
             (true, _) => Ok(()),
             (false, true) => Err(Violation::Rollback),
+            // Two nodes may have made the same version by removing the same file.
+            (false, false) if old.content == 0 => Ok(()),
             (false, false) => Err(Violation::Dropped),
         }
     }
 
-    /// Catches up with the agreed version `number`.
-    pub(super) fn update(&mut self, number: u64, source: Option<&Self>) -> Result<(), Violation> {
-        let successor =
-            source.map_or_else(|| self.side().replace(number), |it| self.side().follow(&it.side()));
+    /// Catches up with the version of `source`, as `Member::update` does.
+    pub(super) fn update(&mut self, source: &Self) -> Result<(), Violation> {
+        if !source.lineage.has(self.local.head) {
+            self.set_aside();
+        }
+        let steps = self.lineage.follow(&self.manifest, &source.lineage, &source.manifest);
         for (file, path) in PATHS.into_iter().enumerate() {
-            let (own, is_edited) = (self.version[file], self.is_edited(file));
-            let other = source.map_or(own, |it| it.version[file]);
-            let content = successor.manifest.get(path).map_or(0, |it| it.content[0]);
-            self.version[file] = match [own, other].map(|it| it.content == content) {
-                [true, true] if own.follows(other) => own,
-                [true, true] if !other.follows(own) => {
-                    File { content, writes: own.writes | other.writes, past: own.past | other.past }
-                }
-                [true, false] => own,
-                _ => other,
-            };
-            let is_listed = successor.entries.iter().any(|it| it.path == path);
-            let is_held = is_edited || successor.contested.contains(path);
-            if is_listed && is_held && self.is_edited(file) {
-                self.is_kept[file] = true;
-            } else if !self.is_edited(file) || !is_held {
+            let was_edited = self.is_edited(file);
+            self.version[file] = source.version[file];
+            if !was_edited || !self.is_edited(file) {
                 self.replace(file)?;
+            } else if steps.entries.iter().any(|it| it.path == path) {
+                self.is_kept[file] = true;
             }
         }
-        self.lineage.extend(&successor.facts);
-        let (number, digest) = (successor.number, successor.manifest.digest_as(Format::Sum));
-        (self.local.installed, self.manifest) =
-            (Version { number, digest, term: 0 }, successor.manifest);
+        self.lineage.extend(&steps.facts);
+        self.manifest = self.manifest.with(&steps.entries);
+        self.local = Local { prepared: None, ..source.local.clone() };
+        assert_eq!(self.lineage.head(), self.local.head);
         Ok(())
     }
 
-    /// Checks a file after the nodes have converged. A wiped host cannot tell old files from edits.
-    pub(super) fn check(&self, file: usize, has_wiped: bool) -> Result<(), Violation> {
+    /// Checks a file after the nodes have converged.
+    pub(super) fn check(&self, file: usize, has_lost_state: bool) -> Result<(), Violation> {
         let (own, agreed) = (self.disk[file], self.version[file]);
         match (self.is_edited(file), self.is_kept[file]) {
-            (true, false) if agreed.follows(own) || !has_wiped => Err(Violation::Outdated),
-            (true, true) if !has_wiped && (own.follows(agreed) || agreed.follows(own)) => {
-                Err(Violation::FalseConflict)
-            }
+            _ if agreed.content >= FOREIGN => Err(Violation::Foreign),
+            (true, false) if agreed.follows(own) => Err(Violation::Outdated),
+            (true, _) if !has_lost_state => Err(Violation::FalseConflict),
             _ => Ok(()),
         }
     }

@@ -1,24 +1,25 @@
-//! Waits for the other nodes during a push: until they agree on the change, and have installed it.
+//! Waits during a push: until the other nodes have prepared the change, the register has it, and
+//! the nodes have installed it.
 
 use std::time::Duration;
 
+use client::register::Failure;
 use confdb::cluster::files;
 use tokio::task::{JoinSet, spawn_blocking};
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 use tracing::info;
 
-use super::{READY_TIMEOUT, TICK};
-use crate::agent::lacks;
+use super::{READY_TIMEOUT, TICK, WAIT_TIMEOUT};
+use crate::attempt::{self, Step};
 use crate::control::Pushed;
-use crate::member::Plan;
+use crate::member::{Plan, Request};
 use crate::notes::Progress;
 use crate::shell::context::Context;
 use crate::shell::error::RequestError;
-use crate::shell::witness;
+use crate::shell::register::{Register, Swap};
 use crate::table::{Command, Refusal, Table};
 use crate::transfer::client::{Peer, PeerError};
 use crate::version::Version;
-use crate::witness::Need;
 
 /// Time for all nodes to copy the files, and to install them and run their actions.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(3600);
@@ -31,79 +32,129 @@ pub(super) enum Outcome {
     Refused(u32, Refusal),
     /// Another change was faster.
     Overtaken,
-    /// The wait has ended for this reason, and the other nodes may have agreed on the change.
-    Unknown(RequestError),
+    /// The swap was sent, and the register has not shown its result in time.
+    Unknown,
 }
 
-fn outcome(table: &Table, group: &str, id: &str, base: &Version) -> Option<Outcome> {
-    let group = table.group(group)?;
-    if let Some(last) = group.last.as_ref().filter(|last| last.id == id) {
-        return Some(
-            last.refused.clone().map_or(Outcome::Agreed, |(node, it)| Outcome::Refused(node, it)),
-        );
-    }
-    let is_under_way = group.change.as_ref().is_some_and(|change| change.id == id);
-    (!is_under_way && !group.agreed.has_same_files(base)).then_some(Outcome::Overtaken)
-}
-
-/// Proposes a change, and waits for its outcome. Cancels it if the user or a node is gone.
+/// Proposes a change, and commits it. `register` is from before the plan was made. After an error,
+/// the register does not have the change, and will never get it.
 pub(super) async fn agree(
     context: &mut Context,
     group: &str,
-    command: Command,
+    request: &Request,
     plan: &Plan,
+    register: &Register,
 ) -> Result<Outcome, RequestError> {
-    let (id, began) = (&plan.proposal.details.record.id, Instant::now());
-    let outcome = |table: &Table| outcome(table, group, id, &plan.base);
+    if context.is_cancelled() {
+        return Err(RequestError::Cancelled);
+    } else if register.agreed(group) != Some(&plan.base) {
+        return Ok(Outcome::Overtaken);
+    }
+    let (id, swap) = (&plan.proposal.details.record.id, register.set(group, &plan.result));
     // Without a receiver, the daemon is ending, and the wait ends too.
-    let _ = context.proposals.send((group.to_owned(), Some(command)));
+    let _ =
+        context.proposals.send((group.to_owned(), Some(plan.command(group, context.me, request))));
+    let outcome = match prepare(context, group, id, &swap).await {
+        Ok(None) => commit(context, group, plan, &swap).await,
+        Ok(Some(outcome)) => Ok(outcome),
+        Err(why) => Err(why),
+    };
+    if let Err(why) = &outcome {
+        info!(group, "group {group}: aborting the push: {why}");
+    }
+    // A refusal lets the nodes discard the change without a revocation.
+    let refusal = Some(Refusal::default());
+    let refusal = refusal.filter(|_| !matches!(outcome, Ok(Outcome::Agreed | Outcome::Unknown)));
+    let refusal =
+        refusal.map(|refusal| Command::Refuse { group: group.to_owned(), id: id.clone(), refusal });
+    let _ = context.proposals.send((group.to_owned(), refusal));
+    outcome
+}
+
+/// Waits until all present nodes have prepared the change `id`, or returns how it has failed.
+async fn prepare(
+    context: &mut Context,
+    group: &str,
+    id: &str,
+    swap: &Swap,
+) -> Result<Option<Outcome>, RequestError> {
+    let (began, registers) = (Instant::now(), context.registers.clone());
+    let step = |table: &Table| {
+        let register = registers.borrow();
+        let is_replaced = register.is_current() && register.stamp(group) != swap.expected;
+        Some(match attempt::step(table, group, id, is_replaced)? {
+            Step::Swap => None,
+            Step::Refused(it) => Some(Outcome::Refused(it.node, it.refusal.clone())),
+            Step::Overtaken => Some(Outcome::Overtaken),
+        })
+    };
     let (mut probes, mut next_probe) = (Probes::new(), began + PROBE_INTERVAL);
-    let (why, found) = loop {
-        if let Some(found) = context.wait(TICK, outcome).await {
-            break (None, Some(found));
+    loop {
+        if let Some(found) = context.wait(TICK, step).await {
+            return Ok(found);
         }
         let shared = context.shared();
-        let change = shared.group(group).and_then(|it| it.change.as_ref());
+        let change = shared.change(group);
         let waiting: Vec<u32> =
             change.iter().flat_map(|it| it.waiting.clone()).chain(shared.silent()).collect();
         context.report(format!("{} to copy the files", context.list(&waiting)));
         probe(context, group, &waiting, &mut probes, &mut next_probe);
-        let why = match probes.try_join_next() {
+        return Err(match probes.try_join_next() {
             Some(Ok((node, Err(why)))) if waiting.contains(&node) => {
                 RequestError::NodeLost { node: context.name(node), source: why }
             }
             _ if context.is_cancelled() => RequestError::Cancelled,
-            _ if began.elapsed() > READY_TIMEOUT && context.has_lost_quorum().await => {
-                RequestError::LostQuorum
+            _ if began.elapsed() > WAIT_TIMEOUT && context.has_lost_quorum().await => {
+                RequestError::NoQuorum
             }
             _ if began.elapsed() > CHANGE_TIMEOUT => {
                 RequestError::CopyTimeout(context.list(&waiting))
             }
+            // The proposal is ignored if its source has left.
+            _ if change.is_none() && began.elapsed() > WAIT_TIMEOUT => {
+                return Ok(Some(Outcome::Overtaken));
+            }
             _ => continue,
-        };
-        info!(group, "group {group}: aborting the push: {why}");
-        let refusal = Refusal { why: why.to_string(), ..Refusal::default() };
-        let cancel = Command::Refuse { group: group.to_owned(), id: id.clone(), refusal };
-        let _ = context.proposals.send((group.to_owned(), Some(cancel)));
-        break (Some(why), context.wait(PROBE_INTERVAL, outcome).await);
-    };
-    match (found, why) {
-        // A later change may have replaced the outcome of this one.
-        (Some(Outcome::Overtaken), _) => {
-            let me = context.me;
-            context
-                .wait(READY_TIMEOUT, |table| Context::is_current(table, me, group).then_some(()))
-                .await;
-            Ok(if context.export(group).recent.contains(id) {
-                Outcome::Agreed
-            } else {
-                Outcome::Overtaken
-            })
+        });
+    }
+}
+
+/// Sends the swap until its result is known. A repetition is harmless, because it expects the same
+/// stamp.
+async fn commit(
+    context: &Context,
+    group: &str,
+    plan: &Plan,
+    swap: &Swap,
+) -> Result<Outcome, RequestError> {
+    let (began, mut is_in_doubt) = (Instant::now(), false);
+    loop {
+        match context.swap(swap.clone()).await {
+            Ok(_) => return Ok(Outcome::Agreed),
+            Err(Failure::Conflict(_)) if !is_in_doubt => return Ok(Outcome::Overtaken),
+            Err(Failure::Conflict(_)) => {
+                let (register, export) = (context.register(), context.export(group));
+                let installed = Version { number: export.number, digest: export.installed.0 };
+                let found = register.agreed(group).and_then(|agreed| {
+                    let Plan { result, stamp, .. } = plan;
+                    attempt::has_committed(result, *stamp, agreed, &installed, &export.lineage)
+                });
+                if let Some(has_committed) = found {
+                    return Ok(if has_committed { Outcome::Agreed } else { Outcome::Overtaken });
+                }
+            }
+            Err(Failure::Unknown) => is_in_doubt = true,
+            Err(Failure::TooLarge) if !is_in_doubt => return Err(Failure::TooLarge.into()),
+            Err(Failure::Waiting | Failure::Changed | Failure::TooLarge) => {}
         }
-        (Some(Outcome::Agreed), _) => Ok(Outcome::Agreed),
-        (Some(found), None) => Ok(found),
-        (None, Some(why)) => Ok(Outcome::Unknown(why)),
-        (_, why) => Err(why.unwrap_or(RequestError::Ending)),
+        let limit = if is_in_doubt { READY_TIMEOUT } else { WAIT_TIMEOUT };
+        if began.elapsed() > limit || context.is_cancelled() {
+            let why = context.register().obstacle(|nodes| context.list(nodes));
+            let why = why.map_or(Failure::Waiting.into(), RequestError::OwnProblem);
+            return if is_in_doubt { Ok(Outcome::Unknown) } else { Err(why) };
+        }
+        context.report("the register".to_owned());
+        sleep(TICK).await;
     }
 }
 
@@ -127,46 +178,16 @@ fn probe(context: &Context, group: &str, nodes: &[u32], probes: &mut Probes, nex
     }
 }
 
-/// The node that keeps all others from installing the version `number`, because it cannot store it.
-fn blocker(table: &Table, group: &str, number: u64) -> Option<u32> {
-    let is_behind = |node: u32| {
-        table
-            .report(node)
-            .is_some_and(|it| it.agreed.get(group).is_none_or(|it| it.number < number))
-    };
-    let has_failed = |node: u32| {
-        let notes = table.notes.get(&node);
-        notes.is_some_and(|it| !it.is_empty() && it.values().all(|it| it.failure.is_some()))
-    };
-    table.present().find(|it| is_behind(*it) && has_failed(*it))
-}
-
-/// The version that `node` needs instead of `version`, because a joining node has reported it. Only
-/// then does the proposer `me` wait for one.
-fn replacement<'t>(
-    table: &'t Table,
-    group: &str,
-    version: &Version,
-    [me, node]: [u32; 2],
-) -> Option<&'t Version> {
-    let installed = table.report(node)?.installed.get(group)?;
-    let other = table.note(me, group)?.awaited.as_ref()?;
-    [installed, other].iter().all(|it| !it.has_same_files(version)).then_some(other)
-}
-
 /// Waits until all present nodes have installed a version and run their actions, or have failed.
-/// Then waits for the witness, if a node lacks the version.
 pub(super) async fn finish(
     context: &mut Context,
     group: &files::Group,
     version: &Version,
-    need: Option<Need>,
     pushed: &mut Pushed,
 ) {
     let (number, me) = (version.number, context.me);
     let (name, began, mut working) = (&group.name[..], Instant::now(), context.nodes(group));
     let (mut probes, mut next_probe) = (Probes::new(), began + PROBE_INTERVAL);
-    let absent = pushed.later.len();
     while !working.is_empty() && !context.is_cancelled() {
         let has_ended = |table: &Table, node: u32| {
             !table.present().any(|it| it == node)
@@ -178,24 +199,26 @@ pub(super) async fn finish(
         let is_cut_off = context.has_lost_quorum().await;
         let (shared, probed) = (context.shared(), probes.try_join_next().and_then(Result::ok));
         let is_slow = began.elapsed() > PROBE_INTERVAL;
-        let blocker = blocker(&shared, name, number).filter(|_| is_slow);
-        let is_dropped = is_slow && shared.group(name).is_none_or(|it| it.agreed.number < number);
+        let is_given_up = context
+            .register()
+            .agreed(name)
+            .is_some_and(|agreed| agreed.number <= number && agreed != version);
         working.retain(|node| {
-            let awaited = replacement(&shared, name, version, [me, *node]);
+            let has_left = shared
+                .report(*node)
+                .is_some_and(|it| !it.groups.contains_key(name) && !it.starting.contains(name));
             let problems = match (shared.progress(*node, name, version, me), &probed) {
                 (Progress::Done, _) => Vec::new(),
                 (Progress::Failed(problems), _) => problems,
                 _ if is_cut_off && is_slow => {
                     vec!["is unknown: this node has lost the quorum".to_owned()]
                 }
-                _ if !shared.present().any(|it| it == *node) => {
+                _ if !shared.present().any(|it| it == *node) || (has_left && is_slow) => {
                     pushed.later.push(context.name(*node));
                     Vec::new()
                 }
-                _ if is_dropped => vec!["has returned to an older version: try again".to_owned()],
-                _ if is_slow && awaited.is_some() => awaited.into_iter().map(lacks).collect(),
-                _ if blocker.is_some() => {
-                    vec![format!("waits for {}", context.list(blocker.as_slice()))]
+                _ if is_given_up => {
+                    vec!["lacks the version, which a consent has given up".to_owned()]
                 }
                 (_, Some((probed, Err(why)))) if probed == node => vec![why.to_string()],
                 _ if began.elapsed() > CHANGE_TIMEOUT => {
@@ -208,12 +231,5 @@ pub(super) async fn finish(
         });
         context.report(format!("{} to install the files", context.list(&working)));
         probe(context, name, &working, &mut probes, &mut next_probe);
-    }
-    if pushed.later.len() > absent
-        && let Err(why) = witness::confirm(context, group, need).await
-    {
-        let why =
-            format!("is not confirmed in group {name}: {}", why.to_string().replace('\n', " "));
-        pushed.problems.push((context.name(me), why));
     }
 }

@@ -1,5 +1,4 @@
-//! A witness, and `cluster-witness vote` on each node with the rule that ships. The simulation of
-//! the service manager in `tests/world` includes this file too.
+//! A witness, and `cluster-witness vote` on each node with the rule that ships.
 
 use std::collections::BTreeMap;
 

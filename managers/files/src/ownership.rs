@@ -1,0 +1,80 @@
+//! Decides whether the stored state of a host belongs to this cluster. Other state is set aside.
+//!
+//! The state names its [`Owner`]. Only the *founders* of the register may bring state that names
+//! none, because an earlier release has written it. A cluster with a `uuid` has never had such a
+//! release.
+
+use runtime::planted;
+use serde::{Deserialize, Serialize};
+
+/// The cluster that the state of a host belongs to. Also the format on disk.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Owner {
+    pub(crate) name: String,
+    pub(crate) uuid: Option<String>,
+    /// The id of the first era of the register.
+    pub(crate) origin: u64,
+}
+
+/// The role of a node in the register.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Role {
+    /// The node has joined later, or the register has all its groups.
+    Member,
+    Founder,
+    /// A founder after a consent, which may have replaced a lost register.
+    Heir,
+}
+
+/// What a host does with its state.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Claim {
+    /// The state names this cluster.
+    Own,
+    /// The state gets this cluster as its owner.
+    Adopt,
+    /// The same, after all its versions were set aside.
+    SetAside,
+}
+
+impl Owner {
+    /// What a node of this cluster does with state that names the owner `stored`.
+    pub(crate) fn claim(&self, stored: Option<&Self>, role: Role) -> Claim {
+        let is_earlier = match stored {
+            Some(stored) if stored.origin == self.origin => return Claim::Own,
+            Some(stored) if self.uuid.is_some() => stored.uuid == self.uuid,
+            Some(stored) => role == Role::Heir && stored.uuid.is_none() && stored.name == self.name,
+            None => role != Role::Member && self.uuid.is_none(),
+        };
+        if is_earlier || planted!(ForeignState) { Claim::Adopt } else { Claim::SetAside }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Claim::{Adopt, Own, SetAside};
+    use super::{Owner, Role};
+
+    #[test]
+    fn only_a_founder_brings_state_that_does_not_name_the_cluster() {
+        let owner = |name: &str, uuid: Option<&str>, origin| Owner {
+            name: name.to_owned(),
+            uuid: uuid.map(str::to_owned),
+            origin,
+        };
+        for (uuid, stored, claims) in [
+            (None, Some(owner("renamed", None, 1)), [Own; 3]),
+            (None, None, [SetAside, Adopt, Adopt]),
+            (None, Some(owner("prod", None, 2)), [SetAside, SetAside, Adopt]),
+            (None, Some(owner("prod", Some("a"), 2)), [SetAside; 3]),
+            (None, Some(owner("test", None, 2)), [SetAside; 3]),
+            (Some("a"), None, [SetAside; 3]),
+            (Some("a"), Some(owner("prod", Some("a"), 2)), [Adopt; 3]),
+            (Some("a"), Some(owner("prod", Some("b"), 2)), [SetAside; 3]),
+        ] {
+            let claim = |role| owner("prod", uuid, 1).claim(stored.as_ref(), role);
+            let found = [Role::Member, Role::Founder, Role::Heir].map(claim);
+            assert_eq!(found, claims, "{uuid:?}, {stored:?}");
+        }
+    }
+}

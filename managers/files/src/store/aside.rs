@@ -1,0 +1,90 @@
+//! Sets a state aside that belongs to another cluster, or to versions that were given up. The host
+//! then counts as a new one. Its files stay, and no push sends them unless a user names them.
+
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use runtime::planted;
+use tracing::warn;
+
+use super::journal::{BEGUN, PREPARED};
+use super::state::INSTALLED;
+use super::{HISTORY, Store};
+use crate::disk;
+use crate::entry::Entry;
+use crate::history::History;
+use crate::place::optional;
+
+/// Directory in the state of a group, with one directory for each state that was set aside.
+const ASIDE: &str = "set-aside";
+
+/// The parts of a state that describe versions. Release 0.3 has the last two.
+const PARTS: [&str; 6] = [HISTORY, BEGUN, PREPARED, INSTALLED, "incomplete", "journal"];
+
+/// Creates the directory for a state of the group in `directory`.
+fn create(directory: &Path) -> io::Result<PathBuf> {
+    let time = jiff::Timestamp::now().strftime("%Y%m%dT%H%M%S%.9fZ").to_string();
+    let path = directory.join(ASIDE).join(time);
+    fs::create_dir_all(&path).map_err(|why| disk::explain(&path, &why))?;
+    Ok(path)
+}
+
+/// Sets the state in `directory` aside, for a group that is not configured or cannot be read.
+pub(crate) fn set_aside_unopened(directory: &Path) -> io::Result<()> {
+    let parts: Vec<&str> = PARTS.into_iter().filter(|it| directory.join(it).exists()).collect();
+    if parts.is_empty() {
+        return Ok(());
+    }
+    let target = create(directory)?;
+    parts.iter().try_for_each(|it| disk::rename(&directory.join(it), &target.join(it)))?;
+    disk::sync_directory_of(&directory.join(INSTALLED))
+}
+
+impl Store {
+    /// Forgets the installed version, and keeps its list of files and its history for the user.
+    ///
+    /// # Errors
+    /// The state cannot be stored. The version stays, possibly without its history.
+    pub(crate) fn set_aside(&mut self) -> io::Result<()> {
+        self.discard()?;
+        let number = self.base().number;
+        if number == 0 {
+            return Ok(());
+        }
+        let files: Vec<Entry> = self.rescan().manifest.entries().cloned().collect();
+        let (target, history) = (create(&self.directory)?, self.directory.join(HISTORY));
+        let moved = optional(disk::rename(&history, &target.join(HISTORY)));
+        self.history = Arc::new(History::open(history, self.options.history_size));
+        let (kept, leftovers) = if self.options.is_private {
+            // Nobody edits the copies of other hosts, so they become pending.
+            (files, Vec::new())
+        } else if self.options.is_own_host || planted!(NoLeftovers) {
+            (Vec::new(), Vec::new())
+        } else {
+            (Vec::new(), files)
+        };
+        moved
+            .and_then(|_| fs::hard_link(self.directory.join(INSTALLED), target.join(INSTALLED)))
+            .and_then(|()| self.state.reset(kept, leftovers))
+            .inspect_err(|_| {
+                // The next attempt creates another directory.
+                let _ = fs::remove_file(target.join(INSTALLED));
+                let _ = fs::remove_dir(&target);
+            })?;
+        self.missed.clear();
+        warn!(
+            "version {number} of this node is not in the history of the cluster, and was set aside \
+             in {}; no file was changed",
+            target.display()
+        );
+        Ok(())
+    }
+
+    /// The directory with states that were set aside, while this host has leftovers.
+    pub(crate) fn unresolved_aside(&self) -> Option<PathBuf> {
+        Some(self.directory.join(ASIDE))
+            .filter(|it| !self.state.leftovers.is_empty() && it.exists())
+    }
+}
