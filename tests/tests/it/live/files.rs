@@ -7,6 +7,7 @@ mod etc;
 mod faults;
 mod inventory;
 mod machines;
+mod register;
 mod releases;
 mod results;
 mod returning;
@@ -64,7 +65,11 @@ impl Hosts {
     }
 
     fn start_with(change: impl FnOnce(String) -> String) -> Self {
-        let programs = programs();
+        Self::start_release(change, &programs())
+    }
+
+    /// `programs` has the `cluster-files` to start.
+    fn start_release(change: impl FnOnce(String) -> String, programs: &std::path::Path) -> Self {
         let files = Scratch::new("files").expect("the temporary directory is writable");
         // The packages and units of this machine take seconds to list.
         fs::create_dir(files.path().join(LISTERS)).expect("the directory is ours");
@@ -79,8 +84,9 @@ impl Hosts {
         for host in 0..3 {
             fs::create_dir_all(hosts.file(host, "")).expect("the directory is ours");
             fs::create_dir_all(hosts.file(host, "../own")).expect("the directory is ours");
-            hosts.launch(host, &programs);
+            hosts.spawn_daemon(host, programs);
         }
+        (0..3).for_each(|host| hosts.await_daemon(host));
         hosts
     }
 
@@ -97,6 +103,10 @@ impl Hosts {
 
     fn launch(&mut self, host: usize, programs: &std::path::Path) {
         self.spawn_daemon(host, programs);
+        self.await_daemon(host);
+    }
+
+    fn await_daemon(&self, host: usize) {
         self.until(host, "cluster-files status", |ran| {
             let is_starting =
                 |state| ran.stdout.contains(&format!("iscsi{}: is {state}", host + 1));

@@ -10,7 +10,7 @@ use super::Hosts;
 
 impl Hosts {
     /// Replaces a text in the configuration, which gets the number `version`.
-    fn reconfigure(&self, version: u32, old: &str, new: &str) {
+    pub(super) fn reconfigure(&self, version: u32, old: &str, new: &str) {
         let conf = self.lab.home(0).dir().join("cluster.conf");
         let [before, after] = [version - 1, version].map(|it| format!("_version=\"{it}\""));
         let text = fs::read_to_string(&conf).expect("the file is ours");
@@ -270,7 +270,7 @@ mod long {
 
     #[test]
     #[ignore = "root"]
-    fn a_push_that_is_cut_off_before_the_agreement_has_an_unknown_result() {
+    fn a_push_that_is_cut_off_before_the_agreement_is_refused_and_never_installed() {
         let hosts = Hosts::start();
         hosts.push_first();
         hosts.write(0, "a", "2\n");
@@ -279,8 +279,10 @@ mod long {
         hosts.until(0, "true", |_| hosts.has_prepared(0));
         hosts.lab.cut(0);
         hosts.signal(2, Signal::CONT);
-        // The push may wait up to a minute for the quorum.
-        let status = push.wait(Some(Instant::now() + 2 * TIMEOUT)).expect("the test owns it");
-        assert_eq!(status.and_then(|it| it.code()), Some(1), "{}", hosts.logs());
+        let status = push.wait(Some(Instant::now() + TIMEOUT)).expect("the test owns it");
+        assert_eq!(status.and_then(|it| it.code()), Some(3), "{}", hosts.logs());
+        hosts.lab.heal(0);
+        hosts.until(0, "true", |_| !(0..3).any(|host| hosts.has_prepared(host)));
+        assert_eq!(hosts.contents("a"), ["2\n", "1\n", "1\n"]);
     }
 }

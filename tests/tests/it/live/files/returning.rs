@@ -1,16 +1,15 @@
-//! Hosts that return with an old, diverged or lost state.
+//! Hosts that return with an old, foreign or lost state.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use lab::programs;
-use rustix::process::Signal;
 
 use super::Hosts;
 
 impl Hosts {
     /// Starts with the files `a`, `b` and `old` as the first version.
-    fn with_version() -> Self {
+    pub(super) fn with_version() -> Self {
         let hosts = Self::start();
         hosts.push_first();
         hosts
@@ -25,18 +24,17 @@ impl Hosts {
         self.ok(host, &format!("cd {} && {line} && cluster-files push", self.path(host, "")));
     }
 
-    fn stop_all(&mut self) {
+    pub(super) fn stop_all(&mut self) {
         self.daemons.fill_with(|| None);
     }
 
-    /// Starts a daemon that is the only one, and waits until it has begun a term.
+    /// Starts a daemon that is the only one.
     pub(super) fn start_alone(&mut self, host: usize, programs: &Path) {
         self.stop_all();
         self.launch(host, programs);
-        self.ok(host, "cluster-files push -n --force");
     }
 
-    fn state(&self, host: usize) -> PathBuf {
+    pub(super) fn state(&self, host: usize) -> PathBuf {
         self.lab.home(host).dir().join("lib/files")
     }
 
@@ -45,13 +43,21 @@ impl Hosts {
         fs::remove_dir_all(self.state(host)).expect("the directory is ours");
     }
 
+    /// Waits until the status of a host offers the consent, and gives it there.
+    pub(super) fn consent(&self, host: usize, reason: &str) {
+        self.until(host, "cluster-files status", |ran| {
+            ran.stdout.lines().any(|it| it.contains(reason) && it.contains(": cluster accept-loss"))
+        });
+        self.ok(host, "cluster accept-loss --force");
+    }
+
     /// Waits until all nodes have the same version.
     pub(super) fn converge(&self) {
         self.until(0, "cluster-files status --json", |ran| {
             let status: serde_json::Value = serde_json::from_str(&ran.stdout).unwrap_or_default();
             let group = &status["status"]["groups"][0];
             let has_it = |host: usize| group["nodes"][host]["version"] == group["version"];
-            group["version"].is_u64() && (0..3).all(has_it) && !ran.stdout.contains("diverged")
+            group["version"].is_u64() && (0..3).all(has_it) && !ran.stdout.contains("not agreed")
         });
     }
 
@@ -70,6 +76,9 @@ fn a_node_that_was_away_and_starts_first_rolls_nothing_back() {
     drop(hosts.daemons[2].take());
     hosts.change(0, "echo 2 | tee a new && rm old");
     hosts.start_alone(2, &programs());
+    let reason =
+        "lacks version 2, which no present node has. Start cluster-files on iscsi1, iscsi2";
+    hosts.expect(2, "cluster-files push --force", 3, reason);
     (0..2).for_each(|host| hosts.restart(host));
     hosts.has_everywhere(&[("a", "2\n"), ("new", "2\n"), ("old", "")]);
     hosts.change(2, "echo 3 >a");
@@ -78,63 +87,49 @@ fn a_node_that_was_away_and_starts_first_rolls_nothing_back() {
 
 #[test]
 #[ignore = "root"]
-fn diverged_versions_are_merged_and_a_file_of_both_is_a_conflict() {
+fn a_consent_gives_up_the_version_of_absent_nodes_and_it_never_returns() {
     let mut hosts = Hosts::with_version();
-    let programs = programs();
-    hosts.start_alone(0, &programs);
-    hosts.change(0, "echo one | tee a both && rm old");
-    hosts.start_alone(1, &programs);
-    hosts.change(1, "echo two >b");
-    hosts.change(1, "echo two >both");
-    [0, 2].into_iter().for_each(|host| hosts.restart(host));
-    hosts.until(0, "true", |_| hosts.contents("a") == ["one\n"; 3]);
-    hosts.has_everywhere(&[("b", "two\n"), ("old", "")]);
-    assert_eq!(hosts.contents("both"), ["one\n", "two\n", "two\n"]);
-    hosts.expect(1, "cluster-files status", 1, "iscsi1: keeps its own edit");
-    let log = |host| hosts.ok(host, "cluster-files log").replace(&hosts.path(host, ""), "");
-    assert!(log(0).contains("merge of the diverged version 2"), "{}", log(0));
-    assert_eq!([log(1), log(2)], [log(0), log(0)]);
-    hosts.restart(0);
-    hosts.expect(0, "cluster-files push", 3, "was changed on other nodes");
-    hosts.ok(0, "cluster-files push --force && cluster-files status");
-    hosts.ok(0, "cluster-files revert 2");
-    hosts.has_everywhere(&[("a", "1\n"), ("b", "two\n"), ("old", "1\n"), ("both", "")]);
-}
-
-/// Two wiped nodes make this many versions while the third one is away with version 2.
-fn wiped_nodes_distribute_nothing(versions: u8) {
-    let policy = "name=\"web\" conflicts=\"bigger\"";
-    let mut hosts = Hosts::start_with(|it| it.replace("name=\"web\"", policy));
-    hosts.push_first();
-    hosts.change(0, "rm old");
-    hosts.stop_all();
-    (1..3).for_each(|host| hosts.wipe(host));
-    (1..3).for_each(|host| hosts.restart(host));
-    hosts.write(2, "unpushed", "package\n");
-    for version in 0..versions {
-        hosts.change(1, &format!("echo package {version} | tee a old stray"));
-    }
-    hosts.restart(0);
+    drop(hosts.daemons[2].take());
+    (2..4).for_each(|it| hosts.change(0, &format!("echo {it} | tee a new")));
+    hosts.start_alone(2, &programs());
+    hosts.consent(2, "lacks version 3");
+    hosts.change(2, "rm old");
+    (0..2).for_each(|host| hosts.restart(host));
     hosts.has_everywhere(&[("b", "1\n")]);
-    for host in 1..3 {
-        hosts.expect(host, "cluster-files push", 3, "a was changed on other nodes");
+    for name in ["a", "new"] {
+        assert_eq!(hosts.contents(name)[..2], ["3\n"; 2]);
     }
-    hosts.expect(2, "cluster-files push -n --force", 0, "unpushed, which is a leftover");
-    for (name, content) in [("a", "1\n"), ("old", ""), ("stray", "")] {
-        let found = hosts.contents(name);
-        assert!(found[0] == content && found[2].starts_with("package"), "{name}: {found:?}");
-    }
-    for host in 1..3 {
-        hosts.until(host, "cluster-files adopt -n", |ran| ran.code == Some(0));
-        hosts.ok(host, "cluster-files adopt");
-    }
-    hosts.has_everywhere(&[("a", "1\n"), ("old", "")]);
+    assert_eq!(["a", "new", "old"].map(|it| hosts.contents(it).remove(2)), ["1\n", "", ""]);
+    hosts.expect(2, "cluster-files status", 1, "iscsi1: keeps its own edit");
+    hosts.expect(0, "cluster-files push", 3, "was changed on other nodes");
+    hosts.until(0, "cluster-files log", |ran| ran.stdout.starts_with("web version 2"));
+    hosts.ok(2, &format!("cluster-files push --force {}", hosts.path(2, "a")));
+    hosts.has_everywhere(&[("a", "1\n")]);
 }
 
+/// Only the owner of the state shows that the host has been elsewhere.
 #[test]
 #[ignore = "root"]
-fn wiped_nodes_with_a_higher_version_distribute_nothing() {
-    wiped_nodes_distribute_nothing(3);
+fn a_host_of_another_cluster_distributes_nothing_and_its_state_is_set_aside() {
+    let policy = "name=\"web\" auto_push=\"yes\" conflicts=\"bigger\"";
+    let mut hosts = Hosts::start_with(|it| it.replace("name=\"web\"", policy));
+    hosts.push_first();
+    drop(hosts.daemons[2].take());
+    let owner = r#"{"name":"test","uuid":null,"origin":1}"#;
+    fs::write(hosts.state(2).join("cluster.json"), owner).expect("the directory is ours");
+    ["a", "sudoers"].iter().for_each(|name| hosts.write(2, name, "test\n"));
+    hosts.restart(2);
+    let status = || hosts.run(0, "cluster status --full").stdout;
+    hosts.until(0, "true", |_| status().contains("iscsi3 has files of another cluster"));
+    hosts.converge();
+    hosts.write(2, "edit", "2\n");
+    hosts.until(0, "true", |_| hosts.contents("edit") == ["2\n"; 3]);
+    assert_eq!(hosts.contents("a"), ["1\n", "1\n", "test\n"]);
+    assert_eq!(hosts.contents("sudoers"), ["", "", "test\n"]);
+    let printed = hosts.expect(0, "cluster-files status", 1, "set aside in ").stdout;
+    let aside = printed.split_once("set aside in ").and_then(|it| it.1.split_once(':'));
+    hosts.ok(2, &format!("test -s {0}/*/installed && rm -r {0}", aside.expect("a path").0));
+    hosts.until(0, "cluster-files status", |ran| !ran.stdout.contains("set aside"));
 }
 
 #[test]
@@ -219,24 +214,9 @@ mod long {
 
     #[test]
     #[ignore = "root"]
-    fn a_push_of_a_directory_does_not_change_its_other_files_for_a_merge() {
-        let mut hosts = Hosts::with_version();
-        let programs = programs();
-        hosts.start_alone(0, &programs);
-        hosts.change(0, "echo one >a");
-        hosts.start_alone(1, &programs);
-        for content in ["2\n", "3\n"] {
-            hosts.write(1, "b", content);
-            hosts.ok(1, &format!("cluster-files push {}", hosts.path(1, "")));
-        }
-        [0, 2].into_iter().for_each(|host| hosts.restart(host));
-        hosts.has_everywhere(&[("a", "one\n"), ("b", "3\n")]);
-    }
-
-    #[test]
-    #[ignore = "root"]
     fn a_first_push_needs_no_other_daemon() {
         let mut hosts = Hosts::start();
+        hosts.ok(0, "cluster-files push -n");
         hosts.start_alone(0, &programs());
         hosts.push_first();
         (1..3).for_each(|host| hosts.restart(host));
@@ -246,8 +226,30 @@ mod long {
 
     #[test]
     #[ignore = "root"]
-    fn wiped_nodes_with_a_lower_version_distribute_nothing() {
-        wiped_nodes_distribute_nothing(1);
+    fn wiped_nodes_distribute_nothing() {
+        let policy = "name=\"web\" conflicts=\"bigger\"";
+        let mut hosts = Hosts::start_with(|it| it.replace("name=\"web\"", policy));
+        hosts.push_first();
+        hosts.change(0, "rm old");
+        hosts.stop_all();
+        for host in 1..3 {
+            hosts.wipe(host);
+            ["a", "old", "stray"].iter().for_each(|name| hosts.write(host, name, "package\n"));
+            hosts.restart(host);
+        }
+        hosts.expect(1, "cluster-files push", 3, "Start cluster-files on iscsi1.");
+        hosts.restart(0);
+        hosts.has_everywhere(&[("b", "1\n")]);
+        for host in 1..3 {
+            hosts.expect(host, "cluster-files push", 3, "a was changed on other nodes");
+        }
+        hosts.expect(2, "cluster-files push -n --force", 0, "stray, which is a leftover");
+        assert_eq!(["a", "old", "stray"].map(|it| hosts.contents(it).remove(0)), ["1\n", "", ""]);
+        for host in 1..3 {
+            hosts.until(host, "cluster-files adopt -n", |ran| ran.code == Some(0));
+            hosts.ok(host, "cluster-files adopt");
+        }
+        hosts.has_everywhere(&[("a", "1\n"), ("old", "")]);
     }
 
     #[test]
@@ -285,7 +287,7 @@ mod long {
 
     #[test]
     #[ignore = "root"]
-    fn a_restored_host_that_pushes_alone_undoes_nothing() {
+    fn a_restored_host_that_starts_alone_undoes_nothing() {
         let mut hosts = Hosts::with_version();
         drop(hosts.daemons[2].take());
         let (state, etc) = (hosts.state(2).display().to_string(), hosts.path(2, ""));
@@ -295,106 +297,21 @@ mod long {
         hosts.stop_all();
         hosts.ok(2, &format!("for it in {state} {etc}; do rm -r $it && mv $it.copy $it; done"));
         hosts.restart(2);
-        (2..4).for_each(|content| hosts.change(2, &format!("echo {content} >b")));
+        hosts.expect(2, "cluster-files push", 3, "lacks version 2");
         (0..2).for_each(|host| hosts.restart(host));
-        hosts.until(0, "true", |_| hosts.contents("b") == ["3\n"; 3]);
         hosts.has_everywhere(&[("a", "2\n"), ("old", "")]);
         hosts.ok(0, "cluster-files status");
     }
 
     #[test]
     #[ignore = "root"]
-    fn a_version_that_no_node_has_any_more_does_not_block_the_group() {
+    fn a_version_that_no_node_has_any_more_needs_a_consent() {
         let mut hosts = Hosts::with_version();
         hosts.stop_all();
         (0..3).for_each(|host| drop(fs::remove_dir_all(hosts.state(host).join("groups/web"))));
         (0..3).for_each(|host| hosts.restart(host));
-        hosts.converge();
-        hosts.write(0, "new", "2\n");
-        hosts.ok(0, &format!("cluster-files push {}", hosts.path(0, "new")));
+        hosts.consent(0, "lacks version 1, which no node has");
+        hosts.change(0, "echo 2 >new");
         hosts.has_everywhere(&[("a", "1\n"), ("new", "2\n")]);
-    }
-
-    /// The group has the first two nodes. They were wiped, and only the first one runs, with a new
-    /// version 1. The third node remembers version 3.
-    fn with_lost_version() -> (Hosts, PathBuf) {
-        let group = "name=\"web\" nodes=\"iscsi1 iscsi2\"";
-        let other = format!("name=\"other\"><include path=\"%root%/none\"/></group><group {group}");
-        let mut hosts = Hosts::start_with(|it| it.replace("name=\"web\"", &other));
-        let programs = programs();
-        (1..=3).for_each(|version| hosts.change(0, &format!("echo {version} >a")));
-        hosts.stop_all();
-        (0..2).for_each(|host| hosts.wipe(host));
-        hosts.start_alone(0, &programs);
-        hosts.change(0, "echo 4 >b");
-        (hosts, programs)
-    }
-
-    /// Begins a push that the first node prepares. Returns a command that prints its output so far.
-    fn begin_push(hosts: &Hosts) -> String {
-        hosts.write(0, "b", "5\n");
-        let output = hosts.files.path().join("push.out").display().to_string();
-        hosts.ok(0, &format!("(cluster-files push; echo status $?) >{output} 2>&1 &"));
-        hosts.until(0, "true", |_| hosts.has_prepared(0));
-        format!("cat {output}")
-    }
-
-    #[test]
-    #[ignore = "root"]
-    fn a_push_ends_when_a_joining_node_reports_a_version_that_no_node_has() {
-        let (mut hosts, programs) = with_lost_version();
-        // The second node is still catching up when the push begins, and when the third one joins.
-        hosts.ok(
-            1,
-            "nft 'add table inet slow; add chain inet slow out { type filter hook output \
-             priority 0; }; add rule inet slow out tcp dport 5405 drop'",
-        );
-        hosts.spawn_daemon(1, &programs);
-        hosts.until(1, "ss -tn state syn-sent", |ran| ran.stdout.contains(":5405"));
-        let output = begin_push(&hosts);
-        hosts.spawn_daemon(2, &programs);
-        hosts.until(0, &output, |ran| ran.stdout.contains("status "));
-        hosts.expect(0, &output, 0, "it lacks version 3, which no present node offers: try again");
-        hosts.expect(0, &output, 0, "status 3");
-        hosts.ok(1, "nft delete table inet slow");
-        hosts.until(1, "cluster-files log", |ran| ran.stdout.contains("web version 4"));
-        hosts.ok(0, "cluster-files push");
-        assert_eq!(hosts.contents("b")[..2], ["5\n"; 2]);
-    }
-
-    /// Replaces the version of a push after it was agreed. Returns the result of [`begin_push`].
-    fn replace_agreed_version(hosts: &mut Hosts, programs: &Path) -> String {
-        hosts.launch(1, programs);
-        hosts.until(1, "true", |_| hosts.contents("b")[1] == "4\n");
-        hosts.signal(1, Signal::STOP);
-        let output = begin_push(hosts);
-        hosts.spawn_daemon(2, programs);
-        hosts.lab.until_logged(0, "cluster-files.log", "on node 2, which does not respond");
-        // The change is agreed without this node, before the third one can report.
-        hosts.daemons[1] = None;
-        hosts.until(0, &output, |ran| ran.stdout.contains("Waiting for the newest version"));
-        output
-    }
-
-    #[test]
-    #[ignore = "root"]
-    fn a_push_begins_again_if_such_a_version_replaces_the_agreed_one() {
-        let (mut hosts, programs) = with_lost_version();
-        let output = replace_agreed_version(&mut hosts, &programs);
-        hosts.launch(1, &programs);
-        hosts.until(0, &output, |ran| ran.stdout.contains("status "));
-        hosts.expect(0, &output, 0, "status 0");
-        assert_eq!(hosts.contents("b")[..2], ["5\n"; 2]);
-    }
-
-    #[test]
-    #[ignore = "root"]
-    fn a_push_that_cannot_begin_again_does_not_claim_that_nothing_was_changed() {
-        let (mut hosts, programs) = with_lost_version();
-        let output = replace_agreed_version(&mut hosts, &programs);
-        (1..3).for_each(|host| _ = hosts.lab.terminate(host));
-        hosts.until(0, &output, |ran| ran.stdout.contains("status "));
-        hosts.expect(0, &output, 0, "Other nodes may have it");
-        hosts.expect(0, &output, 0, "status 1");
     }
 }

@@ -42,31 +42,8 @@ fn spawn_files(site: &Witnessed, host: usize) -> Process {
 
 fn start_files(site: &Witnessed, host: usize) -> Process {
     let daemon = spawn_files(site, host);
-    until(site, host, "cluster-files status | grep 'web: ' && cluster-files push -n");
+    until(site, host, "cluster-files status | grep 'web: '");
     daemon
-}
-
-/// Checks that pushes without changes leave the record as it is.
-#[track_caller]
-fn push_nothing(site: &Witnessed, host: usize, listed: &[u32]) {
-    site.shell(host, "cluster-files push && cluster-files push --force");
-    until_listed(site, host, "files/web", listed);
-}
-
-/// Checks the second host in the state in which it has stored the number of the last version, and
-/// has lost the first host before the transfer.
-fn push_without_the_agreed_version(site: &Witnessed) {
-    let [newer, own] = [0, 1].map(|host| site.lab.home(host).dir().join("lib/files/agreed.json"));
-    let before = fs::read(&own).expect("the test owns it");
-    fs::copy(newer, &own).expect("the test owns it");
-    let daemon = spawn_files(site, 1);
-    let reason = "no present node has the newest version. Start cluster-files on iscsi1.";
-    until(site, 1, &format!("cluster-files push | grep -F '{reason}'"));
-    let forced = site.lab.run(1, "cluster-files push --force --group web");
-    assert_eq!(forced.code, Some(3), "{forced:?}");
-    assert!(forced.stdout.contains(reason) && !forced.stdout.contains("--force"), "{forced:?}");
-    drop(daemon);
-    fs::write(own, before).expect("the test owns it");
 }
 
 #[test]
@@ -82,51 +59,38 @@ fn files_are_pushed_alone_only_by_a_host_that_has_every_version() {
         format!("echo 1 >{}/{file} && cluster-files push", roots[host].display())
     };
     let [first, second] = [0, 1].map(|host| start_files(&site, host));
-    until_listed(&site, 0, "files/web", &[1, 2]);
+    site.shell(0, &push(0, "first"));
     site.stop_server();
     site.shell(0, &push(0, "without-witness"));
-    site.empty_server();
-    until_listed(&site, 0, "files/web", &[1, 2]);
-    until_listed(&site, 0, "vote", &[1, 2]);
+    site.start_server();
+    site.until_current(&[0, 1]);
 
     // The second host stays a member, and misses a version.
     drop(second);
-    push_nothing(&site, 0, &[1, 2]);
     site.shell(0, &push(0, "missed"));
     drop(first);
     site.kill(0);
     site.until_current(&[1]);
-    site.kill(1);
-    site.start(1);
-    site.until_current(&[1]);
-    push_without_the_agreed_version(&site);
     let second = start_files(&site, 1);
-    push_nothing(&site, 1, &[1]);
-    let refused = site.lab.run(1, &push(1, "forced"));
-    assert_eq!(refused.code, Some(3), "{refused:?}");
-    let reason = "has missed a version, and waits for cluster-files on iscsi1.";
-    assert!(refused.stdout.contains(reason), "{refused:?}");
-    let (_, command) = refused.stdout.split_once("newer versions:").expect(&refused.stdout);
-    site.shell(1, command.trim());
-    until_listed(&site, 1, "files/web", &[2]);
+    let reason = "lacks version 3, which no present node has. Start cluster-files on iscsi1.";
+    until(&site, 1, &format!("cluster-files status | grep -F '{reason}'"));
+    let refused = site.lab.run(1, &format!("{} --force", push(1, "forced")));
+    assert!(refused.code == Some(3) && refused.stdout.contains(reason), "{refused:?}");
+    site.shell(1, "cluster accept-loss --force && cluster-files push");
 
     site.start(0);
     site.until_current(&[0, 1]);
     let first = start_files(&site, 0);
-    until_listed(&site, 1, "files/web", &[1, 2]);
-    until(&site, 0, &format!("ls {}/forced {}/missed", roots[0].display(), roots[1].display()));
+    until(&site, 0, &format!("ls {}/forced", roots[0].display()));
     site.shell(0, "cluster-files push");
+    assert!(roots[0].join("missed").exists() && !roots[1].join("missed").exists());
 
-    // Both are current, and lose their power at once.
-    site.stop_server();
+    // The survivor of a failure continues alone.
     drop([first, second]);
-    [0, 1].into_iter().for_each(|host| _ = site.kill(host));
-    site.start_server();
-    site.start(0);
+    site.kill(1);
     site.until_current(&[0]);
     let _first = start_files(&site, 0);
     site.shell(0, &push(0, "alone"));
-    until_listed(&site, 0, "files/web", &[1]);
 }
 
 #[test]

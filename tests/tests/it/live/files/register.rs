@@ -1,0 +1,68 @@
+//! The keys of `cluster-files` in the register, and the secret for transfers.
+
+use std::fs;
+
+use super::Hosts;
+
+impl Hosts {
+    fn until_keys(&self, groups: &[&str]) {
+        self.until(0, "true", |_| {
+            let view = self.lab.connect(0).and_then(|mut it| it.register("files/"));
+            let keys = view.unwrap_or_default().entries.into_keys();
+            keys.filter(|it| !it.starts_with("files/host:"))
+                .eq(groups.iter().map(|it| format!("files/{it}")))
+        });
+    }
+}
+
+#[test]
+#[ignore = "root"]
+fn the_key_of_a_removed_group_leaves_the_register_and_its_history_returns_with_the_group() {
+    let hosts = Hosts::with_version();
+    hosts.change(1, "rm old");
+    hosts.reconfigure(2, "name=\"web\"", "name=\"other\"");
+    hosts.until_keys(&["other"]);
+    hosts.reconfigure(3, "name=\"other\"", "name=\"web\"");
+    hosts.until_keys(&["web"]);
+    hosts.change(2, "echo 3 >a");
+    hosts.expect(0, "cluster-files log", 0, "web version 3");
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    #[ignore = "root"]
+    fn a_version_of_the_configuration_replaces_the_secrets_and_pushes_continue() {
+        let hosts = Hosts::with_version();
+        let count = |host| {
+            let log = fs::read_to_string(hosts.lab.home(host).dir().join("log/cluster-files.log"));
+            log.unwrap_or_default().matches("the secret for transfers was replaced").count()
+        };
+        let before = [0, 1, 2].map(count);
+        hosts.reconfigure(2, "*~", "*.bak");
+        hosts.until(0, "true", |_| (0..3).all(|host| count(host) > before[host]));
+        hosts.change(1, "echo 2 >a");
+        hosts.has_everywhere(&[("a", "2\n")]);
+    }
+
+    #[test]
+    #[ignore = "root"]
+    fn the_files_survive_the_loss_of_the_register_on_all_hosts_with_a_consent() {
+        let mut hosts = Hosts::with_version();
+        hosts.change(1, "rm old");
+        hosts.stop_all();
+        for host in 0..3 {
+            let _ = hosts.lab.terminate(host);
+            let _ = hosts.lab.ended(host);
+            fs::remove_file(hosts.lab.home(host).dir().join("lib/register")).expect("it exists");
+        }
+        hosts.lab.start_all();
+        hosts.lab.agree(&[0, 1, 2]);
+        (0..3).for_each(|host| hosts.restart(host));
+        hosts.consent(0, "has lost the register");
+        hosts.change(2, "echo 3 >a");
+        hosts.expect(0, "cluster-files log", 0, "web version 3");
+        hosts.ok(0, "cluster-files status");
+    }
+}
