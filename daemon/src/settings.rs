@@ -109,6 +109,8 @@ pub struct Identification {
     pub name: String,
     pub id: u16,
     pub config_version: u32,
+    /// The random id that stored state names.
+    pub uuid: Option<confdb::cluster::identity::Uuid>,
 }
 
 /// Numeric ids of the users and groups that may change things, besides those that always may.
@@ -276,6 +278,7 @@ pub(crate) fn settings_with(
     let next_key = next_key(cluster, overrides)?;
     let settings = Settings {
         cluster: Identification {
+            uuid: cluster.uuid,
             name: cluster.name.clone(),
             id: cluster.id,
             config_version: cluster.config_version,

@@ -24,6 +24,7 @@ mod logging;
 mod lookup;
 mod ready;
 mod realtime;
+mod register;
 mod rejoin;
 mod reload;
 mod report;
@@ -164,6 +165,7 @@ impl Shell {
         self.start_corosync();
         let now = self.clock.now();
         self.start_keys(now);
+        self.start_register(now);
         self.readiness.ready();
         self.sources.directory.set_pace(self.follower.pace());
         self.drain(now);
@@ -229,6 +231,7 @@ impl Shell {
                 let now = self.clock.now();
                 self.input(now, Input::Stored(seq));
             }
+            LoopEvent::Register(done) => self.on_register_file(done),
             LoopEvent::Reload(done) => self.reloaded(done),
             LoopEvent::KeyFiles(done) => self.on_key_files(done),
             LoopEvent::Names(found) => self.named(found),
@@ -306,6 +309,8 @@ impl Shell {
                 }
                 if matches!(command, Command::Faults) {
                     self.report_faults(now);
+                } else if matches!(command, Command::Register(_)) {
+                    self.set_unix_time();
                 }
                 self.command(now, request, command);
             }
@@ -383,6 +388,7 @@ impl Shell {
     fn drain(&mut self, now: Instant) {
         self.finish_unchanged_reload();
         self.follow_file(now);
+        self.follow_register(now);
         let mut deadline = self.execute(now, Until::Wait);
         if self.faults.due <= now {
             self.report_faults(now);

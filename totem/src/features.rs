@@ -48,11 +48,14 @@ impl Features {
     pub const AGREED_KEY: Self = Self(2048);
     /// Reports of all nodes about their local faults.
     pub const FAULTS: Self = Self(4096);
+    /// Rounds of the register.
+    pub const REGISTER: Self = Self(1 << 15);
     /// All features of this release.
     pub const ALL: Self = Self(
         Self::NEGOTIATION.0
             | Self::LINKS.0
             | Self::FAULTS.0
+            | Self::REGISTER.0
             | Self::GRACE.0
             | Self::GUARDED_CHANGES.0
             | Self::OWN_FILES.0

@@ -10,6 +10,7 @@ pub(crate) mod history;
 mod managers;
 pub(super) mod map;
 mod ports;
+mod register;
 mod ring;
 mod tree;
 mod versions;
@@ -77,7 +78,7 @@ pub(super) fn request(what: request::What) -> Result<ClientRequest, InvalidReque
         request::What::Links(proto::GetLinks {}) => Command::Links,
         request::What::Faults(proto::GetFaults {}) => Command::Faults,
         request::What::ReportFaults(report) => faults::report(report)?,
-        request::What::Register(_) => return Err(InvalidRequest("no register".to_owned())),
+        request::What::Register(request) => register::request(request)?,
         request::What::Watch(proto::Watch { on, may_object }) => {
             Command::Watch { on, objects: may_object }
         }
@@ -249,6 +250,8 @@ pub(super) fn reply(reply: &Reply, around: &ReplyContext, sessions: usize) -> re
         Reply::History(events) => history::history(events, around),
         Reply::Links { me, nodes } => ring::links(*me, nodes, around),
         Reply::Faults(nodes) => faults::of_all(nodes),
+        Reply::Register(view) => register::view(view),
+        Reply::RegisterOutcome(outcome) => register::outcome(outcome),
         Reply::WhatIf { outlook, verdicts } => reply::What::Trial(trial(outlook, verdicts)),
         Reply::JoinedGroup(prefix) => groups::joined(prefix),
         Reply::GroupMembers(members) => groups::group_members(members),

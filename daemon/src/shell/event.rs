@@ -21,6 +21,8 @@ pub(super) enum LoopEvent {
     Client(Incoming),
     /// A ring sequence was written to disk.
     Stored(RingSeq),
+    /// The file of the register was read or written.
+    Register(super::register::Done),
     /// A file operation on the configuration has finished.
     Reload(Done),
     /// A file about the key was written.

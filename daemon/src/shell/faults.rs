@@ -170,6 +170,7 @@ impl Shell {
         let links = self.sources.net.rows().filter(|row| row.dead).map(|row| {
             Fault::new(FaultKind::LinkDown, &row.link.to_string()).about(row.way.node.get())
         });
+        let texts = texts.chain(self.register_faults());
         texts.chain(old).chain(waits).chain(links).chain(self.faults.hazards.clone()).collect()
     }
 }

@@ -15,6 +15,7 @@ use super::disk::Disk;
 use super::event::LoopEvent;
 use super::keys::files::KeyFiles;
 use super::lookup::Lookup;
+use super::register::RegisterStore;
 use super::reload::Reload;
 use super::signals::Signals;
 use crate::ipc::{Incoming, Ipc};
@@ -33,6 +34,8 @@ pub(super) struct Sources {
     pub ipc: Ipc,
     /// Completed disk writes.
     pub disk: Disk,
+    /// The file of the register; `None` in an embedded node, and without a configuration.
+    pub register: Option<RegisterStore>,
     /// Changes of the configuration file.
     pub reload: Reload,
     /// The files about the key.
@@ -81,6 +84,7 @@ impl Sources {
             () = self.alarm.due() => LoopEvent::Deadline,
             incoming = self.ipc.next() => LoopEvent::Client(incoming),
             stored = self.disk.stored() => LoopEvent::Stored(stored),
+            done = RegisterStore::next(self.register.as_mut()) => LoopEvent::Register(done),
             done = self.reload.next() => LoopEvent::Reload(done),
             done = self.key_files.next() => LoopEvent::KeyFiles(done),
             found = self.names.found() => LoopEvent::Names(found),

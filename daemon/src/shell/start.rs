@@ -50,6 +50,7 @@ use super::last_quorum::Recorder;
 use super::logging::{self, Logging, Plan, SYSLOG};
 use super::lookup::Lookup;
 use super::ready::Readiness;
+use super::register::RegisterStore;
 use super::reload::Reload;
 use super::reload::files::{ConfigFile, protect_secret};
 use super::report::Reporter;
@@ -481,10 +482,13 @@ fn open(
             Signals::new().map_err(system("listen to signals"))?,
         ),
     };
+    let is_daemon = !embedded && !options.no_config;
+    let register = is_daemon.then(|| RegisterStore::open(&options.lib_dir, &settings));
     let sources = Sources {
         net,
         ipc,
         disk: Disk::new(prepared.store),
+        register: register.transpose().map_err(system("start the register"))?,
         reload,
         key_files: KeyFiles::new(options.lib_dir.clone()),
         names,
@@ -493,7 +497,7 @@ fn open(
         alarm: Alarm::new().map_err(system("make a timer"))?,
         pulse: WatchdogTimer::new(Readiness::pulse().filter(|_| !embedded)),
     };
-    let key_owner = (!embedded && !options.no_config)
+    let key_owner = is_daemon
         .then(|| KeyOwner::new(settings.cluster.name.clone(), options.lib_dir.clone(), keys));
     Ok(move |readiness| Shell {
         stack: LinkedStack::new(config, clock.now()),

@@ -14,5 +14,6 @@ pub mod membership;
 pub mod nodes;
 pub mod objects;
 pub mod ports;
+pub mod register;
 pub mod versions;
 pub mod votes;

@@ -11,6 +11,7 @@ pub use super::api::managers::{ManageCommand, ViewParts};
 pub use super::api::map::MapCommand;
 pub use super::api::objects::TreeCommand;
 pub use super::api::ports::{BarrierChange, BarrierCommand, PortCommand};
+pub use super::api::register::RegisterCommand;
 pub use super::api::versions::Wanted;
 pub use super::api::votes::{DeviceCommand, VoteCommand};
 
@@ -93,6 +94,8 @@ pub enum Command {
     Port(PortCommand),
     /// Requests of cluster managers.
     Manage(ManageCommand),
+    /// Requests to the register.
+    Register(RegisterCommand),
 }
 
 impl Command {
@@ -109,6 +112,7 @@ impl Command {
             Self::Map(command) => command.needs_permission(),
             Self::Port(command) => command.changes(),
             Self::Manage(command) => command.changes(),
+            Self::Register(command) => command.needs_permission(),
             Self::Configuration
             | Self::Tree(_)
             | Self::Reload(_)

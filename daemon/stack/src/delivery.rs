@@ -157,7 +157,8 @@ impl Stack {
             | ServiceId::Ports
             | ServiceId::Links
             | ServiceId::Key
-            | ServiceId::Faults => {
+            | ServiceId::Faults
+            | ServiceId::Register => {
                 let Self { ring, members, services, outbox, .. } = self;
                 let of_it = |service: &&mut dyn Service| service.id() == Some(id);
                 let context = &mut Context { now, ring, members, outbox };

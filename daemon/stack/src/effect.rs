@@ -25,6 +25,7 @@ pub use super::api::membership::MembershipEvent;
 pub use super::api::nodes::{Departure, KillReason, Node, NodeState};
 pub use super::api::objects::{ObjectChange, ObjectRefused, ObjectsFound};
 pub use super::api::ports::PortRefused;
+pub use super::api::register::RegisterView;
 pub use super::api::versions::{NotReloaded, Reloaded, Running};
 use super::command::{Leave, RequestId, SessionId};
 pub use super::wire::MessageError;
@@ -137,6 +138,10 @@ pub enum Reply {
     },
     /// Local faults of the nodes of the ring, by ascending id.
     Faults(Vec<NodeFaults>),
+    /// The register as this node sees it.
+    Register(Box<RegisterView>),
+    /// The result of a swap, or of a consent.
+    RegisterOutcome(quorum::register::Outcome),
     /// The quorum device of this node, if one is registered.
     Device(Option<quorum::RegisteredDevice>),
     /// Result of a what-if query.

@@ -36,6 +36,7 @@ mod outbox;
 mod pending_requests;
 mod ports;
 pub mod reconfigure;
+mod register;
 mod service;
 mod services;
 mod shell_interface;
@@ -225,7 +226,10 @@ impl Stack {
         if between_rings {
             self.members.on_ring_lost(now);
         }
-        if self.members.leaves_now(between_rings, &mut self.outbox) {
+        let Self { ring, members, services, outbox, .. } = self;
+        if services.register.advance(now, ring, members, outbox) {
+            true
+        } else if self.members.leaves_now(between_rings, &mut self.outbox) {
             self.ring.leave(now);
             true
         } else if self.members.opens() {

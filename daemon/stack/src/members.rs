@@ -42,6 +42,10 @@ pub(super) struct Members {
     pub(super) database: Database,
     pub(super) sync: Synchronization,
     shutdown: Shutdown,
+    /// Whether an agreed departure waits for [`Members::continue_leave`].
+    pub(super) delays_leave: bool,
+    /// The options of the agreed departure, and its request while it is delayed.
+    agreed: Option<(Leave, Option<RequestId>)>,
     device_delay: DeviceDelay,
     announced: Announced,
     /// Vote counter events that this node missed while its configuration was out of date.
@@ -72,6 +76,8 @@ impl Members {
             database: Database::new(config),
             sync: Synchronization::new(plant),
             shutdown: Shutdown::new(config.shutdown_timeout),
+            delays_leave: false,
+            agreed: None,
             device_delay: DeviceDelay::default(),
             announced: Announced::default(),
             missed: Missed::default(),
@@ -364,9 +370,32 @@ impl Members {
 
     /// Starts to leave if the clients agreed.
     fn begin_leave(&mut self, agreed: Option<Agreed>, outbox: &mut Outbox) {
-        if let Some((request, leave)) = agreed {
+        let Some((request, leave)) = agreed else { return };
+        if self.agreed.is_some() {
+            return outbox.reply(request, Reply::Refused(Refusal::Leaving));
+        }
+        self.agreed = Some((leave, Some(request)));
+        if !self.delays_leave {
+            self.continue_leave(outbox);
+        }
+    }
+
+    /// The options of the departure, once the clients have agreed to it.
+    pub(super) fn agreed_leave(&self) -> Option<Leave> {
+        self.agreed.map(|(leave, _)| leave)
+    }
+
+    pub(super) const fn is_leave_delayed(&self) -> bool {
+        matches!(self.agreed, Some((_, Some(_))))
+    }
+
+    /// Announces the agreed departure.
+    pub(super) fn continue_leave(&mut self, outbox: &mut Outbox) {
+        if let Some((leave, delayed)) = &mut self.agreed
+            && let Some(request) = delayed.take()
+        {
             self.voting.prepare_leave(leave.remove, outbox);
-            self.nodes.leave(request, leave, outbox);
+            self.nodes.leave(request, *leave, outbox);
         }
     }
 
@@ -389,6 +418,9 @@ impl Members {
     /// back, and clients no longer decide whether it may leave. Returns the reason for leaving.
     pub(super) fn on_left(&mut self, outbox: &mut Outbox) -> Exit {
         self.left = true;
+        if let Some(request) = self.agreed.as_mut().and_then(|(_, delayed)| delayed.take()) {
+            outbox.reply(request, Reply::Done);
+        }
         self.shutdown.give_up(outbox);
         self.voting.on_left(outbox);
         self.nodes.on_left(outbox);

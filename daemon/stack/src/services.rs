@@ -20,6 +20,7 @@ use super::lookup::Lookup;
 use super::managers::Managers;
 use super::members::Members;
 use super::ports::Ports;
+use super::register::Register;
 use super::service::{RequestContext, Service};
 
 /// All services above the members.
@@ -34,6 +35,7 @@ pub(super) struct Services {
     pub(super) links: Links,
     pub(super) key: KeyAgreement,
     pub(super) faults: Faults,
+    pub(super) register: Register,
 }
 
 impl Services {
@@ -49,13 +51,15 @@ impl Services {
             links: Links::new(me),
             key: KeyAgreement::new(me, &config.nodes),
             faults: Faults::new(me),
+            register: Register::new(me),
         }
     }
 
     /// All services, in the order of event delivery.
-    pub(super) fn in_order(&mut self) -> [&mut dyn Service; 9] {
-        let Self { evs, ports, groups, lookup, managers, history, links, key, faults } = self;
-        [evs, ports, groups, lookup, managers, history, links, key, faults]
+    pub(super) fn in_order(&mut self) -> [&mut dyn Service; 10] {
+        let Self { evs, ports, groups, lookup, managers, history, links, key, faults, register } =
+            self;
+        [evs, ports, groups, lookup, managers, history, links, key, faults, register]
     }
 
     /// Does what a program asks. Each request is answered once, now or later.
@@ -116,6 +120,7 @@ impl Services {
             Command::Group(command) => self.groups.command(command, context),
             Command::Map(command) => self.lookup.look_up(command, context),
             Command::Tree(command) => self.lookup.browse(command, context),
+            Command::Register(command) => self.register.command(command, context),
             Command::Manage(command) => self.managers.command(command, context),
         }
     }

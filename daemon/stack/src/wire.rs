@@ -49,10 +49,13 @@ pub(crate) enum ServiceId {
     /// Reports of local faults. Sent once all members have announced
     /// [`Features::FAULTS`](totem::Features::FAULTS).
     Faults,
+    /// The register. Sent once all members have announced
+    /// [`Features::REGISTER`](totem::Features::REGISTER).
+    Register,
 }
 
 impl ServiceId {
-    pub(crate) const ALL: [Self; 10] = [
+    pub(crate) const ALL: [Self; 11] = [
         Self::Sync,
         Self::Nodes,
         Self::Voting,
@@ -63,6 +66,7 @@ impl ServiceId {
         Self::Links,
         Self::Key,
         Self::Faults,
+        Self::Register,
     ];
 
     /// Name of the service in statistics and objects.
@@ -78,6 +82,7 @@ impl ServiceId {
             Self::Links => "links",
             Self::Key => "key",
             Self::Faults => "faults",
+            Self::Register => "register",
         }
     }
 
@@ -94,6 +99,7 @@ impl ServiceId {
             Self::Links => 10,
             Self::Key => 11,
             Self::Faults => 12,
+            Self::Register => 13,
         }
     }
 
@@ -109,6 +115,7 @@ impl ServiceId {
             10 => Some(Self::Links),
             11 => Some(Self::Key),
             12 => Some(Self::Faults),
+            13 => Some(Self::Register),
             _ => None,
         }
     }
@@ -160,6 +167,12 @@ pub enum MessageError {
         what: &'static str,
         field: &'static str,
         value: u64,
+    },
+    /// The content as a whole cannot be decoded.
+    #[error("invalid {what}")]
+    Invalid {
+        /// The structure that was being decoded.
+        what: &'static str,
     },
     /// A name is not valid UTF-8.
     #[error("{field} of a {what} is not UTF-8")]

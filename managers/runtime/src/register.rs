@@ -9,7 +9,8 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread;
 use std::time::Duration;
 
-use client::register::{Bytes, Evidence, Failure, Stamp, View};
+use client::proto::Reason;
+use client::register::{Bytes, Evidence, Failure, Stamp, Standing, View, Why};
 use client::{Connection, Error};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::watch;
@@ -101,12 +102,14 @@ impl Link {
         self.send(Request::Found);
     }
 
-    /// See [`Connection::set_watchdog`]. Returns whether the daemon has the id, or does not run.
+    /// See [`Connection::set_watchdog`]. Returns whether the daemon has the id, or has no register.
     pub fn set_watchdog(&self, id: Option<u64>) -> impl Future<Output = bool> + Send + use<> {
         let client = Arc::clone(&self.client);
         async move {
             let result = spawn_blocking(move || client.open()?.set_watchdog(id)).await;
-            matches!(result, Ok(Ok(()) | Err(Error::NotRunning(_))))
+            let is_needless =
+                |why: Error| matches!(why, Error::NotRunning(_)) || is_old_daemon(&why);
+            result.is_ok_and(|it| it.err().is_none_or(is_needless))
         }
     }
 
@@ -126,6 +129,11 @@ impl Client {
         loop {
             if let Ok(mut connection) = self.open() {
                 let mut next = connection.register(&self.prefix);
+                if next.as_ref().is_err_and(is_old_daemon) {
+                    let standing = Standing::Waiting { why: Why::OldRelease, needs: [].into() };
+                    self.publish(View { serial: 1, standing, ..View::default() }, true);
+                    while pause(RETRY_DELAY) && connection.dispatch().is_ok() {}
+                }
                 while let Some(view) = next.ok().filter(|_| pause(Duration::ZERO)) {
                     let serial = view.serial;
                     self.publish(view, true);
@@ -176,4 +184,9 @@ impl Client {
             }
         }
     }
+}
+
+/// Whether the daemon is of a release without the register.
+const fn is_old_daemon(error: &Error) -> bool {
+    matches!(error, Error::Refused { reason: Reason::UnknownRequest, .. })
 }

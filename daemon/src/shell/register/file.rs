@@ -1,0 +1,232 @@
+//! The file of the register. It has two slots, so that a write needs one sync, and no rename.
+//!
+//! A write goes to the first slot, and is confirmed after its sync. The second slot gets the same
+//! content before the next write begins. So an intact first slot is the newest one, and otherwise
+//! the second one has the last confirmed write. The file never exists without an intact slot.
+//!
+//! | bytes | content of a slot |
+//! |---|---|
+//! | 4 | [`FORMAT`] |
+//! | 4 | length of the content |
+//! | 16 | id of the cluster in its configuration, or 0 |
+//! | 4 + 8 + 16 | node id, and inode and creation time of this file, which a restore changes |
+//! | … | the content, see [`Disk::encode`] |
+//! | 32 | SHA-256 of all bytes before |
+
+use std::fs::{self, File, OpenOptions};
+use std::io::{self, ErrorKind};
+use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
+use std::path::{Path, PathBuf};
+use std::time::UNIX_EPOCH;
+
+use confdb::cluster::identity::Uuid;
+use os::file::{PRIVATE, replace, replace_with, with_suffix};
+use quorum::register::{Disk, Loaded};
+use ring::digest::{SHA256, SHA256_OUTPUT_LEN, digest};
+use totem::NodeId;
+use tracing::warn;
+
+const FORMAT: [u8; 4] = *b"REG1";
+
+/// Size of a slot, bytes. The file is sparse.
+const SLOT: u32 = 512 << 10;
+
+/// Length of the identity of a file, bytes.
+const IDENTITY: usize = 28;
+
+#[derive(Debug)]
+pub(super) struct RegisterFile {
+    path: PathBuf,
+    cluster: Option<Uuid>,
+    me: NodeId,
+    /// The identity of the file, if its slots are known to be intact.
+    own: Option<Vec<u8>>,
+    /// The first slot, until the second one has it too.
+    unmirrored: Option<(File, Vec<u8>)>,
+    /// The request for the first record may still exist.
+    may_have_consent: bool,
+}
+
+/// An intact slot.
+struct Slot<'a> {
+    bytes: &'a [u8],
+    cluster: u128,
+    identity: &'a [u8],
+    disk: Disk,
+}
+
+impl RegisterFile {
+    pub(super) fn new(dir: &Path, cluster: Option<Uuid>, me: NodeId) -> Self {
+        let path = dir.join("register");
+        Self { path, cluster, me, own: None, unmirrored: None, may_have_consent: true }
+    }
+
+    pub(super) fn path(&self) -> PathBuf {
+        self.path.clone()
+    }
+
+    /// Reads the file, and makes both slots durable and equal. A record of another cluster is set
+    /// aside.
+    ///
+    /// # Errors
+    /// A write has failed. A file that cannot be read is damaged.
+    pub(super) fn load(&mut self) -> io::Result<Loaded> {
+        let path = self.path.display().to_string();
+        let bytes = match self.read() {
+            Ok(Some(bytes)) => bytes,
+            Ok(None) => return Ok(Loaded::Blank),
+            Err(why) => {
+                warn!(target: "QUORUM", "cannot read {path}: {why}");
+                return Ok(Loaded::Damaged);
+            }
+        };
+        let (first, second) = bytes.split_at(bytes.len().min(size(SLOT)));
+        let Some(slot) = Slot::parse(first).or_else(|| Slot::parse(second)) else {
+            warn!(target: "QUORUM", "{path} is damaged: this node takes no part in the register");
+            return Ok(Loaded::Damaged);
+        };
+        if slot.cluster != self.cluster.map_or(0, |it| it.0) {
+            if slot.disk.record().is_some() {
+                warn!(target: "QUORUM", "{path} is of another cluster");
+                self.set_aside()?;
+            }
+            return Ok(Loaded::Blank);
+        }
+        let file = OpenOptions::new().write(true).open(&self.path)?;
+        if slot.identity != self.identity(&file)? {
+            warn!(target: "QUORUM", "{path} was restored or copied, and may be outdated");
+            return Ok(Loaded::Restored(slot.disk));
+        }
+        // The last daemon may have ended before its sync.
+        file.sync_data()?;
+        for (old, offset) in [(first, 0), (second, SLOT)] {
+            if !old.starts_with(slot.bytes) {
+                put(&file, slot.bytes, offset)?;
+            }
+        }
+        self.own = Some(slot.identity.to_vec());
+        Ok(Loaded::Intact(slot.disk))
+    }
+
+    fn read(&self) -> io::Result<Option<Vec<u8>>> {
+        match text::read_file(&self.path, 2 * size(SLOT)) {
+            Err(why) if matches!(why.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => {
+                Ok(None)
+            }
+            read => read.map(Some),
+        }
+    }
+
+    /// Returns when the content is durable. [`RegisterFile::mirror`] must follow.
+    pub(super) fn write(&mut self, disk: &Disk) -> io::Result<()> {
+        let open = OpenOptions::new().write(true).open(&self.path).ok();
+        // The file may have been deleted or replaced since the last write.
+        let is_own = |file: &File| self.own.is_some() && self.identity(file).ok() == self.own;
+        if let Some(file) = open.filter(is_own) {
+            let slot = self.slot(&file, disk)?;
+            put(&file, &slot, 0)?;
+            self.unmirrored = Some((file, slot));
+        } else {
+            self.create(disk)?;
+        }
+        if self.may_have_consent && disk.record().is_some() {
+            let consent = with_suffix(&self.path, ".consent");
+            if consent.exists() {
+                fs::remove_file(&consent)?;
+                os::file::sync_directory_of(&consent)?;
+            }
+            self.may_have_consent = false;
+        }
+        Ok(())
+    }
+
+    fn create(&mut self, disk: &Disk) -> io::Result<()> {
+        self.path.parent().map_or(Ok(()), fs::create_dir_all)?;
+        replace_with(&self.path, &with_suffix(&self.path, ".new"), |new| {
+            let file = OpenOptions::new().write(true).create_new(true).mode(PRIVATE).open(new)?;
+            let slot = self.slot(&file, disk)?;
+            file.write_all_at(&slot, 0)?;
+            put(&file, &slot, SLOT)
+        })?;
+        self.own = Some(self.identity(&File::open(&self.path)?)?);
+        Ok(())
+    }
+
+    /// Copies the last write to the second slot.
+    pub(super) fn mirror(&mut self) -> io::Result<()> {
+        self.unmirrored.iter().try_for_each(|(file, slot)| put(file, slot, SLOT))?;
+        self.unmirrored = None;
+        Ok(())
+    }
+
+    /// Keeps the present content in another file, in place of an earlier one.
+    pub(super) fn set_aside(&mut self) -> io::Result<()> {
+        let aside = with_suffix(&self.path, ".aside");
+        match self.read() {
+            Ok(None) => return Ok(()),
+            Ok(Some(bytes)) if !self.is_foreign(&bytes) => {
+                replace(&aside, PRIVATE, &bytes)?;
+            }
+            // Nothing of this cluster depends on the file, or it cannot be copied.
+            Ok(Some(_)) | Err(_) => os::file::commit(&aside, &self.path)?,
+        }
+        warn!(target: "QUORUM", "set the record of the register aside as {}", aside.display());
+        Ok(())
+    }
+
+    fn is_foreign(&self, bytes: &[u8]) -> bool {
+        let ours = self.cluster.map_or(0, |it| it.0);
+        bytes.chunks(size(SLOT)).filter_map(Slot::parse).any(|it| it.cluster != ours)
+    }
+
+    pub(super) fn has_aside(&self) -> bool {
+        with_suffix(&self.path, ".aside").exists()
+    }
+
+    /// Whether `cluster setup` has asked this node for the first record of this cluster.
+    pub(super) fn has_consent(&self) -> bool {
+        let bytes = text::read_file(&with_suffix(&self.path, ".consent"), 64).unwrap_or_default();
+        let named = String::from_utf8_lossy(&bytes).trim().parse::<Uuid>().ok();
+        named.is_some() && named == self.cluster
+    }
+
+    fn identity(&self, file: &File) -> io::Result<Vec<u8>> {
+        let found = file.metadata()?;
+        // Some file systems have no creation time.
+        let created = found.created().ok().and_then(|it| it.duration_since(UNIX_EPOCH).ok());
+        let created = created.unwrap_or_default().as_nanos().to_be_bytes();
+        Ok([&self.me.get().to_be_bytes()[..], &found.ino().to_be_bytes(), &created].concat())
+    }
+
+    fn slot(&self, file: &File, disk: &Disk) -> io::Result<Vec<u8>> {
+        let content = disk.encode();
+        let length = u32::try_from(content.len()).map_err(io::Error::other)?.to_be_bytes();
+        let cluster = self.cluster.map_or(0, |it| it.0).to_be_bytes();
+        let mut slot = [&FORMAT[..], &length, &cluster, &self.identity(file)?, &content].concat();
+        slot.extend(digest(&SHA256, &slot).as_ref());
+        Ok(slot)
+    }
+}
+
+impl<'a> Slot<'a> {
+    fn parse(bytes: &'a [u8]) -> Option<Self> {
+        let (length, rest) = bytes.strip_prefix(&FORMAT)?.split_first_chunk()?;
+        let (cluster, rest) = rest.split_first_chunk()?;
+        let (identity, rest) = rest.split_at_checked(IDENTITY)?;
+        let (content, rest) = rest.split_at_checked(size(u32::from_be_bytes(*length)))?;
+        let summed = bytes.len() - rest.len();
+        rest.starts_with(digest(&SHA256, &bytes[..summed]).as_ref()).then_some(())?;
+        let (bytes, cluster) =
+            (&bytes[..summed + SHA256_OUTPUT_LEN], u128::from_be_bytes(*cluster));
+        Some(Self { bytes, cluster, identity, disk: Disk::decode(content)? })
+    }
+}
+
+fn put(file: &File, slot: &[u8], offset: u32) -> io::Result<()> {
+    file.write_all_at(slot, offset.into())?;
+    file.sync_data()
+}
+
+fn size(number: u32) -> usize {
+    usize::try_from(number).unwrap_or(usize::MAX)
+}
