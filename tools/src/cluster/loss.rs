@@ -15,7 +15,9 @@ use clap::Args;
 use client::Connection;
 use client::register::{Standing, View, Why};
 use confdb::Configuration;
+use control::clones::{self, CloneLoss};
 use control::register::{self, reason};
+use control::{KeptFiles, Managers, Unknown};
 use health::picture::{Picture, is_there};
 use text::printable;
 
@@ -65,6 +67,8 @@ struct Loss {
     /// `None` if the register needs no consent, whatever the votes are.
     register: Option<View>,
     is_current: bool,
+    files: Vec<KeptFiles>,
+    clones: Vec<CloneLoss>,
 }
 
 impl Session<'_, '_, '_> {
@@ -103,6 +107,10 @@ impl Session<'_, '_, '_> {
 
 fn connect() -> Result<Connection, client::Error> {
     Connection::open(&Environment::from_env().socket, NAME)
+}
+
+fn managers() -> Managers {
+    Managers::beside(&Environment::from_env().socket)
 }
 
 /// Names of the nodes that are no members.
@@ -149,8 +157,13 @@ impl Loss {
             let remedy = "no consent helps: repair its disk, or run this on another member";
             return Err(refuse("it cannot store the register".to_owned(), remedy).into());
         }
+        let files = match managers().kept_files() {
+            Ok(files) => files,
+            Err(Unknown::NotRunning) => Vec::new(),
+            Err(why) => return Err(refuse(format!("cluster-files {why}"), REPEAT).into()),
+        };
         // Managers whose state names an earlier register do not ask for a new one.
-        let is_needed = conf.cluster.files.is_some() || has_promotable_clone(&conf.tree);
+        let is_needed = !files.is_empty() || has_promotable_clone(&conf.tree);
         let waits = |it: Why| it != Why::OldRelease && (it != Why::Unused || is_needed);
         Ok(Self {
             side: Side { here: here.to_owned(), absent: absent(&picture) },
@@ -158,12 +171,17 @@ impl Loss {
             has_witness: store::address(conf).is_some(),
             picture,
             is_current: view.as_ref().is_some_and(View::is_current),
+            clones: view.as_ref().map(clones::losses).unwrap_or_default(),
             register: view.filter(|_| why.is_some_and(waits)),
+            files,
         })
     }
 
     fn waits(&self) -> bool {
-        self.votes.is_some() || self.register.is_some()
+        self.votes.is_some()
+            || self.register.is_some()
+            || self.files.iter().any(|it| it.needs_consent)
+            || self.clones.iter().any(|it| it.needs_consent && it.keeps.is_some())
     }
 
     fn why(&self) -> Option<Why> {
@@ -230,7 +248,16 @@ impl Loss {
             hosts => format!("all that only {} have", list(hosts)),
         };
         let version = confdb::replica::version::shown(self.picture.status.config_version);
-        let kept = [("configuration".to_owned(), format!("version {version}"))];
+        let mut kept = vec![("configuration".to_owned(), format!("version {version}"))];
+        kept.extend(self.files.iter().map(|it| {
+            let version = format!("version {} of {}", it.version, it.node);
+            let what = if it.version == 0 { "no version".to_owned() } else { version };
+            (format!("files {}", it.group), what)
+        }));
+        kept.extend(self.clones.iter().map(|it| {
+            let copy = it.keeps.map(|id| format!("the copy on {}", self.name(id)));
+            (format!("service {}", it.name), copy.unwrap_or_else(|| "no known copy".to_owned()))
+        }));
         let width = kept.iter().map(|(name, _)| name.len()).max().unwrap_or(0);
         let mut lines = vec![format!("This gives up {lost}. It keeps:")];
         lines.extend(kept.iter().map(|(name, what)| format!("  {name:<width$}  {what}")));
@@ -260,9 +287,29 @@ impl Loss {
 
     /// The steps for the register, the files and the clones.
     fn into_steps(self) -> Vec<Step> {
-        let what = "let the register continue".to_owned();
-        let step = |shown| self.side.call(what, move |daemon| accept_register(daemon, &shown));
-        Vec::from_iter(self.register.map(step))
+        let (is_repair, mut steps) = (self.is_repair(), Vec::new());
+        let Self { side, register, is_current, files, mut clones, .. } = self;
+        let is_used = is_current || register.is_some();
+        if let Some(shown) = register {
+            let what = "let the register continue".to_owned();
+            steps.push(side.call(what, move |daemon| accept_register(daemon, &shown)));
+        }
+        if is_repair || !is_used {
+            return steps;
+        }
+        if !files.is_empty() {
+            steps.push(side.call("let the groups of files continue".to_owned(), move |_| {
+                managers().accept_file_loss(files).map_err(|why| format!("cluster-files {why}"))
+            }));
+        }
+        clones.retain(|it| it.needs_consent && it.keeps.is_some());
+        steps.extend(clones.into_iter().map(|clone| {
+            side.call(format!("let {} continue", clone.name), move |daemon| {
+                let swapped = clones::accept(daemon, &clone).map_err(|why| why.to_string())?;
+                swapped.map_err(|why| why.to_string())
+            })
+        }));
+        steps
     }
 }
 

@@ -29,7 +29,7 @@ pub(super) fn expected(
         return Err(Failure::Refused {
             message: "can't set expected votes: Invalid argument".to_owned(),
             reason: "fewer expected votes bypass the witness, so two sides could run: use \
-                     cluster witness accept-loss, or -f if no other node is running"
+                     cluster accept-loss, or -f if no other node is running"
                 .to_owned(),
         });
     }

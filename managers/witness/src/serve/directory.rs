@@ -41,7 +41,7 @@ pub(super) enum Failure {
     TooManyClusters(usize),
     #[error(
         "the file {0} on the server is damaged: remove it. If the other host is lost, then run: \
-         cluster witness accept-loss"
+         cluster accept-loss"
     )]
     Damaged(String),
     #[error("the disk of the server failed: {0}")]

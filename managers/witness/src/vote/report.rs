@@ -5,7 +5,7 @@ use tracing::{info, warn};
 use super::policy::{Refusal, Vote};
 use super::settings::Settings;
 
-const ACCEPT: &str = "run here: cluster witness accept-loss";
+const ACCEPT: &str = "run here: cluster accept-loss";
 
 pub(super) fn log(vote: &Vote, settings: &Settings) {
     let name = |id: &u32| settings.nodes.get(id).map_or(format!("node {id}"), |it| it.0.clone());

@@ -5,7 +5,7 @@ mod long;
 use lab::Witnessed;
 
 /// The end of the line that an outdated node logs.
-const REFUSED: &str = "If that state is lost for good, run here: cluster witness accept-loss";
+const REFUSED: &str = "If that state is lost for good, run here: cluster accept-loss";
 
 /// Running nodes with a token timeout of 2 s.
 fn running(nodes: usize) -> Witnessed {

@@ -239,7 +239,7 @@ fn not_current(node: &Node, view: &WitnessView, picture: &Picture) -> Problem {
     if let Some(hosts) = current_non_members(view, picture) {
         why = format!("no member is current; {why}");
         remedy = format!(
-            "if the state of {hosts} is lost for good, run on one member: cluster witness \
+            "if the state of {hosts} is lost for good, run on one member: cluster \
              accept-loss"
         );
     }
@@ -275,7 +275,7 @@ fn of_store(view: &WitnessView, picture: &Picture) -> Option<Problem> {
             "has no record of this cluster",
             "it is new, emptied or restored",
             "start any missing node: a majority of the nodes creates the record. If the missing \
-             nodes are off for good: cluster witness accept-loss"
+             nodes are off for good: cluster accept-loss"
                 .to_owned(),
         ),
     };
@@ -311,7 +311,7 @@ fn failure<'a>(
             "the record has another key, or is damaged",
             "if another cluster uses this address, choose another one; if not, delete the record \
              in the store while all nodes run. If the other host is lost, delete the record, then \
-             run: cluster witness accept-loss"
+             run: cluster accept-loss"
                 .to_owned(),
         ),
         Health::Split(peer) => (
@@ -320,7 +320,7 @@ fn failure<'a>(
             "another node has found another record there, so this node does not vote",
             format!(
                 "run {node} and {peer} with the same store: check the name in the address, and the \
-                 credentials. If {peer} is off for good: cluster witness accept-loss",
+                 credentials. If {peer} is off for good: cluster accept-loss",
                 peer = names(std::iter::once(peer), picture)
             ),
         ),
@@ -351,7 +351,7 @@ fn refusal(view: &WitnessView, picture: &Picture) -> Option<Problem> {
     let remedy = if quorum.present.saturating_add(1) >= quorum.needed {
         format!(
             "start {hosts}; or, only if no missing node is running and its changes may be lost: \
-             cluster witness accept-loss"
+             cluster accept-loss"
         )
     } else {
         format!("start {hosts}")

@@ -149,7 +149,7 @@ fn members_are_advised_to_accept_the_loss_only_if_none_is_current() {
     for it in &lost {
         assert!(it.why.starts_with("no member is current; "), "{it:?}");
         assert!(it.remedy.contains("the former host of b "), "{it:?}");
-        assert!(it.remedy.ends_with(": cluster witness accept-loss"), "{it:?}");
+        assert!(it.remedy.ends_with(": cluster accept-loss"), "{it:?}");
     }
     for joining in [listing(20, true), listing(20, false)] {
         assert!(joining.iter().all(|it| !it.remedy.contains("accept-loss")), "{joining:?}");
@@ -172,7 +172,7 @@ fn a_refused_node_names_the_host_and_is_not_advised_to_lower_the_votes() {
         let problems = assessed(&refused, picture(1, 0));
         assert_eq!([problems[0].code, problems[1].code], [Code::NotQuorate, Code::WitnessRefuses]);
         assert!(problems[0].why.ends_with("waits for b"), "{problems:?}");
-        assert!(problems[0].remedy.ends_with(": cluster witness accept-loss"), "{problems:?}");
+        assert!(problems[0].remedy.ends_with(": cluster accept-loss"), "{problems:?}");
         assert!(problems.iter().all(|it| !it.remedy.contains("cman_tool expected")));
     }
 }

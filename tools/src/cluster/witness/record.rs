@@ -54,7 +54,7 @@ impl Lack {
     pub(super) fn finding(&self, node: &str) -> Finding {
         let remedy = match self {
             Self::Foreign => "choose an address that no cluster has used",
-            Self::Outdated => "if no other host has more, run there: cluster witness accept-loss",
+            Self::Outdated => "if no other host has more, run there: cluster accept-loss",
             Self::NoReply(_)
             | Self::Failing(_)
             | Self::Split(_)

@@ -90,11 +90,8 @@ pub(super) fn run(name: &str, layout: Layout, seeds: std::ops::Range<u64>, fault
                 (0..life.rng.size(1, 5)).for_each(|_| life.fault());
                 life.recover();
             }
-            println!(
-                "FIGURE {name}, seed {seed}: {:?} in {} s",
-                life.counts,
-                began.elapsed().as_secs()
-            );
+            let figures = format!("{:?} in {} s", life.counts, began.elapsed().as_secs());
+            crate::live::figure_of(&format!("{name}, seed {seed}"), &figures);
             life.end();
         }
     });

@@ -151,7 +151,7 @@ fn only_both_hosts_create_a_lost_record() {
     assert_eq!(losses(&site, 1), 0);
     site.kill(1);
     site.start(1);
-    site.until_logged(1, "have nothing newer, run here: cluster witness accept-loss");
+    site.until_logged(1, "have nothing newer, run here: cluster accept-loss");
     assert!(!is_quorate(&site, 1));
     site.start(0);
     site.until_current(&[0, 1]);
@@ -159,7 +159,7 @@ fn only_both_hosts_create_a_lost_record() {
 
 /// Follows the advice of the status on the first host. The second one is off.
 fn continue_first_host(site: &mut Witnessed) {
-    let command = "cluster witness accept-loss";
+    let command = "cluster accept-loss";
     probe(site, 0);
     let shown = site.lab.run(0, "cluster status --full").stdout;
     assert!(shown.contains(&format!("off for good: {command}")), "{shown}");
@@ -281,7 +281,7 @@ fn a_host_that_reaches_a_copy_of_the_store_withdraws_its_vote() {
         let vote = Asker::open_until(dir, Some(end));
         drop(vote.and_then(|mut it| it.ask(&Request::Probe)));
     }
-    let advice = "are off for good, run here: cluster witness accept-loss";
+    let advice = "are off for good, run here: cluster accept-loss";
     site.until_logged(0, advice);
     let path = site.file("others/pair.record");
     let copy = fs::read_to_string(&path).expect("the test owns it");

@@ -87,7 +87,7 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
     (
         "the_nodes_need_consent_if_the_record_lists_none_of_them",
         &[
-            ("witness/record.rs", "cluster witness accept-loss"),
+            ("witness/record.rs", "cluster accept-loss"),
             ("witness/problems.rs", "{hosts} is lost for good"),
         ],
     ),

@@ -197,12 +197,12 @@ fn an_outdated_node_continues_only_with_consent() {
                add chain inet t o { type filter hook output priority 0; }; \
                add rule inet t o meta l4proto udp ip daddr != 192.168.10.12 drop'";
     site.ok(2, &format!("{cut} && cman_tool -w join"));
-    site.until(2, "cluster witness accept-loss -t 1 2>&1 | grep 'node1: it runs with quorum'");
-    site.refuses(2, "cluster witness accept-loss --force", "it runs with quorum");
+    site.until(2, "cluster accept-loss -t 1 2>&1 | grep 'node1: it runs with quorum'");
+    site.refuses(2, "cluster accept-loss --force", "it runs with quorum");
 
     site.switch_off(1);
-    let remedy = "cluster witness accept-loss --force";
-    let refused = site.refuses(2, "cluster witness accept-loss", remedy);
+    let remedy = "cluster accept-loss --force";
+    let refused = site.refuses(2, "cluster accept-loss", remedy);
     assert!(refused.contains("node1 may have continued without it"), "{refused}");
     site.ok(2, &format!("{remedy} --dry-run && ! cman_tool -t 1 -q wait"));
     site.ok(2, &format!("{remedy} && cman_tool -t 1 -q wait"));
@@ -215,7 +215,7 @@ fn the_nodes_need_consent_if_the_record_lists_none_of_them() {
     let site = Site::with_server(2);
     site.ok(1, &format!("{SETUP} && cluster witness remove"));
     (1..=2).for_each(|host| drop(site.ok(host, "rm /var/lib/cluster/witness.json")));
-    let remedy = "cluster witness accept-loss";
+    let remedy = "cluster accept-loss";
     let failed = site.exits(1, 1, ADD);
     assert!(failed.contains("node1: wait until") && failed.contains(remedy), "{failed}");
     site.until(1, &format!("cluster status --json | grep 'on one member: {remedy}'"));
@@ -259,7 +259,7 @@ fn new_hosts_get_the_credentials_and_old_ones_lose_the_vote() {
     site.await_members(3, 1);
     site.until(3, "cluster wait -t 1 --witness node3");
     site.switch_on(2);
-    site.until(2, "cluster witness accept-loss -f -t 1 2>&1 | grep 'has another key'");
+    site.until(2, "cluster accept-loss -f -t 1 2>&1 | grep 'has another key'");
     site.ok(2, "! cman_tool -t 1 -q wait");
 }
 

@@ -26,7 +26,7 @@ const OBSERVATION: Duration = Duration::from_secs(12);
 const PROMOTE: &str = "cluster service promote";
 
 /// The command that overrules the witness.
-const ACCEPT_LOSS: &str = "cluster witness accept-loss";
+const ACCEPT_LOSS: &str = "cluster accept-loss";
 
 impl Operator {
     /// Waits until the cluster is in the state of the model. `outdated` hosts have just started,

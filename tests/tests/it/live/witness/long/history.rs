@@ -7,7 +7,7 @@ use lab::{TIMEOUT, Witnessed, await_write};
 
 use super::{is_quorate, losses, probe, running, snapshot, start_refused, stays, stop_all};
 
-const NO_RECORD: &str = "have nothing newer, run here: cluster witness accept-loss";
+const NO_RECORD: &str = "have nothing newer, run here: cluster accept-loss";
 
 /// Waits until the first line of a record on the server has a property.
 fn until_record(site: &Witnessed, name: &str, holds: impl Fn(&str) -> bool) {
