@@ -5,6 +5,7 @@ use std::path::Path;
 use client::register::{Answer, Claim, Evidence, Purpose};
 use runtime::register::{Link, Update};
 use witness::register_rule as rule;
+use witness::rule::Arbiter;
 use witness::session::Session;
 
 pub(super) struct Relay {
@@ -25,6 +26,14 @@ fn of_rule(claim: &Claim) -> rule::Claim {
     rule::Claim { purpose, era, list, term, copies: claim.copies.clone() }
 }
 
+/// Deletes the topics that `cluster-files` of release 0.5 has left, once the register has a list.
+fn delete_files(arbiter: &mut Arbiter) {
+    let is_claimed = |topic: &str| arbiter.claims().any(|it| it.0 == topic);
+    let topics = arbiter.topics().keys().filter(|it| it.starts_with("files/") && !is_claimed(it));
+    let topics: Vec<String> = topics.filter(|_| arbiter.list().is_some()).cloned().collect();
+    topics.iter().for_each(|it| arbiter.delete(it));
+}
+
 impl Relay {
     pub(super) fn start(socket: &Path) -> Self {
         // No key has this prefix, so the views carry no values.
@@ -41,7 +50,10 @@ impl Relay {
     /// Passes the present claim to the session, and its answer to the daemon.
     pub(super) fn step(&mut self, session: &Session) {
         let claim = self.link.view().claim;
-        session.change(|it| it.claim_list(claim.as_ref().map(of_rule)));
+        session.change(|it| {
+            it.claim_list(claim.as_ref().map(of_rule));
+            delete_files(it);
+        });
         let (answer, accesses) =
             session.read(|it| (it.arbiter.list_answer().map(|it| it.1), it.accesses));
         let Some((claim, answer)) = claim.zip(answer) else { return };
@@ -53,6 +65,30 @@ impl Relay {
         let report = Some((claim.clone(), answer, accesses));
         if std::mem::replace(&mut self.reported, report) != self.reported {
             self.link.give_evidence(Evidence::Witness { claim, answer });
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use witness::rule::{Memory, Record, Request};
+
+    use super::*;
+
+    #[test]
+    fn the_topics_of_files_leave_a_record_that_has_a_list() {
+        for (list, count) in [(None, 2), (Some(rule::List::default()), 1)] {
+            let topics = ["files/etc", "clone/db"].map(|it| (it.to_owned(), <_>::default())).into();
+            let record = Record { topics, list, ..Record::default() };
+            let mut arbiter = Arbiter::new(1, Memory::default());
+            while let Some(request) = arbiter.poll() {
+                match request {
+                    Request::Read => arbiter.on_read(Some(record.clone()), 0),
+                    Request::Write(_) => arbiter.on_written(),
+                }
+                delete_files(&mut arbiter);
+            }
+            assert_eq!(arbiter.topics().len(), count);
         }
     }
 }
