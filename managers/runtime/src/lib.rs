@@ -9,7 +9,6 @@
 //! The crate contains no fencing or failover policy.
 
 pub mod control;
-pub mod copies;
 pub mod descriptors;
 pub mod digest;
 pub mod event_loop;

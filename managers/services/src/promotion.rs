@@ -16,11 +16,11 @@ pub mod loss;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use runtime::copies::Ballot;
 use runtime::planted;
 use serde::{Deserialize, Serialize};
 
 use self::legacy::LastPrimary;
+use self::legacy::ballot::Ballot;
 #[cfg(doc)]
 use self::listing::Listing;
 

@@ -36,7 +36,6 @@ use fence::tools::HostPaths;
 use fence::{EventLog, SERVICE_LOG};
 use resources::runner::Host;
 use resources::{Runner, Vetoes};
-use runtime::copies::Link;
 use runtime::event_loop::{Event, Sources, boot_id};
 use runtime::now::Now;
 use runtime::outbox::Outbox;
@@ -62,6 +61,7 @@ use crate::machine::promotion::Message;
 use crate::machine::recovery::{FailedStarts, HealthReport};
 use crate::machine::{Freezes, LocalState, Outcome, Phase, Services};
 use crate::node_agent::{Action, Input, NodeAgent, Proof, Standing};
+use crate::promotion::legacy::link::Link;
 use crate::{Records, loss};
 
 /// Name of the process group.

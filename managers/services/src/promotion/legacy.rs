@@ -19,6 +19,8 @@
 //! also advances while the primary runs, so that a disk restored from a backup has an older one.
 
 pub(crate) mod agent;
+pub(crate) mod ballot;
+pub(crate) mod link;
 mod marks;
 mod rename;
 mod witness;

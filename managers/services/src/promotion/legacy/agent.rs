@@ -4,11 +4,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use runtime::copies::Ballot;
 use runtime::planted;
 use runtime::witness::{Request, WitnessView};
 
 use super::LastPrimary;
+use super::ballot::Ballot;
 use crate::machine::{Phase, Service, Services};
 use crate::node_agent::promotion::{PERMIT_TIMEOUT, PermitError};
 use crate::promotion::{Obstacle, Report};

@@ -1,16 +1,16 @@
 //! Keeps the current instances of each clone in the record of the witness.
 //!
-//! Each clone is a topic of [`runtime::copies`]. Only the node of the primary claims it,
+//! Each clone is a topic of [`super::ballot`]. Only the node of the primary claims it,
 //! for itself and the secondaries that are current. The record can lag, because a witness may be
 //! gone. So a node that sees a primary without its instance also notes that on its own disk.
 
 use std::collections::BTreeSet;
 
-use runtime::copies::{Currency, Side};
 use runtime::planted;
 use runtime::witness::{Health, Request};
 
 use super::agent::Legacy;
+use super::ballot::{Currency, Side};
 use crate::machine::Services;
 use crate::promotion::Report;
 

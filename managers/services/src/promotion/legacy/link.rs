@@ -4,14 +4,13 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use runtime::control::Question;
+use runtime::witness::{Reply, Request, WitnessView};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
 use tokio::net::UnixStream;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
-
-use crate::control::Question;
-use crate::witness::{Reply, Request, WitnessView};
 
 /// Delay before a connection or a request is repeated.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
@@ -21,7 +20,7 @@ const REPLY_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Follows the view, and sends requests. It does nothing while the cluster has no witness.
 #[derive(Debug)]
-pub struct Link {
+pub(crate) struct Link {
     views: watch::Receiver<WitnessView>,
     requests: watch::Sender<Vec<Request>>,
     tasks: JoinSet<()>,
@@ -37,7 +36,7 @@ impl Default for Link {
 
 impl Link {
     /// Sets whether the configuration has a witness.
-    pub fn configure(&mut self, run_dir: &Path, has_witness: bool) {
+    pub(crate) fn configure(&mut self, run_dir: &Path, has_witness: bool) {
         if !has_witness {
             *self = Self::default();
         } else if self.tasks.is_empty() {
@@ -48,27 +47,20 @@ impl Link {
         }
     }
 
-    /// Whether the configuration has a witness.
-    #[must_use]
-    pub fn has_witness(&self) -> bool {
-        !self.tasks.is_empty()
-    }
-
     /// The last view; `None` without a witness. It is empty while the program does not run.
-    #[must_use]
-    pub fn view(&self) -> Option<WitnessView> {
-        self.has_witness().then(|| self.views.borrow().clone())
+    pub(crate) fn view(&self) -> Option<WitnessView> {
+        (!self.tasks.is_empty()).then(|| self.views.borrow().clone())
     }
 
     /// Waits for the next view.
-    pub async fn changed(&mut self) {
+    pub(crate) async fn changed(&mut self) {
         if self.views.changed().await.is_err() {
             std::future::pending::<()>().await;
         }
     }
 
     /// Replaces the requests. They are repeated until they are replaced.
-    pub fn request(&self, requests: Vec<Request>) {
+    pub(crate) fn request(&self, requests: Vec<Request>) {
         if *self.requests.borrow() != requests {
             self.requests.send_replace(requests);
         }

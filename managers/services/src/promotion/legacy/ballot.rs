@@ -1,5 +1,5 @@
-//! Keeps the topic of replicated data in the record of the [witness](super::witness): decides what
-//! a manager claims, and when that is granted. The module does no I/O; [`Link`] does it.
+//! Keeps the topic of a clone in the record of the [witness](runtime::witness): decides what a
+//! manager claims, and when that is granted. The module does no I/O; [`super::link`] does it.
 //!
 //! The managers of a side share a replicated state, but each one has its own way to the witness, so
 //! a claim can arrive late. Therefore a manager publishes a [`Ballot`] in that state first, and
@@ -9,24 +9,20 @@
 //! The same round trip makes a proof fresh: a topic is created or overridden only when the ballot
 //! that reports the need is in the state, and the side has its proof in that state.
 
-mod link;
-
 use std::collections::{BTreeMap, BTreeSet};
 
+use runtime::witness::{Claim, Request, Standing, WitnessView};
 use serde::{Deserialize, Serialize};
-
-pub use self::link::Link;
-use super::witness::{Claim, Request, Standing, WitnessView};
 
 /// The part of one node in a topic. It has no maps, because untagged messages cannot parse numeric
 /// keys.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Ballot {
+pub(crate) struct Ballot {
     /// The identity of the local copy; `None` without `cluster-witness vote`.
-    pub copy: Option<u64>,
+    pub(crate) copy: Option<u64>,
     /// The data is about to change, so the record must lose the copies that would miss that.
-    pub is_needed: bool,
+    pub(crate) is_needed: bool,
     term: u64,
     copies: Vec<(u32, u64)>,
     result: Currency,
@@ -39,7 +35,7 @@ pub struct Ballot {
 /// The reply of the witness to a side.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Currency {
+pub(crate) enum Currency {
     #[default]
     Pending,
     /// The record lists no copy outside of the side.
@@ -51,16 +47,16 @@ pub enum Currency {
 
 /// The copies of a topic, as the replicated state shows them.
 #[derive(Debug)]
-pub struct Side<'a> {
-    pub me: u32,
-    pub ballots: BTreeMap<u32, &'a Ballot>,
+pub(crate) struct Side<'a> {
+    pub(crate) me: u32,
+    pub(crate) ballots: BTreeMap<u32, &'a Ballot>,
     /// The nodes whose copies have all that this side has.
-    pub holders: BTreeSet<u32>,
+    pub(crate) holders: BTreeSet<u32>,
     /// The holders that send claims.
-    pub writers: BTreeSet<u32>,
+    pub(crate) writers: BTreeSet<u32>,
     /// The side has proved without the witness that no copy is newer, or an operator has accepted
     /// the loss. At most one node of a side may have this.
-    pub has_proof: bool,
+    pub(crate) has_proof: bool,
 }
 
 impl Side<'_> {
@@ -73,8 +69,7 @@ impl Side<'_> {
     }
 
     /// The reply to the newest claim, if it lists the present holders.
-    #[must_use]
-    pub fn verdict(&self) -> Currency {
+    pub(crate) fn verdict(&self) -> Currency {
         let (copies, term) = (self.copies(), self.ballots.values().map(|it| it.term).max());
         let newest = || self.ballots.iter().filter(|(_, it)| Some(it.term) == term);
         if newest().any(|(_, it)| it.copies != copies) {
@@ -104,7 +99,12 @@ impl Ballot {
 
     /// Updates the ballot of this node, which the caller then publishes. Returns the request for
     /// `cluster-witness vote`, again and again until `view` shows its effect.
-    pub fn step(&mut self, topic: &str, view: &WitnessView, side: &Side<'_>) -> Option<Request> {
+    pub(crate) fn step(
+        &mut self,
+        topic: &str,
+        view: &WitnessView,
+        side: &Side<'_>,
+    ) -> Option<Request> {
         self.follow_newer_terms(topic, view, side);
         let copies = side.copies();
         let is_own = |(id, copy): &(u32, u64)| *id == side.me && Some(*copy) == self.copy;
