@@ -40,9 +40,17 @@ struct Site<'l> {
 /// Runs a test on three hosts that are off. The third one gets a manager only with `is_managed`:
 /// without one, it remembers as little as a witness.
 fn with_site(is_managed: bool, test: impl FnOnce(&Site<'_>)) {
+    with_edited_site(is_managed, |conf| conf, test);
+}
+
+fn with_edited_site(
+    is_managed: bool,
+    edit: impl FnOnce(String) -> String,
+    test: impl FnOnce(&Site<'_>),
+) {
     let scratch = tempfile::tempdir().expect("a directory");
     let dir = scratch.path().display().to_string();
-    let lab = Lab::new(&Setup::new(&conf(&dir), 4));
+    let lab = Lab::new(&Setup::new(&edit(conf(&dir)), 4));
     let site = Site { lab: &lab, rack: Rack::new(&lab), dir: dir.clone() };
     site.ok(0, &format!("cp -a {AGENTS} {dir}/agents && mkdir {dir}/agents/test && : >{dir}/log"));
     let agent = scratch.path().join("agents/test/db");

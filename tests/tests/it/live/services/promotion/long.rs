@@ -2,7 +2,7 @@
 
 use lab::old_release::former;
 
-use super::{Site, with_site};
+use super::{Site, with_edited_site, with_site};
 
 impl Site<'_> {
     fn all_off(&self) {
@@ -33,6 +33,7 @@ impl Site<'_> {
         self.rack.on(&[0, 1, 2]);
         self.until(0, "clustat | grep 'service:db .* started' && cluster service move db iscsi1");
         self.until(0, "clustat | grep -E 'clone:db@iscsi2 .* started'");
+        self.until_key();
         self.until_healthy(0);
     }
 
@@ -52,6 +53,19 @@ impl Site<'_> {
     /// The directory with the persistent state of a host.
     fn disk(&self, host: usize) -> String {
         self.lab.home(host).dir().join("lib").display().to_string()
+    }
+
+    /// Restores the persistent state of a host that is off from a backup.
+    fn restore(&self, host: usize) {
+        let (disk, backup) = (self.disk(host), format!("{}/backup.tar", self.dir));
+        self.ok(0, &format!("cd {disk} && tar cf {backup} . && rm -r ./* && tar xf {backup}"));
+    }
+
+    /// Waits until both instances have seen the key of the clone.
+    fn until_key(&self) {
+        for host in 0..2 {
+            self.until(host, &format!("grep '\"mark\"' {}/promotions.json", self.disk(host)));
+        }
     }
 
     /// Switches the secondary off, and later the primary. The secondary returns without it.
@@ -114,30 +128,25 @@ fn a_failover_and_the_return_of_the_last_primary_need_no_operator() {
 
 #[test]
 #[ignore = "root"]
-fn a_restored_or_wiped_host_is_no_proof() {
+fn a_restored_host_is_not_listed_and_one_consent_covers_the_last_copy() {
     with_site(false, |site| {
-        let (first, second) = (site.disk(0), site.disk(1));
-        site.rack.on(&[0, 1, 2]);
-        site.until_healthy(0);
-        site.ok(0, &format!("mkdir {0}/copy; cp {first}/promotions.json {0}/copy; true", site.dir));
-        // The secondary has a later record when it has stored two more.
-        for _ in 0..2 {
-            site.ok(0, &format!("touch {}/now", site.dir));
-            let is_old = format!("test {second}/promotions.json -nt {}/now", site.dir);
-            site.until(0, &is_old);
-        }
+        site.boot_all();
         site.all_off();
-        site.ok(0, &format!("cp {}/copy/promotions.json {first}", site.dir));
+        site.restore(0);
         site.rack.on(&[0, 1, 2]);
-        site.until(1, "cluster service show db | grep 'iscsi1: iscsi2 has a later record'");
-        site.ok(1, &site.until_held_back(1, "promote service:db iscsi2"));
         site.until_healthy(1);
+        assert!(!site.actions().contains(&"promote iscsi1".to_owned()));
 
+        site.ok(1, "cluster standby iscsi1 --force");
         site.all_off();
-        site.ok(0, &format!("rm {first}/promotions.json"));
+        site.restore(1);
         site.rack.on(&[0, 1, 2]);
-        site.ok(0, &site.until_held_back(0, "iscsi1 has no record"));
-        site.until_healthy(1);
+        site.until(0, "cluster unstandby iscsi1 -t 1; clustat | grep 'clone:db@iscsi1 .* started'");
+        site.until(0, "cluster service show db | grep 'iscsi2: it was wiped or restored'");
+        site.until_held_back(0, "no instance may be promoted");
+        site.ok(0, "cluster accept-loss | grep 'db .*iscsi1'");
+        site.ok(0, "cluster accept-loss --force");
+        site.until_healthy(0);
     });
 }
 
@@ -145,25 +154,54 @@ fn a_restored_or_wiped_host_is_no_proof() {
 #[ignore = "root"]
 fn a_consent_on_a_wiped_host_is_not_overruled_by_an_old_primary() {
     with_site(false, |site| {
-        site.rack.on(&[0, 1, 2]);
-        site.until_healthy(0);
-        for host in [1, 0] {
-            site.ok(0, &format!("cluster service move db iscsi{}", host + 1));
-            site.until_healthy(host);
-        }
+        site.boot_all();
         site.ok(0, &format!("mv {0}/also {0}/later", site.home(0)));
         site.all_off();
-        let records = format!("{}/promotions.json", site.disk(1));
-        site.ok(0, &format!("rm {records}"));
+        site.ok(0, &format!("rm {0}/register {0}/promotions.json", site.disk(1)));
+        // The fencing would boot the first host.
+        site.rack.set_device(Some("moved=1"));
         site.rack.on(&[1, 2]);
-        site.ok(1, &site.until_held_back(1, "iscsi1 is absent"));
-        site.until(1, &format!("! grep -F '\"before\":{{' {records}"));
+        site.until(1, "cluster service show db | grep 'to do *cluster accept-loss'");
+        site.ok(1, "! cluster service promote db iscsi2");
+        assert!(!site.actions().iter().any(|it| it.starts_with("promote")));
+        site.ok(1, "cluster accept-loss --force");
+        site.until_primary(1);
 
         site.all_off();
+        site.rack.set_device(None);
         site.boot_first();
         site.rack.on(&[1, 2]);
-        site.ok(0, &site.until_held_back(0, "iscsi2: iscsi1 has a conflicting record"));
         site.until_healthy(1);
+        assert!(!site.actions().contains(&"promote iscsi1".to_owned()));
+    });
+}
+
+#[test]
+#[ignore = "root"]
+fn a_listed_secondary_is_promoted_after_all_hosts_were_off() {
+    with_site(false, |site| {
+        site.boot_all();
+        site.ok(0, &format!("mv {0}/also {0}/later", site.home(0)));
+        site.all_off();
+        site.rack.on(&[1, 2]);
+        site.until_primary(1);
+    });
+}
+
+#[test]
+#[ignore = "root"]
+fn the_records_of_another_cluster_are_set_aside() {
+    with_site(true, |site| {
+        let disk = site.disk(1);
+        site.boot_all();
+        site.all_off();
+        site.ok(0, &format!("echo name other >{disk}/services.cluster"));
+        site.rack.on(&[0, 1, 2]);
+        site.until_healthy(0);
+        site.until(0, "cluster status --full | grep 'on iscsi2: delete services.foreign'");
+        site.ok(1, &format!("cd {disk}; test -e services.foreign/promotions.json"));
+        site.ok(1, &format!("rm -r {disk}/services.foreign"));
+        site.until(0, "! cluster status --full | grep services.foreign");
     });
 }
 
@@ -246,8 +284,13 @@ fn the_rule_holds_beside_a_manager_of_the_last_release() {
         site.ok(1, &format!("cp {conf} {file} && sed -i '{raise}; {edit}' {conf}"));
         site.ok(1, "cman_tool version -r -Dwarn 2>&1 | grep 'older rgmanager does not wait'");
         site.ok(1, &format!("cman_tool version -r -f --dry-run && cp {file} {conf}"));
+        // The fencing boots the host with the manager of this release, which ends the upgrade.
+        site.ok(0, &format!("sed -i 's|^{old}|rgmanager|' {}/also", site.home(0)));
         let _ = site.rack.crash(0);
-        site.until_primary(1);
+        site.until_healthy(1);
+        site.until_key();
+        let _ = site.rack.crash(1);
+        site.until_primary(0);
     });
 }
 
@@ -303,4 +346,37 @@ fn the_web_page_warns_of_a_primary_without_a_secondary() {
         let cards = site.cards();
         assert!(cards.contains("tile warning") && cards.contains("no secondary"), "{cards}");
     });
+}
+
+#[test]
+#[ignore = "root"]
+fn one_of_two_is_promoted_only_when_the_other_daemon_has_ended() {
+    for cuts_only_the_network in [false, true] {
+        let edit = |text: String| {
+            let (start, end) = ("<clusternode name=\"iscsi3\"", "</clusternodes>");
+            let third = text.find(start).zip(text.find(end)).expect("it has three nodes");
+            let option = if cuts_only_the_network { "network_fencing=\"1\"" } else { "" };
+            text.replace(&text[third.0..third.1], "")
+                .replace("<totem", "<cman two_node=\"1\" expected_votes=\"1\"/><totem")
+                .replace("<device ", &format!("<device action=\"off\" {option} "))
+        };
+        with_edited_site(false, edit, |site| {
+            site.rack.on(&[0, 1]);
+            site.until_key();
+            site.until(
+                0,
+                "clustat | grep 'service:db .* started' && cluster service move db iscsi1",
+            );
+            site.until_healthy(0);
+            site.actions();
+            let _ = site.rack.crash(0);
+            if cuts_only_the_network {
+                site.until(1, "cluster service show db | grep 'waits for *the register'");
+                assert_eq!(site.actions(), [""; 0]);
+                site.ok(1, "cluster fence confirm iscsi1");
+            }
+            site.until_primary(1);
+            assert_eq!(site.rack.stopped_by(0).len(), 1);
+        });
+    }
 }

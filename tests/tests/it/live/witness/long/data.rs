@@ -13,7 +13,6 @@ use testbed::process::Process;
 use super::ask;
 
 const AGENTS: &str = "/usr/lib/ocf/resource.d";
-const TOPIC: &str = "clone/service:db";
 
 /// Waits until the record lists exactly these nodes for a topic, as a host reads it.
 #[track_caller]
@@ -30,8 +29,21 @@ fn until_listed(site: &Witnessed, host: usize, topic: &str, nodes: &[u32]) {
     }
 }
 
+/// Waits until the list of the register at the witness has exactly these nodes.
+#[track_caller]
+fn until_in_list(site: &Witnessed, nodes: &[u32]) {
+    let copies = Vec::from_iter(nodes.iter().map(|id| format!("\"{id}\":[0-9]+"))).join(",");
+    let list = format!(r##""#register/[0-9/]+":\{{"term":[0-9]+,"copies":\{{{copies}\}}"##);
+    let record = site.file("records/pair.record");
+    until(site, 0, &format!("grep -E '{list}' {}", record.display()));
+}
+
 fn until(site: &Witnessed, host: usize, line: &str) {
     site.shell(host, &format!("until {line}; do sleep 0.2; done"));
+}
+
+fn until_primary(site: &Witnessed, host: usize) {
+    until(site, host, &format!("clustat | grep -E 'service:db +iscsi{} +started'", host + 1));
 }
 
 fn spawn_files(site: &Witnessed, host: usize) -> Process {
@@ -121,18 +133,15 @@ fn an_instance_is_promoted_alone_only_if_it_has_missed_no_primary() {
             fs::write(site.lab.home(host).dir().join("also"), also).expect("writable");
         }
     };
-    let until_primary = |site: &Witnessed, host: usize| {
-        until(site, host, &format!("clustat | grep -E 'service:db +iscsi{} +started'", host + 1));
-    };
     let rack = Rack::new(&site.lab);
     manage(&site, &[0, 1]);
     rack.on(&[0, 1]);
+    let records = site.lab.home(1).dir().join("lib/promotions.json");
+    until(&site, 1, &format!("grep '\"mark\"' {}", records.display()));
     until(&site, 0, "clustat | grep 'service:db .* started' && cluster service move db iscsi1");
     until_primary(&site, 0);
     until(&site, 0, "cluster service show db | grep 'may run on *iscsi1, iscsi2'");
-    until_listed(&site, 0, TOPIC, &[1, 2]);
-    let records = site.lab.home(1).dir().join("lib/promotions.json");
-    until(&site, 1, &format!("grep '\"before\":null,\"is_in_sync\":true' {}", records.display()));
+    until_in_list(&site, &[1, 2]);
 
     // Both hosts lose their power, and the secondary returns.
     site.lab.cut(site.host());
@@ -141,23 +150,24 @@ fn an_instance_is_promoted_alone_only_if_it_has_missed_no_primary() {
     manage(&site, &[1]);
     rack.on(&[1]);
     until_primary(&site, 1);
-    until_listed(&site, 1, TOPIC, &[2]);
 
     // The former primary becomes current for the vote, but its instance does not start.
     rack.on(&[0]);
     until_listed(&site, 1, "vote", &[1, 2]);
+    until_in_list(&site, &[1, 2]);
     site.lab.cut(site.host());
     [0, 1].into_iter().for_each(|host| _ = rack.off(host));
     site.lab.heal(site.host());
     site.shell(0, &format!(": >{dir}/log"));
     manage(&site, &[0]);
     rack.on(&[0]);
-    let status = "cluster status | tr -s ' \\n' ' ' | grep -F 'iscsi2 is absent, and may have'";
+    let status = "cluster status | tr -s ' \\n' ' ' | grep -F 'may have missed writes of iscsi2'";
     until(&site, 0, &format!("grep promote {dir}/log || {status}"));
     site.shell(0, &format!("! grep promote {dir}/log"));
     let status = site.lab.run(0, "cluster status").stdout;
     let (_, command) = status.split_once("newer writes are lost: ").expect(&status);
     site.shell(0, command.lines().next().unwrap_or_default());
     until_primary(&site, 0);
-    until_listed(&site, 0, TOPIC, &[1]);
+    let view = ask(&site, 0, &Request::Probe).expect("the vote runs");
+    assert!(!view.recorded.keys().any(|topic| topic.starts_with("clone/")), "{view:?}");
 }
