@@ -28,7 +28,7 @@ struct Model {
     unsettled: BTreeSet<u32>,
     /// Hosts that have admitted one since then. They stay, since no other may know of that yet.
     admitting: BTreeSet<u32>,
-    /// Whether a file was edited on a stopped cluster since then. No daemon distributes it.
+    /// Whether a version was made without quorum since then. The administrator distributes it.
     has_edit: bool,
 }
 
@@ -122,6 +122,7 @@ impl Model {
             if !self.world.runs(console) {
                 return;
             }
+            self.has_edit |= !self.world.is_quorate(console);
             self.world.reload(console, &new, self.rng.bool());
             // The world does not store an accepted version, so no fault interrupts the activation.
             let is_used = |world: &mut World| {
