@@ -65,9 +65,7 @@ pub(super) struct InvalidRequest(pub(super) String);
 /// Decodes a request.
 pub(super) fn request(what: request::What) -> Result<ClientRequest, InvalidRequest> {
     Ok(ClientRequest::Command(match what {
-        request::What::Hello(proto::Hello { version: _, name: _ }) => {
-            return Ok(ClientRequest::Hello);
-        }
+        request::What::Hello(_) => return Ok(ClientRequest::Hello),
         request::What::Ping(proto::Ping {}) => return Ok(ClientRequest::Ping),
         request::What::Subsystems(proto::GetSubsystems {}) => return Ok(ClientRequest::Subsystems),
         request::What::ReopenLogs(proto::ReopenLogs {}) => return Ok(ClientRequest::ReopenLogs),

@@ -464,10 +464,7 @@ fn open(
     let system = |what| move |why: std::io::Error| StartError::System(what, why.to_string());
     let seal = keys.seal(settings.cluster.id.into(), settings.me, boot)?;
     let mut net = Net::open(addresses, settings.network.transport, seal, settings.limits.packet)?;
-    net.set_cluster(&settings.cluster.name, settings.cluster.id, options.no_config);
-    net.set_embedded(program.is_some());
-    net.follow(further, &NodeSet::new());
-    net.set_priorities(settings.link_priorities);
+    configure(&mut net, options, &settings, further, program.is_some());
     let (text, corosync) = (Arc::clone(&held.text), Corosync::new(options, &settings, &held.text));
     let config = settings
         .stack(boot, boot ^ u64::from(settings.me.get()).rotate_left(48), prepared.last, held)
@@ -522,6 +519,19 @@ fn open(
         activated: None,
         lock: prepared.lock,
     })
+}
+
+fn configure(
+    net: &mut Net,
+    options: &Options,
+    settings: &Settings,
+    further: Vec<LinkConfig>,
+    is_embedded: bool,
+) {
+    net.set_cluster(&settings.cluster.name, settings.cluster.id, options.no_config);
+    net.set_embedded(is_embedded);
+    net.follow(further, &NodeSet::new());
+    net.set_priorities(settings.link_priorities);
 }
 
 fn lookup(settings: &Settings, names: Answers, net: &Net) -> Lookup {

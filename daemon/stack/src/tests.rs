@@ -331,6 +331,7 @@ mod lookup;
 mod managers;
 mod ports;
 mod quorum_loss;
+mod register;
 mod versions;
 
 impl Stack {

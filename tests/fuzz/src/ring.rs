@@ -39,6 +39,8 @@ const KEY_DATAGRAMS: [&[u8]; 3] = [
 const MEMBERS: &[Codec] = &[
     |it| Some(quorum::Message::decode(it).ok()?.encode()),
     |it| Some(quorum::Stored::decode(it).ok()?.encode()),
+    |it| Some(quorum::register::Message::decode(it)?.encode()),
+    |it| Some(quorum::register::Disk::decode(it)?.encode()),
     |it| Some(replica::Message::decode(it).ok()?.encode()),
     |it| Some(ReplicaState::decode(it).ok()?.0.encode()),
     client::strict::fuzz::strict_message,

@@ -230,3 +230,6 @@ fn put(file: &File, slot: &[u8], offset: u32) -> io::Result<()> {
 fn size(number: u32) -> usize {
     usize::try_from(number).unwrap_or(usize::MAX)
 }
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,105 @@
+use quorum::register::{Inputs, Node};
+use testbed::scratch::Scratch;
+
+use super::*;
+
+/// The writes of a node that founds a register alone: its promise, and the first record.
+fn writes() -> [Disk; 2] {
+    let (mut node, mut writes) = (Node::new(1), Vec::new());
+    node.start(7, false);
+    node.on_loaded(Loaded::Blank);
+    node.found(true, 0);
+    node.on_ring([1].into());
+    let (configured, voting) = ([1].into(), [1].into());
+    let (is_member, is_quorate) = (true, true);
+    node.set_inputs(Inputs { is_member, is_quorate, configured, voting, ..Inputs::default() });
+    while writes.len() < 2 {
+        while let Some(message) = node.poll_message() {
+            node.on_message(1, message);
+        }
+        writes.push(node.poll_write().expect("the round continues").disk);
+        node.on_written();
+    }
+    writes.try_into().expect("two")
+}
+
+fn open(dir: &Scratch, cluster: u128) -> RegisterFile {
+    RegisterFile::new(dir.path(), Some(Uuid(cluster)), NodeId::new(1).unwrap())
+}
+
+/// A directory with both writes. The second one is not mirrored yet.
+fn written() -> (Scratch, RegisterFile) {
+    let dir = Scratch::new("register").unwrap();
+    let mut file = open(&dir, 1);
+    assert_eq!(file.load().unwrap(), Loaded::Blank);
+    writes().iter().for_each(|disk| file.write(disk).unwrap());
+    (dir, file)
+}
+
+fn flip(path: &Path, at: u32) {
+    let mut bytes = fs::read(path).unwrap();
+    bytes[size(at)] ^= 1;
+    fs::write(path, bytes).unwrap();
+}
+
+#[test]
+fn a_torn_write_leaves_the_one_before() {
+    let (dir, file) = written();
+    flip(&file.path, 70);
+    assert_eq!(open(&dir, 1).load().unwrap(), Loaded::Intact(writes()[0].clone()));
+}
+
+#[test]
+fn a_start_completes_the_second_slot_and_repairs_either_one() {
+    let (dir, file) = written();
+    for at in [0, 5, 9, 30, 70, SLOT, SLOT + 70, 70] {
+        assert_eq!(open(&dir, 1).load().unwrap(), Loaded::Intact(writes()[1].clone()));
+        flip(&file.path, at);
+    }
+    flip(&file.path, SLOT + 70);
+    assert_eq!(open(&dir, 1).load().unwrap(), Loaded::Damaged);
+}
+
+#[test]
+fn an_empty_file_is_damaged_until_it_is_replaced() {
+    let (dir, file) = written();
+    fs::write(&file.path, "").unwrap();
+    let mut file = open(&dir, 1);
+    assert_eq!(file.load().unwrap(), Loaded::Damaged);
+    file.set_aside().unwrap();
+    assert_eq!(open(&dir, 1).load().unwrap(), Loaded::Damaged);
+    file.write(&writes()[0]).unwrap();
+    assert_eq!(open(&dir, 1).load().unwrap(), Loaded::Intact(writes()[0].clone()));
+}
+
+#[test]
+fn a_restore_is_noticed_unless_the_running_daemon_has_written_since() {
+    let (dir, mut file) = written();
+    let backup = dir.path().join("backup");
+    fs::copy(&file.path, &backup).unwrap();
+    fs::rename(&backup, &file.path).unwrap();
+    assert_eq!(open(&dir, 1).load().unwrap(), Loaded::Restored(writes()[1].clone()));
+    file.write(&writes()[1]).unwrap();
+    assert_eq!(open(&dir, 1).load().unwrap(), Loaded::Intact(writes()[1].clone()));
+}
+
+#[test]
+fn the_record_of_another_cluster_is_set_aside() {
+    let (dir, _) = written();
+    let mut file = open(&dir, 2);
+    assert_eq!(file.load().unwrap(), Loaded::Blank);
+    assert!(file.has_aside() && !file.path.exists());
+}
+
+#[test]
+fn the_consent_of_setup_serves_only_its_cluster_and_only_once() {
+    let dir = Scratch::new("register").unwrap();
+    fs::write(dir.path().join("register.consent"), format!("{}\n", Uuid(1))).unwrap();
+    assert!(!open(&dir, 2).has_consent());
+    let mut file = open(&dir, 1);
+    for disk in &writes() {
+        assert!(file.has_consent());
+        file.write(disk).unwrap();
+    }
+    assert!(!file.has_consent());
+}
