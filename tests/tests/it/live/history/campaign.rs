@@ -248,6 +248,7 @@ impl<'s> Life<'s> {
         if !self.rng.once_in(4) {
             let limit = self.rng.duration(Duration::ZERO, MAX_PAUSE);
             within(limit, || self.any_running().is_none_or(|host| self.push(host, None)));
+            self.site.write();
         }
         self.site.check_primaries();
     }

@@ -19,6 +19,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Longest wait for a state. Several clusters share the processors.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(120);
 
+const SCRIPTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/it/live/history");
+
 const DISK: &str = "lib data cluster.conf";
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -42,12 +44,9 @@ pub(super) fn with_site(name: &str, layout: Layout, test: impl FnOnce(&Site<'_>)
     // No host reaches another one with `ssh`.
     let lab = Lab::new(&Setup::new("", layout.nodes + 1).with(&[("CLUSTER_SSH", "false")]));
     let site = Site { lab: &lab, layout, rack: Rack::new(&lab) };
-    fs::write(site.path("agent"), include_str!("agent.sh")).expect("the lab owns it");
-    site.shell("mkdir -p agents/test records; install agent agents/test/db");
+    site.shell(&format!("mkdir records; install -D {SCRIPTS}/agent.sh agents/test/db"));
     site.shell("umask 077; head -c 128 /dev/urandom >key");
-    for host in site.hosts() {
-        fs::write(site.home(host).join("boot"), include_str!("boot.sh")).expect("the lab owns it");
-    }
+    site.hosts().for_each(|host| site.on_disk(host, &format!("cp {SCRIPTS}/boot.sh boot")));
     let mut serve = Command::new(programs().join("cluster-witness"));
     serve.arg("serve").arg(site.path("records")).args(["--listen", "0.0.0.0:5406"]);
     let _witness = layout.has_witness.then(|| lab.spawn(layout.nodes, serve.stderr(Stdio::null())));
@@ -222,6 +221,20 @@ impl Site<'_> {
 
     pub(super) fn primary(&self) -> Option<usize> {
         self.hosts().find(|host| self.role(*host) == Some(8))
+    }
+
+    /// Lets the primary write, if all copies that the register lists would get that. From then on,
+    /// the other copies are old.
+    pub(super) fn write(&self) -> Option<()> {
+        let host = self.primary()?;
+        let view = self.lab.connect(host).ok()?.register("clone/db").ok()?;
+        let entry = view.entries.get("clone/db").filter(|_| view.is_current())?;
+        let listing: serde_json::Value = serde_json::from_slice(&entry.value).expect("it is JSON");
+        let nodes = listing["copies"].as_object().expect("it lists the copies").keys();
+        let hosts = String::from_iter(nodes.map(|id| format!(" iscsi{id}")));
+        let dir = self.lab.scratch().display();
+        self.run(host, &format!("OCF_RESKEY_dir={dir} {dir}/agents/test/db write{hosts}"));
+        Some(())
     }
 
     /// Whether the clone has a primary, and runs on all hosts.
