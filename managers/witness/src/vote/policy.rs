@@ -315,8 +315,7 @@ impl Policy {
         self.is_withdrawn = self.withdraw_at.is_some_and(|it| now >= it);
         let (copies, announced) = (self.identities(arbiter), self.announced(arbiter).len());
         let is_due = |ring: &&Ring| {
-            now >= self.hold_until
-                && (announced == ring.members.len() || now >= self.grace_until)
+            now >= self.hold_until && (announced == ring.members.len() || now >= self.grace_until)
         };
         let Some(ring) = self.eligible().filter(is_due) else {
             self.attempt = None;

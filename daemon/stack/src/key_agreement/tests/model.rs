@@ -112,6 +112,7 @@ impl Model {
         println!("on {console}, as an edit: {is_edit}: {new:?}");
         self.power_off(host);
         self.unsettled.insert(host);
+        let is_added = !self.latest.nodes.contains_key(&host);
         if is_edit {
             (1..=HOSTS).for_each(|host| self.power_off(host));
             self.world.write(console, &new);
@@ -129,12 +130,14 @@ impl Model {
                 world.host(console).file.as_ref() == Some(&new) && !world.is_staged(&new)
             };
             if !self.world.run(Duration::from_secs(15), is_used) {
+                // The attempt invites the new node until the daemons restart.
+                (1..=HOSTS).filter(|_| is_added).for_each(|host| self.power_off(host));
                 return println!("refused");
             }
         }
-        let is_added = !self.latest.nodes.contains_key(&host);
         self.latest = new;
-        if is_added && self.rng.bool() {
+        // If no quorum has seen the drop, another machine is a replacement, and needs an admission.
+        if is_added && !self.has_edit && self.rng.bool() {
             self.install(host);
         } else if is_added || is_edit && self.rng.bool() {
             self.world.write(host, &self.latest);
