@@ -1,6 +1,8 @@
 //! Connects the jobs on the configuration file to the stack, and applies a new version to the
 //! sockets, the names and the logs.
 
+use std::time::Duration;
+
 use confdb::replica::Ticket;
 use totem::NodeSet;
 use tracing::{error, info, warn};
@@ -14,6 +16,10 @@ use crate::stack::command::{Command, NodeEntry, RequestId};
 use crate::stack::effect::{FileJob, NotReloaded};
 use crate::stack::reconfigure::Reconfiguration;
 
+/// The new nodes of a refused version get the agreed key for this time, because the version may
+/// need their votes.
+const GUEST_TIME: Duration = Duration::from_secs(600);
+
 impl Shell {
     /// Handles the result of a job on a text of the configuration.
     pub(super) fn reloaded(&mut self, done: Done) {
@@ -21,7 +27,7 @@ impl Shell {
         // A dry run admits nobody.
         if let Done::Staged(_, Ok(new)) = &done {
             self.sources.net.expect_nodes(&new.settings.nodes);
-            self.stack.expect_nodes(now, &Reload::reconfiguration(new));
+            self.stack.expect_nodes(now, &Reload::reconfiguration(new), now + GUEST_TIME);
         }
         self.faults.protect_after(now, &done);
         match done {

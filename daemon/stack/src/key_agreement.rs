@@ -28,7 +28,7 @@ mod shell_interface;
 
 use confdb::agreed_key::{Ids, SeatId};
 use confdb::replica::version;
-use totem::{Configuration, Features, Kind, NodeId, NodeSet, Ring};
+use totem::{Configuration, Features, Instant, Kind, NodeId, NodeSet, Ring};
 
 use self::keys::Keys;
 pub use self::message::KeyDatagram;
@@ -115,6 +115,15 @@ impl Service for KeyAgreement {
 
     /// A change of the key may have waited for the quorum.
     fn on_membership(&mut self, _event: &MembershipEvent, _context: &mut Context<'_>) {
+        self.has_news = true;
+    }
+
+    fn deadline(&self) -> Option<Instant> {
+        self.seating.guests_end
+    }
+
+    fn on_time(&mut self, _context: &mut Context<'_>) {
+        self.seating.forget_guests();
         self.has_news = true;
     }
 

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use confdb::agreed_key::{Roster, SeatId, Tenancy};
-use totem::NodeId;
+use totem::{Instant, NodeId};
 
 use super::View;
 use super::keys::{Keys, mark};
@@ -34,6 +34,8 @@ pub(super) struct Seating {
     /// New nodes of a version that an operator has tried to activate. They may have to join first.
     guests: Seats,
     guest_version: u64,
+    /// The time at which the guests lose that status, and any seat that they have taken.
+    pub(super) guests_end: Option<Instant>,
     /// Seats that this daemon has seen become vacant, and that no host has taken since.
     invited: BTreeSet<SeatId>,
 }
@@ -42,16 +44,21 @@ impl Seating {
     pub(super) fn new(me: NodeId, nodes: &[NodeEntry]) -> Self {
         let listed = seats(nodes);
         let own = listed.get(&me.get()).copied().unwrap_or_default();
-        Self { own, listed, guests: Seats::new(), guest_version: 0, invited: BTreeSet::new() }
+        let (guests, invited) = (Seats::new(), BTreeSet::new());
+        Self { own, listed, guests, guest_version: 0, guests_end: None, invited }
     }
 
     pub(super) fn seat(&self, node: NodeId) -> Option<SeatId> {
         self.listed.get(&node.get()).copied()
     }
 
-    pub(super) fn expect(&mut self, nodes: &[NodeEntry], version: u64) {
-        (self.guests, self.guest_version) = (seats(nodes), version);
+    pub(super) fn expect(&mut self, nodes: &[NodeEntry], version: u64, end: Instant) {
+        (self.guests, self.guest_version, self.guests_end) = (seats(nodes), version, Some(end));
         self.guests.retain(|id, seat| !self.listed.contains_key(id) && !has(&self.listed, *seat));
+    }
+
+    pub(super) fn forget_guests(&mut self) {
+        (self.guests, self.guests_end) = (Seats::new(), None);
     }
 
     /// Changes to another configuration. `keys` are those of a member that activates it. A node
@@ -64,7 +71,7 @@ impl Seating {
     ) {
         let before = std::mem::replace(&mut self.listed, seats(nodes));
         self.own = self.listed.get(&view.me).copied().unwrap_or(self.own);
-        self.guests.clear();
+        self.forget_guests();
         self.invited.retain(|seat| has(&self.listed, *seat));
         let Some(keys) = keys.filter(|it| is_seated(it)) else { return };
         let (mark, roster) = (keys.mark, &mut keys.record.roster);

@@ -50,8 +50,9 @@ impl Stack {
     }
 
     /// Lets the new nodes of a version that is being activated get the key before it is in use.
-    pub fn expect_nodes(&mut self, now: Instant, new: &Reconfiguration) {
-        self.services.key.seating.expect(&new.nodes, ordinal(new.version));
+    /// Unless it is in use by the `end`, they count as dropped.
+    pub fn expect_nodes(&mut self, now: Instant, new: &Reconfiguration, end: Instant) {
+        self.services.key.seating.expect(&new.nodes, ordinal(new.version), end);
         self.change_keys(now, |_| {});
     }
 

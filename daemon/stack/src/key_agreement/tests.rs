@@ -7,7 +7,7 @@ mod world;
 use confdb::agreed_key::{KeyRecord, MAX_EARLIER, Secret};
 
 use self::layout::{Entry, Layout};
-use self::world::{World, secret};
+use self::world::{GUEST_SECS, World, host_id, secret};
 use crate::tests::{File, THREE, TWO, node};
 
 const ALL: [u32; 3] = [1, 2, 3];
@@ -268,6 +268,29 @@ fn boot(world: &mut World, hosts: &[u32], layout: &Layout) {
         world.write(*host, layout);
         world.boot(*host);
     }
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_refused_version_invites_its_new_nodes_for_a_limited_time() {
+    let (mut world, old) = (World::new(), Layout::new(2));
+    boot(&mut world, &[1, 2], &old);
+    let first = world.agree(&[1, 2]);
+    // Two of five votes are no quorum.
+    let new = Layout { version: 2, ..Layout::new(5) };
+    world.reload(1, &new, false);
+    world.wait(GUEST_SECS + 5);
+    assert_eq!(world.host(1).file.as_ref(), Some(&old));
+    boot(&mut world, &[3], &new);
+    world.wait(10);
+    assert_eq!(world.host(3).disk.current, None);
+
+    world.reload(1, &new, false);
+    let guest = host_id(&world.host(3).disk).expect("it has asked for the key");
+    world.until("the seat", |world| world.host(1).disk.roster.has_host(guest));
+    world.crash(&[3], true);
+    world.until("another key", |world| world.common_key(&[1, 2]).is_some_and(|it| it != first));
+    assert!(!world.host(1).disk.roster.has_host(guest));
 }
 
 #[test]

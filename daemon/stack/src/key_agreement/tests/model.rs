@@ -13,7 +13,7 @@ use confdb::agreed_key::{KeyRecord, Secret};
 use fastrand::Rng;
 
 use super::layout::{Entry, Layout};
-use super::world::{HOSTS, World, host_id};
+use super::world::{GUEST_SECS, HOSTS, World, host_id};
 
 struct Model {
     world: World,
@@ -130,8 +130,8 @@ impl Model {
                 world.host(console).file.as_ref() == Some(&new) && !world.is_staged(&new)
             };
             if !self.world.run(Duration::from_secs(15), is_used) {
-                // The attempt invites the new node until the daemons restart.
-                (1..=HOSTS).filter(|_| is_added).for_each(|host| self.power_off(host));
+                // The address of a new node is trusted for this time.
+                self.world.wait(if is_added { GUEST_SECS } else { 0 });
                 return println!("refused");
             }
         }

@@ -24,6 +24,9 @@ use crate::{Adapter, Config, Crypto, KeyDatagram, KeySetup, LinkedStack, Recipie
 /// Number of hosts. The number of a host stands for its address, and is its id in a [`File`].
 pub(super) const HOSTS: u32 = 5;
 
+/// Seconds for which the new nodes of a refused version may get the key.
+pub(super) const GUEST_SECS: u64 = 20;
+
 const REQUEST: RequestId = RequestId { session: SessionId(1), number: 1 };
 
 pub(super) fn secret(bytes: &[u8]) -> Secret {
@@ -293,7 +296,11 @@ impl World {
                 }
                 Some(same) if Some(*same) == own => {
                     let settings = new.reconfiguration(daemon.id.get());
-                    daemon.stack.expect_nodes(now, &settings);
+                    daemon.stack.expect_nodes(
+                        now,
+                        &settings,
+                        now + Duration::from_secs(GUEST_SECS),
+                    );
                     daemon.nodes[1].clone_from(&settings.nodes);
                     daemon.staged = Some(new);
                     daemon.stack.staged(now, ticket, Ok(settings));
