@@ -17,7 +17,7 @@
 macro_rules! bug {
     ($name:ident) => {{
         #[cfg(test)]
-        let is_planted = $crate::register::search::Bug::$name.is_planted();
+        let is_planted = $crate::register::tests::Bug::$name.is_planted();
         #[cfg(not(test))]
         let is_planted = false;
         is_planted
@@ -56,4 +56,4 @@ fn derive(numbers: impl IntoIterator<Item = u64>) -> u64 {
 }
 
 #[cfg(test)]
-mod search;
+mod tests;

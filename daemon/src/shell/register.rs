@@ -7,6 +7,7 @@ mod file;
 
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Mutex;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::time::Duration;
 
@@ -26,6 +27,10 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// Interval at which the thread looks whether a record that was set aside is still there.
 const ASIDE_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Held during each access. A node can start again within its process, and its old thread must not
+/// write after the new one has read.
+static ACCESS: Mutex<()> = Mutex::new(());
 
 /// The end of an access.
 #[derive(Debug)]
@@ -116,7 +121,12 @@ impl Worker {
 
     fn retry<T>(&mut self, access: impl Fn(&mut RegisterFile) -> io::Result<T>) -> Option<T> {
         loop {
+            let turn = ACCESS.lock();
+            if self.done.is_closed() {
+                return None;
+            }
             let result = access(&mut self.file);
+            drop(turn);
             let error = result.as_ref().err().map(ToString::to_string);
             if let Some(why) = error.as_ref().filter(|_| self.health.borrow().error.is_none()) {
                 warn!(target: "QUORUM", "cannot write {}: {why}", self.file.path().display());
@@ -127,9 +137,6 @@ impl Worker {
             }
             // The channel of jobs may hold the next write, so it cannot time the delay.
             std::thread::park_timeout(RETRY_DELAY);
-            if self.done.is_closed() {
-                return None;
-            }
         }
     }
 }

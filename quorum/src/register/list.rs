@@ -65,7 +65,8 @@ impl Claim {
     /// The answer, if nothing may be written.
     pub fn apply(&self, stored: Option<&List>) -> Result<List, Answer> {
         let of_era = stored.filter(|it| it.era == self.era);
-        let named = of_era.filter(|it| it.id == self.list).ok_or(Answer::Missing);
+        let named = of_era.filter(|it| it.id == self.list || bug!(ListIsNotNamed));
+        let named = named.ok_or(Answer::Missing);
         // Of the lists that the nodes of a round create, the first one stays.
         let is_ahead =
             |it: &List| it.term > self.term || it.term == self.term && it.id != self.list;
@@ -76,7 +77,8 @@ impl Claim {
                 return Err(Answer::Refused);
             }
             Purpose::Create => {}
-            Purpose::Keep | Purpose::Reduce if named?.term > self.term => {
+            Purpose::Keep if stored.is_none() && bug!(LostListIsCreatedAgain) => {}
+            Purpose::Keep | Purpose::Reduce if named?.term > self.term && !bug!(LateClaimWins) => {
                 return Err(Answer::Refused);
             }
             // The nodes of a round learn at different times who has stored.

@@ -96,9 +96,10 @@ impl Log {
     /// The sets of the next write: this one, joined by its successor if it needs one.
     fn sets_after(&self, set: &Set, side: &Side) -> Vec<Set> {
         let next = Set { voters: next_voters(set, side), list: self.list };
-        let is_one_step = bug!(VotersChangeInOneStep) && next.list == set.list
-            || bug!(TieRuleChangesInOneStep) && next.voters == set.voters;
-        if next == *set || is_one_step { [next].into() } else { [set.clone(), next].into() }
+        let skips_voters = bug!(VotersChangeInOneStep) && next.list == set.list;
+        let skips_rule = bug!(TieRuleChangesInOneStep) && next.voters == set.voters;
+        let is_one_step = next == *set || skips_voters || skips_rule;
+        if is_one_step { [next].into() } else { [set.clone(), next].into() }
     }
 
     /// Applies a swap, whose reply follows after the commit, or refuses it at once.

@@ -93,10 +93,10 @@ pub(super) struct Ring {
     number: u64,
     pub(super) round: Option<Round>,
     sent: Sent,
-    queue: VecDeque<Message>,
+    pub(super) queue: VecDeque<Message>,
     /// Requests of this node without a reply.
     requests: BTreeSet<u64>,
-    /// The last proof for each absent node: `None` for a stop, or the id of its watchdog.
+    /// Proofs about absent nodes: `None` for a stop, or the id of the last expired watchdog.
     pub(super) proofs: BTreeSet<(u32, Option<u64>)>,
 }
 
@@ -375,6 +375,7 @@ impl Node {
     /// Asks for the first record, unless one is known (rule 9).
     pub fn found(&mut self, has_consent: bool, at: i64) {
         if self.storage != Storage::Off && self.view().record.is_none() {
+            self.stance.founding.take_if(|_| has_consent);
             self.stance.founding.get_or_insert(Founding { has_consent, at });
         }
     }

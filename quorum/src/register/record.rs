@@ -162,6 +162,8 @@ impl Disk {
     pub(super) fn is_behind(&self, noted: &Member) -> bool {
         let synced = self.record().map_or((0, 0), |it| (it.term, it.number));
         let lacks_write = noted.number > 0 && synced < (noted.term, noted.number);
-        self.copy == noted.copy && (self.promised < noted.term || lacks_write)
+        self.copy == noted.copy
+            && !bug!(WipedNodeKeepsId)
+            && (self.promised < noted.term || lacks_write)
     }
 }

@@ -99,7 +99,7 @@ impl Node {
         let is_quorate = side.policy.is_quorate && self.stance.inputs.is_quorate;
         let (why, needs) = match &round.stage {
             Stage::Reporting(_) => return,
-            Stage::Writing(log) if !log.is_open => return,
+            Stage::Writing(log) if !log.is_open && !bug!(ListedBeforeStored) => return,
             Stage::Writing(log) => {
                 view.waiting = (!is_quorate).then_some(Why::NoQuorum);
                 view.claim = self.upkeep(log, side);
@@ -128,7 +128,7 @@ impl Node {
 
     /// The claim by which a current side keeps its list, or makes one.
     fn upkeep(&self, log: &Log, side: &Side) -> Option<Claim> {
-        let mut copies = side.having_stored(1);
+        let mut copies = side.having_stored((!bug!(ListedBeforeStored)).into());
         copies.retain(|node, _| side.policy.voting.contains(node));
         let (purpose, list) = match log.list {
             Some(list) => (Purpose::Keep, list),

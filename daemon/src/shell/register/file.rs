@@ -100,6 +100,9 @@ impl RegisterFile {
         // The last daemon may have ended before its sync.
         file.sync_data()?;
         for (old, offset) in [(first, 0), (second, SLOT)] {
+            if Slot::parse(old).is_none() {
+                warn!(target: "QUORUM", "repairing one slot of {path} from the other one");
+            }
             if !old.starts_with(slot.bytes) {
                 put(&file, slot.bytes, offset)?;
             }
