@@ -37,8 +37,9 @@ pub(super) fn value(tree: &Tree, object: Handle, key: &str) -> String {
     tree.key(object, key).map(|key| key.value.to_string().trim().to_owned()).unwrap_or_default()
 }
 
-/// Whether the configuration has a clone with a primary.
-pub(super) fn has_promotable_clone(tree: &Tree) -> bool {
-    let is_promotable = |it| parse_bool(&value(tree, it, "promotable")) == Some(true);
-    find(tree, "cluster.rm.clone").into_iter().any(is_promotable)
+/// The names of the clones with a primary.
+pub(super) fn promotable_clones(tree: &Tree) -> Vec<String> {
+    let mut clones = find(tree, "cluster.rm.clone");
+    clones.retain(|it| parse_bool(&value(tree, *it, "promotable")) == Some(true));
+    clones.into_iter().map(|it| value(tree, it, "name")).collect()
 }

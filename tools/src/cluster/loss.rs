@@ -19,12 +19,12 @@ use control::clones::{self, CloneLoss};
 use control::register::{self, reason};
 use control::{KeptFiles, Managers, Unknown};
 use health::picture::{Picture, is_there};
-use text::printable;
+use text::{printable, quote};
 
 use self::votes::Override;
 use super::backend::RealCluster;
 use super::command::{Checked, Plan, Status, Step};
-use super::elements::has_promotable_clone;
+use super::elements::promotable_clones;
 use super::finding::{Finding, list};
 use super::flags::StepOptions;
 use super::host_report::ReportRequest;
@@ -69,6 +69,8 @@ struct Loss {
     is_current: bool,
     files: Vec<KeptFiles>,
     clones: Vec<CloneLoss>,
+    /// The promotable clones that the register does not know.
+    unrecorded: Vec<String>,
 }
 
 impl Session<'_, '_, '_> {
@@ -94,6 +96,7 @@ impl Session<'_, '_, '_> {
                     .try_for_each(|it| writeln!(self.streams.out, "{}", printable(it)))?;
             }
             plan.findings.extend((!force).then(|| loss.question()));
+            plan.findings.extend(loss.unknown_copies());
             plan.result = format!("the loss is accepted, and {} continues", here.name);
             plan.steps.extend(loss.votes.iter().flat_map(|it| it.steps(&loss.side)));
             if loss.gives_up_hosts() {
@@ -163,7 +166,10 @@ impl Loss {
             Err(why) => return Err(refuse(format!("cluster-files {why}"), REPEAT).into()),
         };
         // Managers whose state names an earlier register do not ask for a new one.
-        let is_needed = !files.is_empty() || has_promotable_clone(&conf.tree);
+        let mut unrecorded = promotable_clones(&conf.tree);
+        let is_needed = !files.is_empty() || !unrecorded.is_empty();
+        let clones = view.as_ref().map(clones::losses).unwrap_or_default();
+        unrecorded.retain(|name| clones.iter().all(|it| it.name != *name));
         let waits = |it: Why| it != Why::OldRelease && (it != Why::Unused || is_needed);
         Ok(Self {
             side: Side { here: here.to_owned(), absent: absent(&picture) },
@@ -171,7 +177,8 @@ impl Loss {
             has_witness: store::address(conf).is_some(),
             picture,
             is_current: view.as_ref().is_some_and(View::is_current),
-            clones: view.as_ref().map(clones::losses).unwrap_or_default(),
+            clones,
+            unrecorded,
             register: view.filter(|_| why.is_some_and(waits)),
             files,
         })
@@ -258,6 +265,8 @@ impl Loss {
             let copy = it.keeps.map(|id| format!("the copy on {}", self.name(id)));
             (format!("service {}", it.name), copy.unwrap_or_else(|| "no known copy".to_owned()))
         }));
+        let any = |name| (format!("service {name}"), "any copy: none is recorded".to_owned());
+        kept.extend(self.unrecorded.iter().map(any));
         let width = kept.iter().map(|(name, _)| name.len()).max().unwrap_or(0);
         let mut lines = vec![format!("This gives up {lost}. It keeps:")];
         lines.extend(kept.iter().map(|(name, what)| format!("  {name:<width$}  {what}")));
@@ -266,6 +275,21 @@ impl Loss {
             lines.push(format!("The expected votes become {votes}{witness}."));
         }
         lines
+    }
+
+    /// Warnings about clones whose primary the operator has to choose.
+    fn unknown_copies(&self) -> Vec<Finding> {
+        let warning = |clone: &CloneLoss| {
+            let what = format!("no member is known to have data of {}, so it waits", clone.name);
+            let remedy =
+                format!("to choose a node: cluster service promote {} NODE", quote(&clone.name));
+            Finding::warning([&self.side.here], what, remedy)
+        };
+        self.clones
+            .iter()
+            .filter(|it| it.keeps.is_none() && !self.is_repair())
+            .map(warning)
+            .collect()
     }
 
     /// The refusal without `--force`.

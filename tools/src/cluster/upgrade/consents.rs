@@ -8,7 +8,7 @@ use confdb::cluster::fencing::proof;
 use confdb::{Configuration, Handle, Tree};
 
 use crate::cluster::edit::NODES;
-use crate::cluster::elements::{descendants, find_named, has_promotable_clone, value};
+use crate::cluster::elements::{descendants, find_named, promotable_clones, value};
 use crate::cluster::finding::Finding;
 use crate::cluster::node_names;
 use crate::cluster::witness::store;
@@ -22,7 +22,7 @@ const EQUAL_VOTES: &str = "to avoid that, give each node one vote, and use a wit
 /// `has_files` is whether the cluster has groups of files.
 pub(super) fn warnings(conf: &Configuration, has_files: bool) -> Vec<Finding> {
     let (cluster, tree) = (&conf.cluster, &conf.tree);
-    let users = match (has_files, has_promotable_clone(tree)) {
+    let users = match (has_files, !promotable_clones(tree).is_empty()) {
         (true, true) => "pushes and promotions",
         (true, false) => "pushes",
         (false, true) => "promotions",
