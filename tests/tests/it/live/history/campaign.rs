@@ -6,6 +6,7 @@ use std::fs;
 use std::thread::{park_timeout, scope};
 use std::time::{Duration, Instant};
 
+use client::NodeState;
 use simulator::rng::Rng;
 
 use super::ledger::{Ledger, Names};
@@ -256,6 +257,10 @@ impl<'s> Life<'s> {
     /// Pushes a new file, while the `victims` lose power. Returns whether that has succeeded.
     fn push(&mut self, host: usize, victims: Option<&[usize]>) -> bool {
         let site = self.site;
+        // A refusal takes seconds.
+        if victims.is_none() && site.register(host).is_none() && !self.rng.once_in(40) {
+            return false;
+        }
         self.counts.attempts += 1;
         let added = format!("{}-{:05}", self.uuid, self.counts.attempts);
         let is_full = self.ledger.present().count() > MAX_FILES;
@@ -314,6 +319,16 @@ impl<'s> Life<'s> {
         site.run(host, "cluster accept-loss --force -t 20").code == Some(0)
     }
 
+    /// Promotes a copy if the register knows none, and the status asks for that.
+    fn choose_primary(&self, host: usize) -> bool {
+        let site = self.site;
+        let status = || site.run(host, "cluster status --full").stdout;
+        self.has_consented && site.primary().is_none() && status().contains("service promote") && {
+            let promote = format!("cluster service promote db iscsi{} -t 10", host + 1);
+            site.run(host, &promote).code == Some(0)
+        }
+    }
+
     /// Starts all hosts, and waits until they have the same version, and the clone runs.
     fn recover(&mut self) {
         let (site, order) = (self.site, self.shuffled());
@@ -331,11 +346,12 @@ impl<'s> Life<'s> {
                 return site.hosts().all(|it| site.file(it, &latest).exists());
             }
             let may_ask = self.has_consented || !self.damaged.is_empty();
-            let is_complete = || site.run(host, "cman_tool nodes | grep -c ' M '").stdout;
+            let nodes = site.lab.connect(host).and_then(|mut it| it.nodes()).unwrap_or_default();
+            let members = nodes.iter().filter(|it| it.state == NodeState::Member).count();
             if may_ask
                 && since.elapsed() > CONSENT_DELAY
-                && is_complete().trim() == order.len().to_string()
-                && self.consent(host)
+                && members == order.len()
+                && (self.consent(host) || self.choose_primary(host))
             {
                 since = Instant::now();
             }

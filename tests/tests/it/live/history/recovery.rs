@@ -137,9 +137,40 @@ mod long {
                 site.run(0, "cluster wait -t 2").code == Some(0)
             });
             assert_eq!(site.primary(), None);
-            follow(site, 0, "have lost their state", "The stored state is lost");
+            site.until(0, "cluster standby iscsi1 && cluster standby iscsi3");
+            let shown = follow(site, 0, "have lost their state", "The stored state is lost");
+            assert!(shown.contains("any copy") && shown.contains("no version"), "{shown}");
+            until_primary(site, 1);
+            site.until(0, "cluster unstandby iscsi1 && cluster unstandby iscsi3");
             push(site, 0, "after");
             site.until_healthy();
+        });
+    }
+
+    #[test]
+    #[ignore = "root"]
+    fn a_clone_without_a_known_copy_needs_a_choice() {
+        with_site("choice", PAIR, |site| {
+            site.set_up(1);
+            site.hosts().for_each(|host| site.off(host));
+            site.shell("mv iscsi2/boot boot; grep -v 'start rgmanager' boot >iscsi2/boot");
+            site.wipe(0, "lib");
+            site.wipe(1, "lib");
+            site.wait("the first host is the only copy", || {
+                site.hosts().for_each(|host| site.on(host));
+                site.run(0, "cluster wait -t 2 && cluster accept-loss --force").code == Some(0)
+            });
+            site.wait("it is the primary", || {
+                site.run(0, "cluster service promote db iscsi1 -t 10");
+                site.primary() == Some(0)
+            });
+            site.hosts().for_each(|host| site.off(host));
+            site.shell("mv boot iscsi2/boot");
+            site.on(1);
+            let shown = follow(site, 1, "no quorum here", "The survivor is outdated");
+            assert!(shown.contains("no known copy") && site.primary().is_none(), "{shown}");
+            site.until(1, "cluster service promote db iscsi2");
+            until_primary(site, 1);
         });
     }
 
@@ -173,6 +204,9 @@ mod long {
             // The host that was given up starts alone, against the manual.
             site.on(0);
             push(site, 0, "forked");
+            site.off(0);
+            site.on(1);
+            site.until(1, "cluster wait -t 2 --register iscsi2");
             site.wait("the hosts meet", || {
                 site.hosts().for_each(|host| site.on(host));
                 site.run(1, "cluster wait -t 2").code == Some(0)

@@ -11,6 +11,7 @@ use std::process::{Command, Stdio};
 use std::thread::park_timeout;
 use std::time::{Duration, Instant};
 
+use client::register::View;
 use lab::power::Rack;
 use lab::{Lab, Ran, Setup, programs};
 
@@ -223,23 +224,33 @@ impl Site<'_> {
         self.hosts().find(|host| self.role(*host) == Some(8))
     }
 
-    /// Lets the primary write, if all copies that the register lists would get that. From then on,
-    /// the other copies are old.
-    pub(super) fn write(&self) -> Option<()> {
-        let host = self.primary()?;
-        let view = self.lab.connect(host).ok()?.register("clone/db").ok()?;
-        let entry = view.entries.get("clone/db").filter(|_| view.is_current())?;
-        let listing: serde_json::Value = serde_json::from_slice(&entry.value).expect("it is JSON");
-        let nodes = listing["copies"].as_object().expect("it lists the copies").keys();
-        let hosts = String::from_iter(nodes.map(|id| format!(" iscsi{id}")));
-        let dir = self.lab.scratch().display();
-        self.run(host, &format!("OCF_RESKEY_dir={dir} {dir}/agents/test/db write{hosts}"));
-        Some(())
+    /// The register of a host, if it is current there.
+    pub(super) fn register(&self, host: usize) -> Option<View> {
+        self.lab.connect(host).ok()?.register("clone/db").ok().filter(View::is_current)
     }
 
-    /// Whether the clone has a primary, and runs on all hosts.
+    /// The host of the primary, and the names of all that its register lists for the clone.
+    fn listed(&self) -> Option<(usize, Vec<String>)> {
+        let host = self.primary()?;
+        let entry = self.register(host)?.entries.remove("clone/db")?;
+        let listing: serde_json::Value = serde_json::from_slice(&entry.value).expect("it is JSON");
+        let nodes = listing["copies"].as_object().expect("it lists the copies").keys();
+        Some((host, nodes.map(|id| format!("iscsi{id}")).collect()))
+    }
+
+    /// Lets the primary write, if all copies that the register lists would get that. From then on,
+    /// the other copies are old.
+    pub(super) fn write(&self) {
+        if let Some((host, listed)) = self.listed() {
+            let (dir, listed) = (self.lab.scratch().display(), listed.join(" "));
+            self.run(host, &format!("OCF_RESKEY_dir={dir} {dir}/agents/test/db write {listed}"));
+        }
+    }
+
+    /// Whether the clone has a primary, and all hosts could take over.
     pub(super) fn is_healthy(&self) -> bool {
-        self.primary().is_some() && self.hosts().all(|host| self.role(host).is_some())
+        self.hosts().all(|host| self.role(host).is_some())
+            && self.listed().is_some_and(|(_, listed)| listed.len() == self.layout.nodes)
     }
 
     /// Switches all hosts on, until the clone is healthy.

@@ -81,6 +81,10 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
         &[("health/src/nodes.rs", "cluster accept-loss")],
     ),
     (
+        "a_clone_without_a_known_copy_needs_a_choice",
+        &[("cluster/loss.rs", "cluster service promote")],
+    ),
+    (
         "nodes_that_have_lost_all_state_continue_with_one_consent",
         &[("health/src/register.rs", "cluster accept-loss")],
     ),
