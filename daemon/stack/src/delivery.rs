@@ -46,9 +46,9 @@ impl Stack {
         members.voting.set_powered_off(&off);
         let context = &mut Context { now, ring, members, outbox };
         services.managers.announce_to_device(&configuration, off, context);
-        if judges.is_empty() || members.is_ending() {
+        let Some(judges) = judges.filter(|_| !members.is_ending()) else {
             return self.install(now, &configuration, BTreeMap::new());
-        }
+        };
         services.evs.on_configuration(&configuration, outbox);
         members.suspend(now, configuration, judges, outbox);
     }

@@ -257,6 +257,17 @@ impl Voting {
         }
     }
 
+    /// Whether the loss of these members ends the quorum, while the configured witness casts no
+    /// vote.
+    pub(crate) fn lacks_witness(&self, now: Instant, departed: Departed) -> bool {
+        let is_silent = self.quorum.config().witness().is_some() && !self.quorum.has_witness();
+        is_silent && self.quorum.verdict().quorate && {
+            let mut trial = self.quorum.clone();
+            trial.on_departure(now, &Lost { departed, ..Lost::default() }.into());
+            !trial.verdict().quorate
+        }
+    }
+
     /// Whether members were lost, or the ring change invalidates the vote of a device.
     fn concerns(&self, lost: &Lost) -> bool {
         !lost.departed.gone.is_empty() || lost.shrunk && self.quorum.uses_witness()

@@ -8,6 +8,9 @@
 //! disconnected, or a timeout has expired. The program of the device is informed immediately,
 //! because it has to vote. Raw messages (`evs.rs`) are not delayed.
 //!
+//! While the configured witness casts no vote, a ring that would end the quorum is delayed for the
+//! same few seconds. A crashed daemon returns in that time.
+//!
 //! The old vote cannot cause any action in the meantime: the node sends no messages on the ring,
 //! not even for the synchronization barrier, so no member completes the state exchange. The timeout
 //! starts at the end of the last ring that was announced to the services, and further ring changes
@@ -58,7 +61,7 @@ pub(super) struct DeviceDelay {
 #[derive(Debug)]
 struct Unknown {
     configuration: Configuration,
-    /// Nodes whose device must vote on this ring.
+    /// Nodes whose device must vote on this ring. Without any, the ring waits for lost members.
     judges: NodeSet,
 }
 
@@ -117,13 +120,13 @@ impl Members {
     }
 
     /// Handles the start of a ring. Returns the configuration for the services, and the nodes whose
-    /// quorum device must vote before the services receive it.
+    /// quorum device must vote before the services receive it; `None` if there is no delay.
     pub(in super::super) fn on_ring(
         &mut self,
         now: Instant,
         configuration: &Configuration,
         outbox: &mut Outbox,
-    ) -> (Configuration, NodeSet) {
+    ) -> (Configuration, Option<NodeSet>) {
         outbox.report(Report::Installed(configuration.clone()));
         self.present = Some(configuration.ring);
         self.open = false;
@@ -135,7 +138,12 @@ impl Members {
         let departed = self.nodes.departing(self.nodes.survivors());
         let lost = Lost { departed, shrunk: self.device_delay.shrunk, ..Lost::default() };
         let judges = self.voting.required_devices(now, lost);
-        (configuration, judges)
+        let departed = self.nodes.departing(self.nodes.survivors());
+        let may_return =
+            departed.left.is_empty() && !departed.gone.is_subset(&configuration.members);
+        let is_delayed =
+            !judges.is_empty() || may_return && self.voting.lacks_witness(now, departed);
+        (configuration, is_delayed.then_some(judges))
     }
 
     /// Delays this ring until the devices of the nodes in `judges` have voted, or until the
@@ -177,6 +185,8 @@ impl Members {
         let judged = self.judged(judges);
         let spoken = if judges.contains(&self.nodes.me()) {
             !self.voting.is_device_awaited()
+        } else if judges.is_empty() {
+            self.voting.quorum().witness_vote().is_some()
         } else {
             judges.iter().all(|judge| judged.contains_key(judge))
         };
@@ -194,8 +204,11 @@ impl Members {
     fn judged(&self, judges: &NodeSet) -> BTreeMap<NodeId, Votes> {
         let me = self.nodes.me();
         let own = self.voting.quorum().witness_vote();
-        let mut judged: BTreeMap<NodeId, Votes> =
-            own.filter(|_| judges.contains(&me)).map(|votes| (me, votes)).into_iter().collect();
+        let mut judged: BTreeMap<NodeId, Votes> = own
+            .filter(|_| judges.is_empty() || judges.contains(&me))
+            .map(|votes| (me, votes))
+            .into_iter()
+            .collect();
         for &judge in judges.iter().filter(|&&judge| judge != me) {
             let hello = self.sync.state_of(ServiceId::Nodes, judge);
             if let Some(Ok(hello)) = hello.map(Hello::decode) {
