@@ -26,8 +26,17 @@ fn ask(site: &Witnessed, host: usize, request: &Request) -> Result<WitnessView, 
     }
 }
 
+/// The view after an access. A program that has just started makes none until it has the daemon.
 fn probe(site: &Witnessed, host: usize) -> WitnessView {
-    ask(site, host, &Request::Probe).expect("root may probe")
+    let end = Instant::now() + lab::TIMEOUT;
+    loop {
+        let view = ask(site, host, &Request::Probe).expect("root may probe");
+        if !view.identities.is_empty() {
+            return view;
+        }
+        assert!(Instant::now() < end, "{view:?}\n{}", site.logs());
+        lab::await_write(site.lab.home(host).dir());
+    }
 }
 
 fn accept_loss(site: &Witnessed, host: usize) -> Result<WitnessView, String> {
