@@ -7,6 +7,7 @@ use std::thread::{park_timeout, scope};
 use std::time::{Duration, Instant};
 
 use client::NodeState;
+use lab::Ran;
 use simulator::rng::Rng;
 
 use super::ledger::{Ledger, Names};
@@ -268,15 +269,17 @@ impl<'s> Life<'s> {
         let removed = removed.filter(|it| is_full && fs::remove_file(site.file(host, it)).is_ok());
         let write = |name: &str| fs::write(site.file(host, name), name).expect("the lab owns it");
         write(&added);
+        let push = || site.run(host, &format!("cluster-files push -m {added}"));
         let delay = self.rng.duration(Duration::ZERO, Duration::from_millis(250));
-        let status = scope(|scope| {
-            let push = scope.spawn(|| site.run(host, &format!("cluster-files push -m {added}")));
-            if let Some(victims) = victims {
+        let ran = victims.map_or_else(push, |victims| {
+            scope(|scope| {
+                let push = scope.spawn(push);
                 park_timeout(delay);
                 victims.iter().for_each(|victim| site.off(*victim));
-            }
-            push.join().expect("the command runs").code
+                push.join().expect("the command runs")
+            })
         });
+        let status = self.status_of(&ran);
         self.ledger.on_push(&added, removed.as_deref(), status);
         if status != Some(0) {
             // The next push must not carry these edits. The file is gone if a version lacks it.
@@ -287,6 +290,24 @@ impl<'s> Life<'s> {
         self.counts.pushes += 1;
         self.check(host);
         true
+    }
+
+    /// The exit status of a push, as far as it concerns the version. A host that has lost its state
+    /// keeps the files that were removed since as conflicts, and the operator deletes those.
+    fn status_of(&self, ran: &Ran) -> Option<i32> {
+        let output = format!("{}{}", ran.stdout, ran.stderr);
+        let conflicts = output.split("cluster files diff /mnt/files/").skip(1);
+        for name in conflicts.filter_map(|rest| rest.lines().next()) {
+            for host in self.site.hosts().filter(|host| self.ledger.tolerates(*host, name)) {
+                // Not every host has it.
+                let _ = fs::remove_file(self.site.file(host, name));
+            }
+        }
+        match ran.code {
+            Some(1) if output.contains("keeps its own edit") => Some(0),
+            Some(1) if output.contains("no daemon") => REFUSED,
+            other => other,
+        }
     }
 
     fn check(&mut self, host: usize) {

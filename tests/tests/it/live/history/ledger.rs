@@ -49,6 +49,14 @@ impl Ledger {
         self.leftovers.entry(host).or_default().extend(names);
     }
 
+    /// Whether a host may have this file or not.
+    pub(super) fn tolerates(&self, host: usize, name: &str) -> bool {
+        match self.fates.get(name) {
+            Some(fate) => *fate == Fate::Unknown,
+            None => self.leftovers.get(&host).is_some_and(|it| it.contains(name)),
+        }
+    }
+
     /// Handles a consent. It must keep the files in `safe`, and may bring back those in `found`.
     pub(super) fn on_consent(&mut self, safe: &Names, found: Names) {
         for (name, fate) in &mut self.fates {
