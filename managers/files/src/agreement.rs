@@ -21,7 +21,7 @@ pub(crate) enum Wait {
     Contents(u64, Vec<u32>),
     /// The group has no key, and these absent nodes may have versions of it.
     Reports(Vec<u32>),
-    /// The group has no key. No version descends from all others, or most nodes have none.
+    /// The group has no key. No version descends from all others, or half of the nodes have none.
     Diverged,
 }
 
@@ -96,8 +96,8 @@ impl<'a> Agreement<'a> {
             return None;
         }
         let with_state = self.locals().filter(|(_, it)| it.installed.number > 0).count();
-        // A single host with a version may have brought it from another cluster.
-        let is_usual = with_state == 0 || 2 * with_state >= self.locals().count();
+        // A few hosts with a version may have brought it from another cluster.
+        let is_usual = with_state == 0 || 2 * with_state > self.locals().count();
         let descends = self.locals().all(|(_, it)| lineage.has(it.head));
         Some(if is_usual && descends { Ok(newest) } else { Err(Wait::Diverged) })
     }

@@ -1,8 +1,8 @@
 //! Decides whether the stored state of a host belongs to this cluster. Other state is set aside.
 //!
-//! The state names its [`Owner`]. Only the *founders* of the register may bring state that names
-//! none, because an earlier release has written it. A cluster with a `uuid` has never had such a
-//! release.
+//! The state names its [`Owner`]. Only the *founders* of the register may bring state of an earlier
+//! release, which names none, or of a lost register. Whether that becomes the agreed version is
+//! decided by [`crate::agreement`]. A cluster with a `uuid` has never had such a release.
 
 use runtime::planted;
 use serde::{Deserialize, Serialize};
@@ -14,16 +14,6 @@ pub(crate) struct Owner {
     pub(crate) uuid: Option<String>,
     /// The id of the first era of the register.
     pub(crate) origin: u64,
-}
-
-/// The role of a node in the register.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Role {
-    /// The node has joined later, or the register has all its groups.
-    Member,
-    Founder,
-    /// A founder after a consent, which may have replaced a lost register.
-    Heir,
 }
 
 /// What a host does with its state.
@@ -39,12 +29,12 @@ pub(crate) enum Claim {
 
 impl Owner {
     /// What a node of this cluster does with state that names the owner `stored`.
-    pub(crate) fn claim(&self, stored: Option<&Self>, role: Role) -> Claim {
+    pub(crate) fn claim(&self, stored: Option<&Self>, is_founder: bool) -> Claim {
         let is_earlier = match stored {
             Some(stored) if stored.origin == self.origin => return Claim::Own,
             Some(stored) if self.uuid.is_some() => stored.uuid == self.uuid,
-            Some(stored) => role == Role::Heir && stored.uuid.is_none() && stored.name == self.name,
-            None => role != Role::Member && self.uuid.is_none(),
+            Some(stored) => is_founder && stored.uuid.is_none() && stored.name == self.name,
+            None => is_founder && self.uuid.is_none(),
         };
         if is_earlier || planted!(ForeignState) { Claim::Adopt } else { Claim::SetAside }
     }
@@ -53,7 +43,7 @@ impl Owner {
 #[cfg(test)]
 mod tests {
     use super::Claim::{Adopt, Own, SetAside};
-    use super::{Owner, Role};
+    use super::Owner;
 
     #[test]
     fn only_a_founder_brings_state_that_does_not_name_the_cluster() {
@@ -63,17 +53,17 @@ mod tests {
             origin,
         };
         for (uuid, stored, claims) in [
-            (None, Some(owner("renamed", None, 1)), [Own; 3]),
-            (None, None, [SetAside, Adopt, Adopt]),
-            (None, Some(owner("prod", None, 2)), [SetAside, SetAside, Adopt]),
-            (None, Some(owner("prod", Some("a"), 2)), [SetAside; 3]),
-            (None, Some(owner("test", None, 2)), [SetAside; 3]),
-            (Some("a"), None, [SetAside; 3]),
-            (Some("a"), Some(owner("prod", Some("a"), 2)), [Adopt; 3]),
-            (Some("a"), Some(owner("prod", Some("b"), 2)), [SetAside; 3]),
+            (None, Some(owner("renamed", None, 1)), [Own; 2]),
+            (None, None, [SetAside, Adopt]),
+            (None, Some(owner("prod", None, 2)), [SetAside, Adopt]),
+            (None, Some(owner("prod", Some("a"), 2)), [SetAside; 2]),
+            (None, Some(owner("test", None, 2)), [SetAside; 2]),
+            (Some("a"), None, [SetAside; 2]),
+            (Some("a"), Some(owner("prod", Some("a"), 2)), [Adopt; 2]),
+            (Some("a"), Some(owner("prod", Some("b"), 2)), [SetAside; 2]),
         ] {
-            let claim = |role| owner("prod", uuid, 1).claim(stored.as_ref(), role);
-            let found = [Role::Member, Role::Founder, Role::Heir].map(claim);
+            let claim = |is_founder| owner("prod", uuid, 1).claim(stored.as_ref(), is_founder);
+            let found = [false, true].map(claim);
             assert_eq!(found, claims, "{uuid:?}, {stored:?}");
         }
     }

@@ -31,6 +31,7 @@ fn a_group_without_a_key_gets_the_version_that_descends_from_all_others() {
         (vec![1, 3, 1], vec![], None, None),
         (vec![3, 2, 1], vec![], None, Some(Err(Wait::Diverged))),
         (vec![3, 0, 0], vec![], None, Some(Err(Wait::Diverged))),
+        (vec![3, 0, 1, 0], vec![], None, Some(Err(Wait::Diverged))),
         (vec![3, 3], vec![], Some(Wait::Reports(vec![3])), None),
         (vec![0], vec![1, 2], Some(Wait::Reports(vec![2])), None),
         (vec![0], vec![1], None, Some(Ok(0))),

@@ -12,7 +12,6 @@ use serde::Serialize;
 use sha2::{Digest, Sha256};
 
 use crate::agreement::Agreement;
-use crate::ownership::Role;
 use crate::table::Table;
 use crate::version::Version;
 
@@ -38,7 +37,7 @@ pub(super) struct Register {
     /// By key.
     versions: BTreeMap<String, Version>,
     settled: BTreeSet<u32>,
-    /// The nodes that may still bring state of an earlier release.
+    /// The nodes that may still bring state of an earlier release, or of a lost register.
     pub(super) founders: BTreeSet<u32>,
 }
 
@@ -93,15 +92,6 @@ impl Register {
 
     pub(super) fn stamp(&self, group: &str) -> Option<Stamp> {
         self.view.entries.get(&key(group)).map(|it| it.stamp)
-    }
-
-    pub(super) fn role(&self, node: u32) -> Role {
-        let has_consent = self.view.era.as_ref().is_some_and(|it| it.consented_at.is_some());
-        match (self.founders.contains(&node), has_consent) {
-            (false, _) => Role::Member,
-            (true, false) => Role::Founder,
-            (true, true) => Role::Heir,
-        }
     }
 
     pub(super) fn agreement<'a>(

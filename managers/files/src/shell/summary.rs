@@ -80,7 +80,7 @@ impl Manager {
                 format!("waits for nodes that may have newer files. {}", start(&absent))
             }
             Wait::Diverged => format!(
-                "has found no version that all nodes share or precede. On the node with the right \
+                "has found no version that the nodes have in common. On the node with the right \
                  files, run: {consent}"
             ),
         })

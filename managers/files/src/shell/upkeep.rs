@@ -128,7 +128,7 @@ impl Manager {
         // Without an era, nothing is installed or pushed.
         let Some(era) = &register.view.era else { return };
         let owner = Owner { origin: era.origin, ..self.cluster.clone() };
-        let claim = owner.claim(upkeep.owner.as_ref(), register.role(self.me));
+        let claim = owner.claim(upkeep.owner.as_ref(), register.founders.contains(&self.me));
         upkeep.is_own = claim == Claim::Own;
         let is_due = register.is_current() && self.settings.is_some() && now >= upkeep.retry_at;
         if !upkeep.is_own && is_due && !std::mem::replace(&mut upkeep.is_claiming, true) {

@@ -14,7 +14,7 @@ use crate::agreement::Agreement;
 use crate::attempt::{self, Step};
 use crate::entry::Entry;
 use crate::notes::Note;
-use crate::ownership::{Claim, Owner, Role};
+use crate::ownership::{Claim, Owner};
 use crate::table::{Command, Message, Refusal};
 use crate::version::Version;
 
@@ -71,7 +71,7 @@ impl World {
     /// The first step of a daemon.
     pub(super) fn claim(&mut self, node: u32) {
         let own = &mut self.nodes[index(node)];
-        if owner().claim(own.owner.as_ref(), Role::Member) == Claim::SetAside {
+        if owner().claim(own.owner.as_ref(), false) == Claim::SetAside {
             self.users.borrow().hosts[index(node)].free_disks();
             own.member.as_mut().unwrap().set_aside().unwrap();
         }

@@ -14,7 +14,7 @@ use crate::agreement::{Agreement, Wait};
 use crate::attempt::{self, Step};
 use crate::lineage::Stamp;
 use crate::notes::Note;
-use crate::ownership::{Claim, Owner, Role};
+use crate::ownership::{Claim, Owner};
 use crate::table::{Command, Message, Refusal, Report, Table};
 use crate::version::Version;
 
@@ -222,7 +222,7 @@ impl World {
     /// The first step of a daemon. Returns the stamp that it has read.
     fn claim(&mut self, node: u32) -> usize {
         self.hosts[index(node)].change(|host| {
-            if owner().claim(host.owner.as_ref(), Role::Founder) == Claim::SetAside {
+            if owner().claim(host.owner.as_ref(), true) == Claim::SetAside {
                 host.set_aside();
             }
             host.owner = Some(owner());

@@ -60,7 +60,7 @@ mod long {
         hosts.change(0, "rm old");
         hosts.launch(2, &built(LAST).programs);
         let reason = "waits for the upgrade of cluster-files on iscsi3";
-        hosts.until(0, "cluster-files status", |ran| ran.stdout.contains(reason));
+        hosts.until(0, "cluster-files status", |ran| ran.stdout.contains(&format!("1: {reason}")));
         hosts.expect(0, "cluster-files push", 3, reason);
         hosts.restart(2);
         hosts.converge();
