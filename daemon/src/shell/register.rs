@@ -35,7 +35,7 @@ static ACCESS: Mutex<()> = Mutex::new(());
 /// The end of an access.
 #[derive(Debug)]
 pub(super) enum Done {
-    Loaded { loaded: Loaded, has_consent: bool },
+    Loaded { loaded: Loaded, has_consent: bool, has_aside: bool },
     Written,
 }
 
@@ -70,7 +70,7 @@ impl RegisterStore {
     /// Starts to read the file in this directory.
     pub(super) fn open(dir: &Path, settings: &Settings) -> io::Result<Self> {
         let id = settings.cluster.uuid;
-        let file = RegisterFile::new(dir, id, settings.me);
+        let file = RegisterFile::new(dir, id, &settings.cluster.name, settings.me);
         let (path, seed) = (file.path(), u64::from(random()?) << 32 | u64::from(random()?));
         let ((jobs, queue), (done, results)) = (channel(), mpsc::channel(1));
         let (report, health) = watch::channel(Health::default());
@@ -96,8 +96,8 @@ impl Worker {
     /// Ends when the shell is gone.
     fn run(mut self) -> Option<()> {
         let loaded = self.retry(RegisterFile::load)?;
-        let has_consent = self.file.has_consent();
-        self.done.blocking_send(Done::Loaded { loaded, has_consent }).ok()?;
+        let (has_consent, has_aside) = (self.file.has_consent(), self.file.has_aside());
+        self.done.blocking_send(Done::Loaded { loaded, has_consent, has_aside }).ok()?;
         loop {
             let has_aside = self.file.has_aside();
             self.health.send_modify(|it| it.has_aside = has_aside);
@@ -152,7 +152,11 @@ impl Shell {
         let now = self.clock.now();
         self.set_unix_time();
         match done {
-            Done::Loaded { loaded, has_consent } => {
+            Done::Loaded { loaded, has_consent, has_aside } => {
+                // The record may be of this cluster, whose configuration has lost its id or name.
+                if let Some(store) = self.sources.register.as_ref().filter(|_| has_aside) {
+                    self.stack.start_register(now, store.seed, true);
+                }
                 self.stack.register_loaded(now, loaded, has_consent);
             }
             Done::Written => self.stack.register_written(now),

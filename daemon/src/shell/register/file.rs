@@ -8,7 +8,7 @@
 //! |---|---|
 //! | 4 | [`FORMAT`] |
 //! | 4 | length of the content |
-//! | 16 | id of the cluster in its configuration, or 0 |
+//! | 16 | `uuid` of the cluster or, without one, the beginning of the SHA-256 of its name |
 //! | 4 + 8 + 16 | node id, and inode and creation time of this file, which a restore changes |
 //! | … | the content, see [`Disk::encode`] |
 //! | 32 | SHA-256 of all bytes before |
@@ -37,7 +37,7 @@ const IDENTITY: usize = 28;
 #[derive(Debug)]
 pub(super) struct RegisterFile {
     path: PathBuf,
-    cluster: Option<Uuid>,
+    cluster: u128,
     me: NodeId,
     /// The identity of the file, if its slots are known to be intact.
     own: Option<Vec<u8>>,
@@ -56,7 +56,10 @@ struct Slot<'a> {
 }
 
 impl RegisterFile {
-    pub(super) fn new(dir: &Path, cluster: Option<Uuid>, me: NodeId) -> Self {
+    pub(super) fn new(dir: &Path, uuid: Option<Uuid>, name: &str, me: NodeId) -> Self {
+        let hash = digest(&SHA256, name.as_bytes());
+        let named = hash.as_ref().first_chunk().map_or(0, |it| u128::from_be_bytes(*it));
+        let cluster = uuid.map_or(named, |it| it.0);
         let path = dir.join("register");
         Self { path, cluster, me, own: None, unmirrored: None, may_have_consent: true }
     }
@@ -66,7 +69,7 @@ impl RegisterFile {
     }
 
     /// Reads the file, and makes both slots durable and equal. A record of another cluster is set
-    /// aside.
+    /// aside, and one of this cluster comes back from there.
     ///
     /// # Errors
     /// A write has failed. A file that cannot be read is damaged.
@@ -85,8 +88,10 @@ impl RegisterFile {
             warn!(target: "QUORUM", "{path} is damaged: this node takes no part in the register");
             return Ok(Loaded::Damaged);
         };
-        if slot.cluster != self.cluster.map_or(0, |it| it.0) {
-            if slot.disk.record().is_some() {
+        if slot.cluster != self.cluster {
+            if self.take_back(slot.disk.record().is_some())? {
+                return self.load();
+            } else if slot.disk.record().is_some() {
                 warn!(target: "QUORUM", "{path} is of another cluster");
                 self.set_aside()?;
             }
@@ -109,6 +114,25 @@ impl RegisterFile {
         }
         self.own = Some(slot.identity.to_vec());
         Ok(Loaded::Intact(slot.disk))
+    }
+
+    /// Exchanges the file of another cluster for the one that was set aside, if that is of this
+    /// cluster: a wrong configuration was corrected. Returns whether it has.
+    fn take_back(&self, keeps_other: bool) -> io::Result<bool> {
+        let (aside, other) = (with_suffix(&self.path, ".aside"), with_suffix(&self.path, ".other"));
+        let bytes = text::read_file(&aside, 2 * size(SLOT)).unwrap_or_default();
+        if !clusters(&bytes).any(|it| it == self.cluster) {
+            return Ok(false);
+        }
+        warn!(target: "QUORUM", "taking back {}, which is of this cluster", aside.display());
+        fs::rename(&self.path, &other)?;
+        os::file::commit(&self.path, &aside)?;
+        if keeps_other {
+            os::file::commit(&aside, &other)?;
+        } else {
+            fs::remove_file(&other)?;
+        }
+        Ok(true)
     }
 
     fn read(&self) -> io::Result<Option<Vec<u8>>> {
@@ -167,7 +191,7 @@ impl RegisterFile {
         let aside = with_suffix(&self.path, ".aside");
         match self.read() {
             Ok(None) => return Ok(()),
-            Ok(Some(bytes)) if !self.is_foreign(&bytes) => {
+            Ok(Some(bytes)) if clusters(&bytes).all(|it| it == self.cluster) => {
                 replace(&aside, PRIVATE, &bytes)?;
             }
             // Nothing of this cluster depends on the file, or it cannot be copied.
@@ -175,11 +199,6 @@ impl RegisterFile {
         }
         warn!(target: "QUORUM", "set the record of the register aside as {}", aside.display());
         Ok(())
-    }
-
-    fn is_foreign(&self, bytes: &[u8]) -> bool {
-        let ours = self.cluster.map_or(0, |it| it.0);
-        bytes.chunks(size(SLOT)).filter_map(Slot::parse).any(|it| it.cluster != ours)
     }
 
     pub(super) fn has_aside(&self) -> bool {
@@ -190,7 +209,7 @@ impl RegisterFile {
     pub(super) fn has_consent(&self) -> bool {
         let bytes = text::read_file(&with_suffix(&self.path, ".consent"), 64).unwrap_or_default();
         let named = String::from_utf8_lossy(&bytes).trim().parse::<Uuid>().ok();
-        named.is_some() && named == self.cluster
+        named == Some(Uuid(self.cluster))
     }
 
     fn identity(&self, file: &File) -> io::Result<Vec<u8>> {
@@ -204,7 +223,7 @@ impl RegisterFile {
     fn slot(&self, file: &File, disk: &Disk) -> io::Result<Vec<u8>> {
         let content = disk.encode();
         let length = u32::try_from(content.len()).map_err(io::Error::other)?.to_be_bytes();
-        let cluster = self.cluster.map_or(0, |it| it.0).to_be_bytes();
+        let cluster = self.cluster.to_be_bytes();
         let mut slot = [&FORMAT[..], &length, &cluster, &self.identity(file)?, &content].concat();
         slot.extend(digest(&SHA256, &slot).as_ref());
         Ok(slot)
@@ -223,6 +242,11 @@ impl<'a> Slot<'a> {
             (&bytes[..summed + SHA256_OUTPUT_LEN], u128::from_be_bytes(*cluster));
         Some(Self { bytes, cluster, identity, disk: Disk::decode(content)? })
     }
+}
+
+/// The cluster of each intact slot of a file.
+fn clusters(bytes: &[u8]) -> impl Iterator<Item = u128> {
+    bytes.chunks(size(SLOT)).filter_map(Slot::parse).map(|it| it.cluster)
 }
 
 fn put(file: &File, slot: &[u8], offset: u32) -> io::Result<()> {

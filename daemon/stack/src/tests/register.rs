@@ -331,7 +331,7 @@ fn the_record_of_another_cluster_is_replaced() {
     other.start(2);
     other.ask(1, RegisterCommand::Found);
     other.await_current(&[1, 2]);
-    (1..9).for_each(|byte| drop(other.append(1, byte).expect("current")));
+    assert!((1..9).all(|byte| other.append(1, byte).is_ok()));
     let mut cluster = Cluster::founded(THREE);
     cluster.append(2, 9).expect("current");
     cluster.kill(1);

@@ -24,7 +24,7 @@ fn writes() -> [Disk; 2] {
 }
 
 fn open(dir: &Scratch, cluster: u128) -> RegisterFile {
-    RegisterFile::new(dir.path(), Some(Uuid(cluster)), NodeId::new(1).unwrap())
+    RegisterFile::new(dir.path(), Some(Uuid(cluster)), "prod", NodeId::new(1).unwrap())
 }
 
 /// A directory with both writes. The second one is not mirrored yet.
@@ -89,6 +89,29 @@ fn the_record_of_another_cluster_is_set_aside() {
     let mut file = open(&dir, 2);
     assert_eq!(file.load().unwrap(), Loaded::Blank);
     assert!(file.has_aside() && !file.path.exists());
+}
+
+#[test]
+fn without_a_uuid_the_name_identifies_the_cluster() {
+    let dir = Scratch::new("register").unwrap();
+    let named = |name| RegisterFile::new(dir.path(), None, name, NodeId::new(1).unwrap());
+    named("test").write(&writes()[1]).unwrap();
+    assert_eq!(named("test").load().unwrap(), Loaded::Intact(writes()[1].clone()));
+    assert_eq!(named("prod").load().unwrap(), Loaded::Blank);
+    assert!(named("prod").has_aside());
+}
+
+#[test]
+fn the_record_returns_with_its_configuration_but_not_after_a_wipe() {
+    for (other, is_kept) in writes().iter().zip([false, true]) {
+        let (dir, _) = written();
+        let mut wrong = open(&dir, 2);
+        wrong.load().unwrap();
+        assert_eq!(open(&dir, 1).load().unwrap(), Loaded::Blank);
+        wrong.write(other).unwrap();
+        assert_eq!(open(&dir, 1).load().unwrap(), Loaded::Intact(writes()[1].clone()));
+        assert_eq!(wrong.has_aside(), is_kept);
+    }
 }
 
 #[test]
