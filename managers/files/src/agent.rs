@@ -74,15 +74,14 @@ pub(crate) fn next(
     if let Some(Prepared { id, version, has_begun }) = &local.prepared {
         return match (change.filter(|change| change.id == *id), agreed) {
             _ if *has_begun || agreed == Some(version) => Next::Commit,
+            (_, Some(agreed)) if agreed.number >= version.number => Next::Discard,
             (Some(change), _) if change.waiting.contains(&me) => Next::Confirm(id.clone()),
             (Some(change), _) if change.waiting.is_empty() && planted!(EarlyInstallation) => {
                 Next::Commit
             }
             (None, _) if table.refused(name, id).is_some() => Next::Discard,
             (Some(_), _) | (None, None) => Next::Nothing,
-            (None, Some(agreed)) if agreed.number >= version.number || planted!(NoRevocation) => {
-                Next::Discard
-            }
+            (None, Some(_)) if planted!(NoRevocation) => Next::Discard,
             (None, Some(_)) => Next::Revoke(id.clone()),
         };
     }

@@ -29,6 +29,8 @@ fn a_prepared_change_stays_until_its_commit_has_succeeded_or_is_impossible() {
     assert_eq!(step(&table, true, None), Next::Commit);
     table.apply(1, propose(1, "a", Replaces::None));
     assert_eq!(step(&table, false, Some(1)), Next::Confirm("a".to_owned()));
+    // A proposer whose swap has had no reply must catch up to learn its result.
+    assert_eq!(step(&table, false, Some(3)), Next::Discard);
     table.apply(1, refuse("a"));
     assert_eq!(step(&table, false, Some(1)), Next::Discard);
 }
