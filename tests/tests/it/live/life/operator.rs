@@ -213,12 +213,16 @@ impl Operator {
         }
         self.run(host, &line)?;
         let needs_witness = !self.model.is_witness_on && !self.model.missing().is_empty();
-        match self.push(host, is_current) {
-            // Only the witness can record that a node is left out. It is repaired for this push.
-            Err(why) if needs_witness && why.contains("the witness has not recorded") => {
+        match self.run(host, "cluster files push") {
+            // A consent would give up acknowledged edits, so the operator takes this one back.
+            Err(why) if !is_current && why.contains("which no present node has") => {
+                return self.run(host, &format!("rm /srv/site/{step}"));
+            }
+            // The register needs the witness to leave a node out. It is repaired for this push.
+            Err(why) if needs_witness && why.contains("see cluster status") => {
                 self.run(WITNESS, &format!("systemctl start {SERVER}"))?;
                 self.model.apply(&Step::StartWitness);
-                self.push(host, is_current)?;
+                self.run(host, "timeout 120 sh -c 'until cluster files push; do :; done'")?;
                 self.run(WITNESS, &format!("systemctl stop {SERVER}"))?;
                 self.model.apply(&Step::StopWitness);
             }
@@ -231,17 +235,6 @@ impl Operator {
             }
         }
         Ok(())
-    }
-
-    fn push(&self, host: Host, is_current: bool) -> Result<(), String> {
-        let consent = "cluster files push --force --group site";
-        match self.run(host, "cluster files push") {
-            // A current node needs no consent, unless the witness was emptied.
-            Err(why) if why.contains(consent) && (!is_current || why.contains("has no record")) => {
-                self.run(host, consent)
-            }
-            result => result,
-        }
     }
 
     fn move_to(&mut self, host: Host) -> Result<(), String> {
