@@ -131,11 +131,7 @@ mod long {
             push(site, 0, "before");
             site.hosts().for_each(|host| site.off(host));
             site.hosts().for_each(|host| site.wipe(host, "lib"));
-            site.hosts().for_each(|host| site.on(host));
-            site.wait("all nodes are members", || {
-                site.hosts().for_each(|host| site.on(host));
-                site.run(0, "cluster wait -t 2").code == Some(0)
-            });
+            site.until_complete();
             assert_eq!(site.primary(), None);
             site.until(0, "cluster standby iscsi1 && cluster standby iscsi3");
             let shown = follow(site, 0, "have lost their state", "The stored state is lost");
@@ -180,9 +176,12 @@ mod long {
         with_site("damage", THREE, |site| {
             site.set_up(1);
             site.off(2);
+            site.until(
+                0,
+                "cluster wait --gone iscsi3 && cluster status | grep 'iscsi3 was stopped'",
+            );
             site.shell("echo damage >iscsi3/lib/register");
-            site.on(2);
-            site.until(0, "cluster wait -t 5");
+            site.until_complete();
             push(site, 0, "before");
             site.until(0, "cluster status --json | grep -q register_damaged");
             let version = site.run(2, "cman_tool version").stdout;
@@ -207,10 +206,7 @@ mod long {
             site.off(0);
             site.on(1);
             site.until(1, "cluster wait -t 2 --register iscsi2");
-            site.wait("the hosts meet", || {
-                site.hosts().for_each(|host| site.on(host));
-                site.run(1, "cluster wait -t 2").code == Some(0)
-            });
+            site.until_complete();
             follow(site, 1, "has another history than iscsi1", "Two histories meet");
             push(site, 1, "later");
             assert_eq!(Vec::from_iter(site.files(1)), ["common", "kept", "later"]);

@@ -133,7 +133,8 @@ impl Site<'_> {
         )
     }
 
-    /// Erases all hosts, and starts a cluster with this uuid. Name and key are always the same.
+    /// Erases all hosts, and starts a cluster with this uuid as `cluster setup` does. Name and key
+    /// are always the same.
     pub(super) fn set_up(&self, uuid: u64) {
         self.hosts().for_each(|host| self.off(host));
         self.shell("rm -f term; touch consent");
@@ -142,9 +143,7 @@ impl Site<'_> {
             self.on_disk(host, "rm -f cluster.conf*");
             fs::write(self.lab.home(host).config(), self.conf(uuid)).expect("the lab owns it");
         }
-        self.hosts().for_each(|host| self.on(host));
-        self.until(0, "cluster wait -t 5");
-        self.until(0, "cluster accept-loss --force -t 10");
+        self.on_disk(0, &format!("echo {uuid:032x} >lib/register.consent"));
         self.until_healthy();
         self.shell("rm consent");
     }
@@ -251,6 +250,15 @@ impl Site<'_> {
     pub(super) fn is_healthy(&self) -> bool {
         self.hosts().all(|host| self.role(host).is_some())
             && self.listed().is_some_and(|(_, listed)| listed.len() == self.layout.nodes)
+    }
+
+    /// Switches all hosts on, until they are members. One that starts late is fenced.
+    #[track_caller]
+    pub(super) fn until_complete(&self) {
+        self.wait("all nodes are members", || {
+            self.hosts().for_each(|host| self.on(host));
+            self.run(0, "cluster wait -t 2").code == Some(0)
+        });
     }
 
     /// Switches all hosts on, until the clone is healthy.
