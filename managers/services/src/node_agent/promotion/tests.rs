@@ -33,6 +33,8 @@ struct Pair {
     paused: Option<u32>,
     /// The register, once it is founded.
     register: Option<View>,
+    /// The node whose disk keeps it out of the register.
+    excluded: Option<u32>,
     /// The requests of the last steps for the witness.
     requests: BTreeMap<u32, Vec<runtime::witness::Request>>,
 }
@@ -112,7 +114,11 @@ impl Pair {
                 continue;
             }
             let agent = self.agents.get_mut(&id).unwrap();
-            if let Some((promotions, view)) = Promotions::of(agent).zip(self.register.clone()) {
+            if let Some((promotions, mut view)) = Promotions::of(agent).zip(self.register.clone()) {
+                if self.excluded == Some(id) {
+                    let (why, needs) = (client::register::Why::Disk, [id].into());
+                    view.standing = client::register::Standing::Waiting { why, needs };
+                }
                 promotions.set_register(view);
             }
             let actions = agent.step(now, &self.services, Standing::Acting, input);

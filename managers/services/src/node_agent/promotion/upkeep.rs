@@ -2,7 +2,7 @@
 //! the primary, and removes those that miss its writes.
 //!
 //! Only the node of the primary adds a copy, because only it knows that its demotion has not begun.
-//! While it has no manager, another one removes copies, if it has watched that primary run.
+//! While it lacks a manager or the register, others that have watched it run remove copies.
 
 use runtime::planted;
 
@@ -86,8 +86,9 @@ impl Promotions {
             listing.copies.clear();
             self.promote(services, name, &mut listing, own.copy?);
         }
-        let is_deputy =
-            !services.present().any(|id| id == owner) && self.observed[name].has_watched;
+        let has_keeper = report(services, name, owner).is_some_and(|it| it.present_key().is_some())
+            && !services.unresponsive().contains(&owner);
+        let is_deputy = !has_keeper && self.observed[name].has_watched;
         if listing.primary != owner || owner != me && !is_deputy {
             return None;
         }

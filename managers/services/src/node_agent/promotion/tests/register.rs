@@ -144,6 +144,14 @@ fn only_an_uninterrupted_primary_restarts_while_the_register_waits() {
 }
 
 #[test]
+fn another_node_removes_a_copy_if_that_of_the_primary_cannot_use_the_register() {
+    let mut pair = Pair::new().found();
+    pair.excluded = Some(1);
+    pair.request("clone:db@node2", Operation::Disable);
+    assert_eq!((pair.runs_on(), pair.listed()), (Some(1), (1, vec![1])));
+}
+
+#[test]
 fn a_clone_whose_key_is_lost_is_no_new_one() {
     let mut pair = Pair::new().found();
     pair.cool_down();
