@@ -9,7 +9,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use confdb::agreed_key::{KeyRecord, Secret};
+use confdb::agreed_key::{KeyRecord, SeatId, Secret, Tenancy};
 use fastrand::Rng;
 
 use super::layout::{Entry, Layout};
@@ -81,9 +81,24 @@ impl Model {
         self.world.write(host, &latest);
     }
 
-    /// A member with the last version and the key, on which the administrator works.
+    /// Whether another host has dropped the seat of this one, which has not learned of that.
+    fn is_revoked(&mut self, at: u32) -> bool {
+        let own = self.world.host(at).disk.clone();
+        let Some(id) = host_id(&own) else { return false };
+        let seats = own.roster.seats().filter(|(.., tenancy)| *tenancy == Tenancy::Held(id));
+        let seats = Vec::from_iter(seats.map(|(seat, ..)| seat));
+        (1..=HOSTS).any(|other| {
+            let roster = &self.world.host(other).disk.roster;
+            let is_dropped = |it: &SeatId| matches!(roster.tenancy(*it), Tenancy::Dropped { .. });
+            roster.generation() > own.roster.generation() && seats.iter().any(is_dropped)
+        })
+    }
+
+    /// A member with the last version and the key, on which the administrator works. Admissions on
+    /// a dropped host must not count, so the oracle could expect nothing of them.
     fn console(&mut self) -> Option<u32> {
         let mut hosts = self.latest.hosts();
+        hosts.retain(|at| !self.is_revoked(*at));
         hosts.retain(|at| {
             let (is_member, host) = (self.world.is_member(*at), self.world.host(*at));
             let has_key = host_id(&host.disk).is_some_and(|it| host.disk.roster.has_host(it));
