@@ -279,7 +279,7 @@ impl<'s> Life<'s> {
                 push.join().expect("the command runs")
             })
         });
-        let status = self.status_of(&ran);
+        let status = self.status_of(&ran, &added);
         self.ledger.on_push(&added, removed.as_deref(), status);
         if status != Some(0) {
             // The next push must not carry these edits. The file is gone if a version lacks it.
@@ -294,7 +294,7 @@ impl<'s> Life<'s> {
 
     /// The exit status of a push, as far as it concerns the version. A host that has lost its state
     /// keeps the files that were removed since as conflicts, and the operator deletes those.
-    fn status_of(&self, ran: &Ran) -> Option<i32> {
+    fn status_of(&self, ran: &Ran, added: &str) -> Option<i32> {
         let output = format!("{}{}", ran.stdout, ran.stderr);
         let conflicts = output.split("cluster files diff /mnt/files/").skip(1);
         for name in conflicts.filter_map(|rest| rest.lines().next()) {
@@ -304,6 +304,8 @@ impl<'s> Life<'s> {
             }
         }
         match ran.code {
+            // A file that precedes the first version on a host is a leftover.
+            Some(0 | 1) if output.contains(&format!("Left out: /mnt/files/{added},")) => None,
             Some(1) if output.contains("keeps its own edit") => Some(0),
             Some(1) if output.contains("no daemon") => REFUSED,
             other => other,

@@ -252,12 +252,13 @@ impl Site<'_> {
             && self.listed().is_some_and(|(_, listed)| listed.len() == self.layout.nodes)
     }
 
-    /// Switches all hosts on, until they are members. One that starts late is fenced.
+    /// Switches all hosts on, until they are in the fence domain. One that starts late is fenced.
     #[track_caller]
     pub(super) fn until_complete(&self) {
         self.wait("all nodes are members", || {
             self.hosts().for_each(|host| self.on(host));
-            self.run(0, "cluster wait -t 2").code == Some(0)
+            let domain = format!("{} nodes in the domain, no problem", self.layout.nodes);
+            self.run(0, "cluster wait -t 2 && cluster status").stdout.contains(&domain)
         });
     }
 
