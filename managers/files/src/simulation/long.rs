@@ -6,13 +6,12 @@ use super::variants::Variant;
 use super::{private_mounts, run};
 
 /// Bugs that the simulation must find, with the first seed that does.
-const BUGS: [(&str, u64); 21] = [
+const BUGS: [(&str, u64); 20] = [
     ("DanglingLink", 1863),
     ("EarlyExit", 422),
     ("FollowLink", 260),
     ("ForeignOwner", 21),
     ("HalfInstallation", 0),
-    ("LostActions", 385),
     ("NoBackup", 0),
     ("NoRemovalGuard", 2),
     ("NumericAcl", 21),

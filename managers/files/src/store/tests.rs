@@ -228,6 +228,38 @@ fn an_incomplete_preparation_is_never_installed() {
     }
 }
 
+/// The program ends at every step of an installation.
+#[test]
+fn a_resumed_installation_records_its_files_for_the_actions() {
+    let loses_actions = || {
+        let mut one = Host::new("resume-one");
+        fs::write(one.file("a"), "1").unwrap();
+        let entries = Manifest::default().differences(&one.store.rescan().manifest);
+        for steps in 0.. {
+            let mut other = Host::new(&format!("resume-{steps}"));
+            let change = update("resume", 1, entries.clone(), Mode::Refuse);
+            other.store.prepare(change, &mut Copier(one.store.scope().rules.clone())).unwrap();
+            interrupt_after(Some(steps));
+            let is_complete = other.store.commit().is_ok();
+            interrupt_after(None);
+            let (rules, backups) = (other.store.scope().rules.clone(), other.store.backups.clone());
+            let state = other.root.join("state");
+            other.store = Store::open(&state, rules, backups, Options::default()).unwrap();
+            other.store.commit().unwrap();
+            assert!(other.file("a").exists(), "{steps} steps");
+            if !other.store.changed().installed.iter().any(|it| it.ends_with(b"/a")) {
+                return true;
+            } else if is_complete {
+                break;
+            }
+        }
+        false
+    };
+    assert!(!loses_actions());
+    planted::plant(Some("LostActions"));
+    assert!(loses_actions());
+}
+
 #[test]
 fn backups_have_generations_and_can_be_restored() {
     let (mut one, mut other) = (Host::new("backup-one"), Host::new("backup-other"));
