@@ -23,6 +23,8 @@ fn status_lists_missing_nodes_and_the_reason_for_waiting() {
     let begin = "To do: start the missing nodes; or, only if no missing node is running: ";
     let (_, command) = status.split_once(begin).unwrap_or_else(|| panic!("{status}"));
     let command = command.lines().next().unwrap_or_default();
+    let (asked, command) = (lab.run(0, command), format!("{command} --force"));
+    assert!(asked.code == Some(3) && asked.stderr.contains(&command), "{asked:?}");
     let ran = lab.run(0, &format!("{command} && cman_tool wait -q -t 5"));
     assert_eq!(ran.code, Some(0), "{command}: {ran:?}");
     lab.start(1, &[]);
@@ -73,6 +75,7 @@ mod long {
         let ran = lab.run(0, "until cman_tool status | grep '^Foreign packets'; do sleep .2; done");
         assert_eq!(ran.code, Some(0), "{}", lab.log(0));
         let status = lab.run(0, "cluster status --full").stdout;
-        assert!(status.contains("no quorum") && !status.contains("cman_tool expected"), "{status}");
+        let advises = ["cman_tool expected", "accept-loss"].iter().any(|it| status.contains(it));
+        assert!(status.contains("no quorum") && !advises, "{status}");
     }
 }

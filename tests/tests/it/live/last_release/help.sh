@@ -14,3 +14,5 @@ for program in ccs_config_dump ccs_config_validate ccs_tool clustat cluster clus
     qdiskd rg_test rgmanager; do
     describe $program
 done
+# The help of `cluster witness` does not list this alias.
+describe cluster witness accept-loss
