@@ -330,6 +330,9 @@ impl<'s> Life<'s> {
         let files = |hosts: &[usize]| Names::from_iter(hosts.iter().flat_map(|it| site.files(*it)));
         let mut intact = running.clone();
         intact.retain(|it| !self.damaged.contains(it) && !self.has_consented);
+        // Of two histories, the consent keeps that of its own node, and names the others.
+        let given_up = asked.stdout.lines().next().unwrap_or_default();
+        intact.retain(|it| !given_up.contains(&format!("iscsi{}", it + 1)));
         let mut found = files(&running);
         found.retain(|it| intact.is_empty() || it.starts_with(&format!("{}-", self.uuid)));
         self.ledger.on_consent(&files(&intact), found);

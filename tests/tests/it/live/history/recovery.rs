@@ -182,7 +182,6 @@ mod long {
             );
             site.shell("echo damage >iscsi3/lib/register");
             site.until_complete();
-            push(site, 0, "before");
             site.until(0, "cluster status --json | grep -q register_damaged");
             let version = site.run(2, "cman_tool version").stdout;
             follow(site, 2, "its record is damaged", "A record is damaged");
