@@ -89,11 +89,11 @@ impl RegisterFile {
             return Ok(Loaded::Damaged);
         };
         if slot.cluster != self.cluster {
-            if self.take_back(slot.disk.record().is_some())? {
-                return self.load();
-            } else if slot.disk.record().is_some() {
+            if slot.disk.record().is_some() {
                 warn!(target: "QUORUM", "{path} is of another cluster");
                 self.set_aside()?;
+            } else if self.take_back()? {
+                return self.load();
             }
             return Ok(Loaded::Blank);
         }
@@ -116,22 +116,17 @@ impl RegisterFile {
         Ok(Loaded::Intact(slot.disk))
     }
 
-    /// Exchanges the file of another cluster for the one that was set aside, if that is of this
-    /// cluster: a wrong configuration was corrected. Returns whether it has.
-    fn take_back(&self, keeps_other: bool) -> io::Result<bool> {
-        let (aside, other) = (with_suffix(&self.path, ".aside"), with_suffix(&self.path, ".other"));
+    /// Restores the file that was set aside, if that is of this cluster: a wrong configuration was
+    /// corrected. Returns whether it has. The present file must have no record, because a consent
+    /// under that configuration has given up the earlier one.
+    fn take_back(&self) -> io::Result<bool> {
+        let aside = with_suffix(&self.path, ".aside");
         let bytes = text::read_file(&aside, 2 * size(SLOT)).unwrap_or_default();
         if !clusters(&bytes).any(|it| it == self.cluster) {
             return Ok(false);
         }
         warn!(target: "QUORUM", "taking back {}, which is of this cluster", aside.display());
-        fs::rename(&self.path, &other)?;
         os::file::commit(&self.path, &aside)?;
-        if keeps_other {
-            os::file::commit(&aside, &other)?;
-        } else {
-            fs::remove_file(&other)?;
-        }
         Ok(true)
     }
 

@@ -102,15 +102,16 @@ fn without_a_uuid_the_name_identifies_the_cluster() {
 }
 
 #[test]
-fn the_record_returns_with_its_configuration_but_not_after_a_wipe() {
-    for (other, is_kept) in writes().iter().zip([false, true]) {
+fn the_record_returns_with_its_configuration_but_not_after_a_wipe_or_a_consent() {
+    for (other, has_consent) in writes().iter().zip([false, true]) {
         let (dir, _) = written();
         let mut wrong = open(&dir, 2);
         wrong.load().unwrap();
         assert_eq!(open(&dir, 1).load().unwrap(), Loaded::Blank);
         wrong.write(other).unwrap();
-        assert_eq!(open(&dir, 1).load().unwrap(), Loaded::Intact(writes()[1].clone()));
-        assert_eq!(wrong.has_aside(), is_kept);
+        let right = if has_consent { Loaded::Blank } else { Loaded::Intact(writes()[1].clone()) };
+        assert_eq!(open(&dir, 1).load().unwrap(), right);
+        assert_eq!(wrong.has_aside(), has_consent);
     }
 }
 
