@@ -28,12 +28,16 @@ pub(crate) enum Claim {
 }
 
 impl Owner {
+    /// Whether both name one cluster, whatever its register is.
+    pub(crate) fn is_same_cluster(&self, other: &Self) -> bool {
+        self.uuid == other.uuid && (self.uuid.is_some() || self.name == other.name)
+    }
+
     /// What a node of this cluster does with state that names the owner `stored`.
     pub(crate) fn claim(&self, stored: Option<&Self>, is_founder: bool) -> Claim {
         let is_earlier = match stored {
             Some(stored) if stored.origin == self.origin => return Claim::Own,
-            Some(stored) if self.uuid.is_some() => stored.uuid == self.uuid,
-            Some(stored) => is_founder && stored.uuid.is_none() && stored.name == self.name,
+            Some(stored) => self.is_same_cluster(stored) && (is_founder || self.uuid.is_some()),
             None => is_founder && self.uuid.is_none(),
         };
         if is_earlier || planted!(ForeignState) { Claim::Adopt } else { Claim::SetAside }

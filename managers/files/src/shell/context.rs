@@ -40,6 +40,8 @@ pub(super) struct Context {
     pub(super) groups: Vec<files::Group>,
     /// Their names, with that of the own files of this host.
     pub(super) configured: Vec<String>,
+    /// The stored versions name another cluster, and will be set aside.
+    pub(super) has_foreign_state: bool,
     pub(super) worker: Handle,
     pub(super) states: watch::Receiver<State<Table>>,
     pub(super) proposals: mpsc::UnboundedSender<ProposalUpdate>,

@@ -23,7 +23,8 @@ fn survey(context: &Context, table: &Table, register: &Register) -> Vec<Kept> {
         let reported = agreement.kept(context.me).filter(|_| context.is_quorate());
         let needs_consent = reported.is_some() && agreement.wait().is_some();
         let own = || {
-            let export = context.export(group);
+            let export = (!context.has_foreign_state).then(|| context.export(group));
+            let export = export.unwrap_or_default();
             let version = Version { number: export.number, digest: export.installed.0 };
             context.configured.contains(group).then_some((context.me, version))
         };

@@ -60,7 +60,9 @@ impl Manager {
         let groups: Vec<_> = groups.filter(|group| group.has_node(&self.name)).cloned().collect();
         let has_host = self.settings.as_ref().is_some_and(|files| files.host.is_some());
         let names = groups.iter().map(|group| group.name.clone());
+        let owner = self.upkeep.owner.as_ref();
         Context {
+            has_foreign_state: owner.is_some_and(|it| !it.is_same_cluster(&self.cluster)),
             configured: names.chain(has_host.then(|| hosts::group_of(&self.name))).collect(),
             me: self.me,
             names: Arc::clone(&self.names),
