@@ -52,6 +52,9 @@ pub(super) struct HostReport {
     pub(super) conf: Option<String>,
     /// Path of `cluster.conf`.
     pub(super) conf_path: Option<String>,
+    /// The directory of the state, if `/etc/default/cman` names another one than a shell would use.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) state_dir: Option<String>,
     /// Whether it is the copy of an LDAP directory.
     pub(super) in_directory: bool,
     /// Whether the daemon uses exactly this content.

@@ -123,9 +123,23 @@ const STATE: [&str; 11] = [
     "key_holders.json",
 ];
 
+/// The directory of the state on this host, unless [`STATE_DIR`] finds it without help.
+pub(in crate::cluster) fn moved_state_dir() -> Option<String> {
+    let is_inherited = std::env::var_os("CLUSTER_LIB_DIR").is_some_and(|it| !it.is_empty());
+    let directory = Environment::from_env().directory_copy.parent()?.display().to_string();
+    (!is_inherited && directory != "/var/lib/cluster").then_some(directory)
+}
+
+/// A shell command in which [`STATE_DIR`] is the directory that the daemon of `host` uses.
+pub(in crate::cluster) fn with_state_dir(host: &Host, line: &str) -> String {
+    let set = |directory: &str| format!("CLUSTER_LIB_DIR={} && {line}", shell_quote(directory));
+    host.report.state_dir.as_deref().map_or_else(|| line.to_owned(), set)
+}
+
 /// Erases the state of a cluster on a host whose daemon does not run.
 pub(in crate::cluster) fn erase_state(host: &Host) -> HostTask {
     let line = format!("if cd {STATE_DIR} 2>/dev/null; then rm -rf {}; fi", STATE.join(" "));
+    let line = with_state_dir(host, &line);
     let purpose = "erase the stored register, and the state of files and services".to_owned();
     HostTask { host: host.name.clone(), action: Action::Script { purpose, line } }
 }
@@ -185,7 +199,7 @@ pub(in crate::cluster) fn erase(host: &Host, cluster: &Cluster, keeps_copy: bool
     // The program would write its state again.
     let has_store = host.conf().is_some_and(|it| store::address(&it).is_some());
     let mut stages = Vec::from_iter(has_store.then(|| vote::stop([host])));
-    stages.push(task(Action::Run(commands.join(" && "))));
+    stages.push(task(Action::Run(with_state_dir(host, &commands.join(" && ")))));
     stages.push(vec![erase_state(host)]);
     stages.extend(keeps_copy.then(|| task(copy)));
     stages.push(task(Action::Script { purpose, line }));

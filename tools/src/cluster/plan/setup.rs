@@ -93,6 +93,7 @@ fn founding(hosts: &[&Host], first: &Host, uuid: Uuid) -> Stages {
         "mkdir -p {STATE_DIR} && echo {uuid} >{STATE_DIR}/register.consent && sync \
          {STATE_DIR}/register.consent {STATE_DIR}"
     );
+    let line = inventory::with_state_dir(first, &line);
     let action = Action::Script { purpose: "permit the first register".to_owned(), line };
     let erase = hosts.iter().map(|host| inventory::erase_state(host));
     vec![erase.collect(), vec![HostTask { host: first.name.clone(), action }]]

@@ -385,3 +385,12 @@ fn a_new_cluster_takes_no_key_from_a_host_that_has_missed_a_change() {
         assert!(steps[0].ends_with("cman_keygen -f"), "{steps:?}");
     }
 }
+
+#[test]
+fn the_state_is_erased_in_the_directory_that_the_host_reports() {
+    let mut host = blank(1);
+    host.report.state_dir = Some("/srv/the state".to_owned());
+    let task = crate::cluster::access::inventory::erase_state(&host);
+    let super::Action::Script { line, .. } = task.action else { panic!("it is no script") };
+    assert!(line.starts_with("CLUSTER_LIB_DIR='/srv/the state' && if cd "), "{line}");
+}
