@@ -103,6 +103,8 @@ impl Session<'_, '_, '_> {
                 plan.steps.extend(version::steps(&loss.side, &here, &conf));
             }
             plan.steps.extend(loss.into_steps());
+        } else if loss.is_current {
+            plan.findings.extend(loss.unknown_copies());
         }
         self.carry_out(&RealCluster::new(remote), StepOptions { dry_run, seconds }, plan)
     }
@@ -279,17 +281,21 @@ impl Loss {
 
     /// Warnings about clones whose primary the operator has to choose.
     fn unknown_copies(&self) -> Vec<Finding> {
-        let warning = |clone: &CloneLoss| {
-            let what = format!("no member is known to have data of {}, so it waits", clone.name);
-            let remedy =
-                format!("to choose a node: cluster service promote {} NODE", quote(&clone.name));
+        if self.is_repair() {
+            return Vec::new();
+        }
+        let warning = |name: &str, what: String| {
+            let remedy = format!("to choose a node: cluster service promote {} NODE", quote(name));
             Finding::warning([&self.side.here], what, remedy)
         };
-        self.clones
-            .iter()
-            .filter(|it| it.keeps.is_none() && !self.is_repair())
-            .map(warning)
-            .collect()
+        let unknown = self.clones.iter().filter(|it| it.keeps.is_none()).map(|it| {
+            let what = format!("no member is known to have data of {}, so it waits", it.name);
+            warning(&it.name, what)
+        });
+        let unrecorded = self.unrecorded.iter().map(|name| {
+            warning(name, format!("no primary of {name} is recorded, so it may still wait"))
+        });
+        unknown.chain(unrecorded).collect()
     }
 
     /// The refusal without `--force`.
