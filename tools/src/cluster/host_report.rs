@@ -55,6 +55,9 @@ pub(super) struct HostReport {
     /// The directory of the state, if `/etc/default/cman` names another one than a shell would use.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) state_dir: Option<String>,
+    /// Whether the host has stored a register.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) has_register: bool,
     /// Whether it is the copy of an LDAP directory.
     pub(super) in_directory: bool,
     /// Whether the daemon uses exactly this content.

@@ -130,6 +130,11 @@ pub(in crate::cluster) fn moved_state_dir() -> Option<String> {
     (!is_inherited && directory != "/var/lib/cluster").then_some(directory)
 }
 
+/// Whether this host has stored a register.
+pub(in crate::cluster) fn has_register() -> bool {
+    Environment::from_env().directory_copy.with_file_name("register").exists()
+}
+
 /// A shell command in which [`STATE_DIR`] is the directory that the daemon of `host` uses.
 pub(in crate::cluster) fn with_state_dir(host: &Host, line: &str) -> String {
     let set = |directory: &str| format!("CLUSTER_LIB_DIR={} && {line}", shell_quote(directory));

@@ -64,6 +64,7 @@ pub(in crate::cluster) fn setup(new_cluster: &NewCluster, hosts: &[Host]) -> Che
         objections.extend(if renews { &hosts } else { &foreign }.iter().filter_map(runs));
     }
     objections.extend(configured.and_then(|it| later_versions(&hosts, it)));
+    objections.extend(configured.and_then(|it| left_over(&hosts, it)));
     if !objections.is_empty() {
         return Err(objections);
     }
@@ -107,6 +108,17 @@ fn undecided(names: Vec<&String>) -> Option<Finding> {
                   cluster replace NODE --overwrite; for a new one, move the file aside on the \
                   named hosts only, and repeat this; in either case, then: cluster key revoke";
     (!names.is_empty()).then(|| Finding::problem(names, what, remedy))
+}
+
+/// The objection to a source whose cluster was erased on most hosts. They would get its uuid, and
+/// its register would wait for the state that they had.
+fn left_over(hosts: &[&Host], source: &Host) -> Option<Finding> {
+    let empty = hosts.iter().filter(|it| it.report.conf.is_none() && !it.report.has_register);
+    let is_left = source.report.has_register && empty.count() * 2 > hosts.len();
+    let what = format!("it has the {CONF} and the state of a cluster that most hosts have lost");
+    let remedy = "for a new one, stop the daemon of each host that has the file, move the file \
+                  aside, and repeat this; then: cluster key revoke";
+    (is_left && !source.is_quorate()).then(|| Finding::problem([&source.name], what, remedy))
 }
 
 fn version(host: &Host) -> Option<u64> {

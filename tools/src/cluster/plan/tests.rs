@@ -394,3 +394,12 @@ fn the_state_is_erased_in_the_directory_that_the_host_reports() {
     let super::Action::Script { line, .. } = task.action else { panic!("it is no script") };
     assert!(line.starts_with("CLUSTER_LIB_DIR='/srv/the state' && if cd "), "{line}");
 }
+
+#[test]
+fn setup_does_not_copy_the_remains_of_an_erased_cluster() {
+    let mut hosts = [blank(1), blank(2), nodes(3, 0, &conf(3)).remove(2)];
+    assert!(setup(&new_cluster(3), &hosts).is_ok(), "an interrupted run has no register");
+    hosts[2].report.has_register = true;
+    let reason = refused(setup(&new_cluster(3), &hosts));
+    assert!(reason.starts_with("iscsi3: ") && reason.ends_with("most hosts have lost"), "{reason}");
+}
