@@ -160,9 +160,10 @@ impl Session<'_, '_, '_> {
             )?;
         }
         let (_, witness) = super::plan::join::key_and_witness(&conf);
-        let change = self.plan_add(std::slice::from_ref(name), |here, hosts| {
+        let mut change = self.plan_add(std::slice::from_ref(name), |here, hosts| {
             plan::stages(here, hosts, witness.is_some(), options.overwrite)
         })?;
+        self.require_register(&mut change, std::slice::from_ref(name));
         let code = self.change_nodes(change, options.dry_run)?;
         if code == EXIT_PROBLEM
             && let Ok((here, conf)) = self.local_host(&[])

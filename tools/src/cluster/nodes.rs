@@ -99,12 +99,17 @@ impl Session<'_, '_, '_> {
     pub(super) fn plan_new_nodes(&self, new: &[String], overwrite: bool) -> Checked<NodeChange> {
         let mut change =
             self.plan_add(new, |here, hosts| plan::change::add(here, hosts, overwrite))?;
+        self.require_register(&mut change, new);
+        Ok(change)
+    }
+
+    /// Refuses nodes that are not configured yet, while an absent one may have a later version.
+    pub(super) fn require_register(&self, change: &mut NodeChange, new: &[String]) {
         if new.iter().any(|it| change.conf.cluster.node(it).is_none()) {
             let remedy = "cluster status shows how to end the wait";
             let objection = |(_, facts)| gate::register::objection(&facts, remedy);
             change.plan.findings.extend(self.connect().ok().and_then(objection));
         }
-        Ok(change)
     }
 
     /// Plans how hosts join the running cluster, and get access to the other nodes.
