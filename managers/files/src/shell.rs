@@ -345,7 +345,8 @@ impl Manager {
     ) -> Option<Command> {
         let is_early = name == hosts::group_of(&self.name) && !self.save.has_inventory();
         let (may_swap, agreed) = (self.may_swap(now), register.agreed(&name));
-        let group = self.groups.get_mut(&name).filter(|_| self.upkeep.is_own)?;
+        let takes_part = self.upkeep.is_own && !register.is_broken();
+        let group = self.groups.get_mut(&name).filter(|_| takes_part)?;
         let (note, change) = (group.note.as_ref()?, table.change(&name));
         group.refused.take_if(|(id, _)| change.is_none_or(|it| it.id != *id));
         let mut next = agent::next(table, &name, self.me, &group.local, agreed);

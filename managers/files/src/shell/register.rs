@@ -75,6 +75,11 @@ impl Register {
         matches!(self.view.standing, Standing::Waiting { why: Why::Unused | Why::Unfounded, .. })
     }
 
+    /// Whether only this node cannot use the register. The others continue without it.
+    pub(super) fn is_broken(&self) -> bool {
+        matches!(self.view.standing, Standing::Waiting { why: Why::Damaged | Why::Disk, .. })
+    }
+
     /// The last known version of a group, also while the register waits.
     pub(super) fn hint(&self, group: &str) -> Option<&Version> {
         self.versions.get(&key(group))

@@ -91,10 +91,11 @@ impl Manager {
         let has_owner = self.upkeep.owner.is_some();
         let addresses = self.addresses.clone();
         let mut report = Report { addresses, token, generation, has_owner, ..Report::default() };
+        let takes_part = self.upkeep.is_own && !self.register().is_broken();
         let is_stuck = self.upkeep.failure.is_some() || self.register_wait.text.is_some();
         for (name, _) in self.layout.iter().filter(|(_, nodes)| nodes.contains(&self.me)) {
             match self.groups.get(name).filter(|it| it.note.is_some()) {
-                Some(group) if self.upkeep.is_own => {
+                Some(group) if takes_part => {
                     report.groups.insert(name.clone(), group.local.clone());
                 }
                 Some(_) if is_stuck => {}

@@ -33,6 +33,22 @@ mod long {
 
     #[test]
     #[ignore = "root"]
+    fn a_node_with_a_damaged_register_holds_up_no_push() {
+        let mut hosts = Hosts::with_version();
+        drop(hosts.daemons[2].take());
+        let _ = hosts.lab.terminate(2);
+        let _ = hosts.lab.ended(2);
+        fs::write(hosts.lab.home(2).dir().join("lib/register"), "").expect("the file is ours");
+        hosts.lab.start(2, &[]);
+        hosts.lab.agree(&[0, 1, 2]);
+        hosts.restart(2);
+        hosts.write(0, "a", "2\n");
+        hosts.expect(0, "cluster-files push", 1, "Incomplete: iscsi3 ");
+        assert_eq!(hosts.contents("a"), ["2\n", "2\n", "1\n"]);
+    }
+
+    #[test]
+    #[ignore = "root"]
     fn a_version_of_the_configuration_replaces_the_secrets_and_pushes_continue() {
         let hosts = Hosts::with_version();
         let count = |host| {
