@@ -1,8 +1,8 @@
 //! `cluster-witness serve`: the witness of other clusters, as a small HTTP server.
 //!
-//! It offers `GET` and conditional `PUT` of `/NAME/record` and `/NAME/test`. It knows no secret of a
-//! cluster, and trusts no client.
-//! One thread serves the network; [`directory`] has the threads for the disk.
+//! It offers `GET` and conditional `PUT` of `/NAME/record` and `/NAME/test`. It knows no secret of
+//! a cluster, and trusts no client. One thread serves the network; [`directory`] has the threads
+//! for the disk.
 
 mod connections;
 mod directory;

@@ -97,7 +97,8 @@ mod long {
             return;
         }
         let server = "HOME=/mnt MINIO_ROOT_USER=web-key MINIO_ROOT_PASSWORD=right-secret \
-                      MINIO_UPDATE=off MINIO_BROWSER=off minio server data --address 127.0.0.1:8333";
+                      MINIO_UPDATE=off MINIO_BROWSER=off minio server data \
+                      --address 127.0.0.1:8333";
         let signed = "--aws-sigv4 aws:amz:us-east-1:s3 -u web-key:right-secret \
                       -H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' http://127.0.0.1:8333";
         let ready = format!(
