@@ -65,6 +65,14 @@ impl Builder {
         self
     }
 
+    /// Accepts a second key, to change the key while the cluster runs. First give all voters and
+    /// guests this setting, in a rolling restart. In a second one, pass the new key to
+    /// [`Node::builder`], and remove this setting. The voters cannot be changed in between.
+    pub fn next_key(mut self, key: impl AsRef<[u8]>) -> Self {
+        self.local.next_key = Some(KeySource::Configured(key.as_ref().to_vec()));
+        self
+    }
+
     /// Sets the local address of this node, if it is not the one in the list of voters: behind NAT,
     /// or in a container with published ports. The address may be `0.0.0.0` or `[::]`, and port 0
     /// stands for the announced port. The node uses this port for UDP and TCP, and the UDP port
@@ -179,8 +187,13 @@ impl Builder {
         #[cfg(feature = "witness")]
         let client = match (self.witness, &key) {
             (Some(witness), KeySource::Configured(secret)) => {
-                let key = witness::seal::Key::derive(&application, secret);
-                Some(witness.open(key, local.state_dir.as_deref()).await?)
+                let derive = |secret| witness::seal::Key::derive(&application, secret);
+                let next = if let Some(KeySource::Configured(it)) = &local.next_key {
+                    Some(derive(it))
+                } else {
+                    None
+                };
+                Some(witness.open(derive(secret), next, local.state_dir.as_deref()).await?)
             }
             (_, _) => None,
         };
@@ -196,11 +209,17 @@ impl Builder {
     }
 
     fn check(&self) -> Result<(), Error> {
-        if let KeySource::Configured(key) = &self.key
-            && !(MIN_KEY..=MAX_KEY).contains(&key.len())
-        {
-            let text = format!("the key has {} bytes, and needs {MIN_KEY} to {MAX_KEY}", key.len());
-            return Err(Error::Invalid(text));
+        for key in std::iter::once(&self.key).chain(&self.local.next_key) {
+            if let KeySource::Configured(key) = key
+                && !(MIN_KEY..=MAX_KEY).contains(&key.len())
+            {
+                let size = key.len();
+                let text = format!("the key has {size} bytes, and needs {MIN_KEY} to {MAX_KEY}");
+                return Err(Error::Invalid(text));
+            }
+        }
+        if self.local.next_key.as_ref() == Some(&self.key) {
+            return Err(Error::Invalid("next_key is the key in use: remove it".to_owned()));
         }
         if let Some(id) = self.duplicate {
             return Err(Error::Invalid(format!("two voters have the id {id}")));

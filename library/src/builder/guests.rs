@@ -36,7 +36,7 @@ impl Builder {
             let text = format!("a guest needs an id from 1 that no voter has, not {id}");
             return Err(Error::Invalid(text));
         }
-        let system = System::guest(configuration, &self.key)?;
+        let system = System::guest(configuration, &self.key, self.local.next_key.as_ref())?;
         let options = Options { is_guest: true, ..self.options };
         Node::new(system.into_host(), id, &configuration.cluster, options).await
     }

@@ -36,8 +36,8 @@ const RETRY_DELAY: Duration = Duration::from_millis(100);
 const GUEST_ID: [u8; ID_SIZE] = *b"clusterd guest 1";
 
 pub(super) struct Gate {
-    /// The name and the key of the cluster.
-    secret: Vec<u8>,
+    /// The name of the cluster with its key, and with the next one.
+    secrets: Vec<Vec<u8>>,
     /// The port of the voters that have none in their names.
     default_port: u16,
     /// The port on which a voter listens.
@@ -46,35 +46,45 @@ pub(super) struct Gate {
     hosts: BTreeMap<u32, String>,
 }
 
+/// The order of the secret and a label gives each direction its own key.
+fn ends(secret: &[u8], dials: bool) -> Ends {
+    let ticket = |key: &[u8]| Ticket { key: key.to_vec(), ..Ticket::default() };
+    let (guest, voter) = (ticket(secret), ticket(b"voter"));
+    let (own, peer) = if dials { (guest, voter) } else { (voter, guest) };
+    Ends { own, peer, dials }
+}
+
 impl Gate {
     pub(super) fn new(
         configuration: &Configuration,
         key: &KeySource,
+        next_key: Option<&KeySource>,
         own_port: TcpPort,
     ) -> Option<Arc<Self>> {
-        let KeySource::Configured(key) = key else { return None };
-        let secret = [b"guests of ", configuration.cluster.as_bytes(), b"\0", key].concat();
+        let secret = |key: &KeySource| {
+            let KeySource::Configured(key) = key else { return None };
+            Some([b"guests of ", configuration.cluster.as_bytes(), b"\0", key].concat())
+        };
+        let secrets = std::iter::once(key).chain(next_key).map(secret).collect::<Option<_>>()?;
         let (default_port, hosts) = (configuration.port, configuration.voters.clone());
-        Some(Arc::new(Self { secret, default_port, own_port, hosts }))
+        Some(Arc::new(Self { secrets, default_port, own_port, hosts }))
     }
 
-    /// The order of the secret and a label gives each direction its own key.
-    async fn seal(&self, stream: TcpStream, dials: bool) -> io::Result<Pipe> {
-        let ticket = |key: &[u8]| Ticket { key: key.to_vec(), ..Ticket::default() };
-        let (guest, voter) = (ticket(&self.secret), ticket(b"voter"));
-        let (own, peer) = if dials { (guest, voter) } else { (voter, guest) };
-        sealed::open(stream, &Ends { own, peer, dials }).await
-    }
-
+    /// Tries each key on a connection of its own.
     pub(super) async fn dial(&self, voter: &Member) -> io::Result<Pipe> {
         let name = self.hosts.get(&voter.id).unwrap_or(&voter.name);
         let address = split_port(name).unwrap_or((name, self.default_port));
-        let mut stream = TcpStream::connect(address).await?;
-        stream.write_all(&GUEST_ID).await?;
-        let failed = |why| {
-            io::Error::other(format!("another key or cluster name, or no admit_guests? {why}"))
-        };
-        self.seal(stream, true).await.map_err(failed)
+        let mut failure = String::new();
+        for secret in &self.secrets {
+            let mut stream = TcpStream::connect(address).await?;
+            stream.write_all(&GUEST_ID).await?;
+            match sealed::open(stream, &ends(secret, true)).await {
+                Ok(pipe) => return Ok(pipe),
+                Err(why) => failure = why.to_string(),
+            }
+        }
+        let text = format!("another key or cluster name, or no admit_guests? {failure}");
+        Err(io::Error::other(text))
     }
 
     /// Passes on the connections of guests until the receiver is dropped. `replicas` has the port
@@ -120,7 +130,10 @@ impl Gate {
             }
             let (gate, pipes) = (Arc::clone(self), pipes.clone());
             open.push(tasks.spawn(async move {
-                if let Ok(Ok(pipe)) = timeout(HANDSHAKE_TIMEOUT, gate.seal(stream, false)).await {
+                let all: Vec<_> = gate.secrets.iter().map(|secret| ends(secret, false)).collect();
+                if let Ok(Ok(pipe)) =
+                    timeout(HANDSHAKE_TIMEOUT, sealed::open_any(stream, &all)).await
+                {
                     // Fails if the node has left.
                     let _ = pipes.send(pipe).await;
                 }

@@ -4,6 +4,8 @@
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 
+use daemon::settings::KeySource;
+
 use crate::Error;
 
 #[derive(Clone, Debug, Default)]
@@ -15,6 +17,7 @@ pub(crate) struct Local {
     /// Local address of an embedded node; port 0 stands for the announced port.
     pub(crate) bind: Option<SocketAddr>,
     pub(crate) admits_guests: bool,
+    pub(crate) next_key: Option<KeySource>,
 }
 
 impl Local {

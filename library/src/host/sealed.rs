@@ -97,6 +97,11 @@ impl Direction {
 
 /// Agrees on the keys, and checks that the other end has them.
 pub(super) async fn open(stream: TcpStream, ends: &Ends) -> io::Result<Pipe> {
+    open_any(stream, std::slice::from_ref(ends)).await
+}
+
+/// Like [`open`]. With several candidates, the proof of the other end selects one.
+pub(super) async fn open_any(stream: TcpStream, candidates: &[Ends]) -> io::Result<Pipe> {
     stream.set_nodelay(true)?;
     let (reader, mut writer) = stream.into_split();
     let mut reader = BufReader::with_capacity(BATCH, reader);
@@ -104,12 +109,15 @@ pub(super) async fn open(stream: TcpStream, ends: &Ends) -> io::Result<Pipe> {
     SystemRandom::new().fill(&mut own).map_err(failed)?;
     writer.write_all(&own).await?;
     reader.read_exact(&mut peer).await?;
-    let mut sending = Direction::new([&ends.own.key, &ends.peer.key], [own, peer])?;
-    let mut receiving = Direction::new([&ends.peer.key, &ends.own.key], [peer, own])?;
-    let mut proof = Vec::new();
-    sending.seal(&[], &mut proof)?;
-    writer.write_all(&proof).await?;
-    receiving.read(&mut reader, 0, None).await?;
+    let mut early = None;
+    if let [ends] = candidates {
+        early = Some(prove(&mut writer, ends, [own, peer]).await?);
+    }
+    let (ends, receiving) = check_proof(&mut reader, candidates, [peer, own]).await?;
+    let sending = match early {
+        Some(sending) => sending,
+        None => prove(&mut writer, ends, [own, peer]).await?,
+    };
     Ok(Box::new(move |outgoing, incoming| {
         Box::pin(async move {
             let Err(why) = tokio::select! {
@@ -120,6 +128,34 @@ pub(super) async fn open(stream: TcpStream, ends: &Ends) -> io::Result<Pipe> {
             why
         })
     }))
+}
+
+async fn prove(
+    writer: &mut OwnedWriteHalf,
+    ends: &Ends,
+    salts: [[u8; SALT_SIZE]; 2],
+) -> io::Result<Direction> {
+    let mut sending = Direction::new([&ends.own.key, &ends.peer.key], salts)?;
+    let mut proof = Vec::new();
+    sending.seal(&[], &mut proof)?;
+    writer.write_all(&proof).await?;
+    Ok(sending)
+}
+
+async fn check_proof<'a>(
+    reader: &mut (impl AsyncRead + Unpin),
+    candidates: &'a [Ends],
+    salts: [[u8; SALT_SIZE]; 2],
+) -> io::Result<(&'a Ends, Direction)> {
+    let mut proof = [0; size_of::<u32>() + MAX_TAG_LEN];
+    reader.read_exact(&mut proof).await?;
+    for ends in candidates {
+        let mut receiving = Direction::new([&ends.peer.key, &ends.own.key], salts)?;
+        if receiving.read(&mut &proof[..], 0, None).await.is_ok() {
+            return Ok((ends, receiving));
+        }
+    }
+    Err(invalid("a frame is damaged or forged"))
 }
 
 async fn send(

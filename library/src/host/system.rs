@@ -134,10 +134,13 @@ impl System {
         let own_port = split_port(&name).map(|(_, port)| port);
         let (bind, tcp) = local.sockets(own_port, configuration.port)?;
         let port = TcpPort::like_udp(bind, own_port.unwrap_or(configuration.port));
-        let gate = Gate::new(&configuration, &key, port).filter(|_| local.admits_guests);
+        let next_key = local.next_key.clone();
+        let gate = Gate::new(&configuration, &key, next_key.as_ref(), port)
+            .filter(|_| local.admits_guests);
         claim(database.clone(), "cluster", configuration.cluster.clone()).await?;
         claim(database.clone(), "node", id.to_string()).await?;
-        let setup = embedded::Setup { configuration, name, key, bind, state_dir, run_dir };
+        let setup =
+            embedded::Setup { configuration, name, key, next_key, bind, state_dir, run_dir };
         let (shell, handle, stop) = when_free(|| open_shell(setup.clone())).await?;
         let in_use = handle.in_use();
         let mut system = Self::new(Endpoint::Embedded(handle), id, database, tcp);
@@ -182,11 +185,15 @@ impl System {
     }
 
     /// The host of a guest that expects the voters of this configuration.
-    pub(crate) fn guest(configuration: &Configuration, key: &KeySource) -> Result<Self, Error> {
+    pub(crate) fn guest(
+        configuration: &Configuration,
+        key: &KeySource,
+        next_key: Option<&KeySource>,
+    ) -> Result<Self, Error> {
         let mut system = Self::new(Endpoint::Guest, 0, None, TcpPort::default());
         system.follower.abort();
         system.views.expect_voters(&configuration.voters);
-        system.gate = Gate::new(configuration, key, TcpPort::default());
+        system.gate = Gate::new(configuration, key, next_key, TcpPort::default());
         Ok(system)
     }
 

@@ -29,7 +29,11 @@ impl System {
         Err(unsupported())
     }
 
-    pub(crate) fn guest(_: &Configuration, _: &KeySource) -> Result<Self, Error> {
+    pub(crate) fn guest(
+        _: &Configuration,
+        _: &KeySource,
+        _: Option<&KeySource>,
+    ) -> Result<Self, Error> {
         Err(unsupported())
     }
 

@@ -61,7 +61,12 @@ impl Witness {
     }
 
     /// Checks the settings. This sends no request.
-    pub(crate) async fn open(self, key: Key, dir: Option<&Path>) -> Result<Client, Error> {
+    pub(crate) async fn open(
+        self,
+        key: Key,
+        next: Option<Key>,
+        dir: Option<&Path>,
+    ) -> Result<Client, Error> {
         let address = self.address()?;
         // Voters in memory start again without a consent, also while another one continues alone.
         let lacks_dir = || Error::Invalid("a witness needs state_dir on all voters".to_owned());
@@ -75,7 +80,7 @@ impl Witness {
                 })?;
             let place = format!("{address} {}", address.endpoint.as_deref().unwrap_or_default());
             let address = 1 << 32 | u64::from(crc32fast::hash(place.as_bytes()));
-            Ok(Client { store, address, key, file })
+            Ok(Client { store, address, key, next, file })
         })
         .await
     }
@@ -108,19 +113,21 @@ pub(crate) struct Client {
     store: Store,
     address: u64,
     key: Key,
+    next: Option<Key>,
     file: PathBuf,
 }
 
 impl Client {
     /// Starts the session. The host must have locked the state directory.
     pub(crate) async fn start(self, node: u32, host: &dyn Host) -> Result<Access, Error> {
-        let Self { store, address, key, file } = self;
+        let Self { store, address, key, next, file } = self;
         let path = file.clone();
         let saved = blocking(move || match std::fs::read(&path) {
             Err(why) if why.kind() != io::ErrorKind::NotFound => Err(unreadable(&path, &why)),
             content => Ok(content.ok()),
         });
-        let session = Session::new(node, saved.await?.as_deref(), key, host.random()?);
+        let session = Session::new(node, saved.await?.as_deref(), key.clone(), host.random()?);
+        session.set_keys(key, next.into_iter().collect());
         let run = session.clone().run(store, Disk(file));
         host.spawn(Box::pin(serve(run, host.views().subscribe())));
         Ok(Access { session, address })

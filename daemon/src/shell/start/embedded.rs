@@ -51,6 +51,8 @@ pub struct Setup {
     /// The entry of this node in the list of voters.
     pub name: String,
     pub key: KeySource,
+    /// A further key, which the node accepts, and uses as soon as another node does.
+    pub next_key: Option<KeySource>,
     /// Local address for data, with a port of at least 2.
     pub bind: Option<SocketAddr>,
     /// Directory for the ring sequence and the boot epoch. Without it they come from the clock.
@@ -90,7 +92,8 @@ pub async fn start(
     let Reading { cluster, warnings } = Cluster::read(&tree).map_err(StartError::Configuration)?;
     let loaded = confdb::Configuration { tree, cluster, warnings };
     let text: Arc<[u8]> = setup.configuration.text().map_err(invalid)?.into_bytes().into();
-    let voter = Voter { options: options(&setup), key: setup.key.clone(), bind: setup.bind };
+    let (key, next_key) = (setup.key.clone(), setup.next_key.clone());
+    let voter = Voter { options: options(&setup), key, next_key, bind: setup.bind };
     let mut attempts = 0_u32;
     let prepared = loop {
         let (setup, loaded, voter) = (setup.clone(), loaded.clone(), voter.clone());

@@ -12,7 +12,7 @@ use confdb::load::corosync::Details;
 use totem::NodeId;
 
 use super::evaluate::{Evaluation, for_node};
-use super::{StartError, names};
+use super::{StartError, files, names};
 use crate::configuration::SOURCE;
 use crate::names::Known;
 use crate::net::address::AddressError;
@@ -25,6 +25,7 @@ use crate::settings::addresses::split_port;
 pub(in crate::shell) struct Voter {
     pub(super) options: Options,
     pub(super) key: KeySource,
+    pub(super) next_key: Option<KeySource>,
     /// Local address of the data socket, if it is not that of the name.
     pub(super) bind: Option<SocketAddr>,
 }
@@ -80,7 +81,10 @@ impl Voter {
                 bind.ip()
             )));
         }
-        let new = for_node(&self.options, configuration, &me, resolved, Some(&self.key))?;
+        let mut new = for_node(&self.options, configuration, &me, resolved, Some(&self.key))?;
+        if let Some(next) = &self.next_key {
+            new.keys.next = Some(files::key(&files::secret(next)?)?);
+        }
         let addresses = new.addresses.with_bind_address(self.bind);
         Ok(Evaluation { addresses, ..new })
     }
