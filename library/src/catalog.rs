@@ -34,6 +34,12 @@ fn copy(node: u32, seat: u64, group: &str) -> String {
     format!("copy {node} {seat:x} {}", short_name(group).replace('/', " "))
 }
 
+/// The nodes that have reported a copy of a group, with one of these seats.
+pub(crate) fn holders(records: &Records, seats: &Seats, group: &str) -> Vec<u32> {
+    let has_copy = |(node, seat): &(&u32, &u64)| records.contains(&copy(**node, **seat, group));
+    seats.iter().filter(has_copy).map(|(node, _)| *node).collect()
+}
+
 /// A change that makes the records agree with this node.
 pub(crate) enum Correction {
     Add(String),
@@ -47,6 +53,8 @@ pub(crate) struct Catalog(Mutex<Facts>);
 struct Facts {
     /// The maps and machines that have been ready on this node, or have a state on its disk.
     started: BTreeSet<String>,
+    /// The maps whose last write has deleted them. An open one does not revive its name.
+    deleted: BTreeSet<String>,
     /// The records in the local lease table, whether it has been ready, and whether it had a loss.
     records: Records,
     is_current: bool,
@@ -100,6 +108,12 @@ impl Catalog {
         problems
     }
 
+    /// Returns whether that is a change.
+    pub(crate) fn set_deleted(&self, group: &str, is_deleted: bool) -> bool {
+        let deleted = &mut lock(&self.0).deleted;
+        if is_deleted { deleted.insert(group.to_owned()) } else { deleted.remove(group) }
+    }
+
     pub(crate) fn on_started(&self, groups: impl IntoIterator<Item = String>) {
         lock(&self.0).started.extend(groups);
     }
@@ -119,9 +133,13 @@ impl Catalog {
         seat: Option<u64>,
         open: &[String],
     ) -> Option<Correction> {
-        let Facts { started, records, .. } = &*lock(&self.0);
+        let Facts { started, deleted, records, .. } = &*lock(&self.0);
         let copies: Records = started.iter().filter_map(|it| Some(copy(node, seat?, it))).collect();
-        if let Some(missing) = started.iter().chain(&copies).find(|it| !records.contains(*it)) {
+        let (gone, open): (Vec<_>, Vec<_>) = open.iter().partition(|it| deleted.contains(*it));
+        let retired: Records = gone.into_iter().map(|it| retirement(it)).collect();
+        if let Some(missing) =
+            started.iter().chain(&copies).chain(&retired).find(|it| !records.contains(*it))
+        {
             return Some(Correction::Add(missing.clone()));
         }
         let own = format!("copy {node} ");

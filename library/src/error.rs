@@ -14,7 +14,8 @@ pub enum Error {
     /// never. It is applied at most once.
     #[error("the outcome is unknown: the command was sent, and no result arrived")]
     OutcomeUnknown,
-    /// The key does not have the expected revision.
+    /// The key does not have the expected revision. [`Map::try_write`](crate::Map::try_write) names
+    /// the key of a batch.
     #[error("the key does not have the expected revision")]
     Conflict,
     /// The leadership has ended.
@@ -164,4 +165,7 @@ pub enum Wait {
     /// [`Node::ready`](crate::Node::ready).
     #[error("this name is new, and begins when a majority of the voters has opened it")]
     NewName,
+    /// The call needs a kind of command that release 0.5 cannot apply.
+    #[error("this call needs release 0.6 on all voters and guests: finish the upgrade")]
+    Release,
 }

@@ -8,8 +8,8 @@
 //! entry that it applies. It submits the reads and commands of the guest as its own. Each result
 //! follows the entries that the voter had applied by then.
 //!
-//! The other voters and the log never learn of a guest, so no majority depends on it and it leaves
-//! nothing behind. A guest that hangs gets no further updates (credit-based flow control).
+//! No majority depends on a guest, and the other voters only get a record for the list of the
+//! members. A guest that hangs gets no further updates (credit-based flow control).
 //!
 //! # Safety
 //!
@@ -38,6 +38,7 @@ use tokio::time::timeout;
 use tracing::warn;
 
 use self::wire::{Calls, Hello};
+use crate::group::{LEASES, short_name};
 use crate::host::Host;
 use crate::host::pipe::{Incoming, Outbox, Pipe, Signal, queue};
 use crate::overview::Overview;
@@ -84,18 +85,22 @@ pub(crate) async fn admit(host: Arc<dyn Host>, overview: Arc<Overview>) {
         number += 1;
         let overview = Arc::clone(&overview);
         host.spawn(Box::pin(async move {
-            serve(pipe, number, &overview.relays).await;
+            serve(pipe, number, &overview).await;
+            overview.guests.send_if_modified(|all| all.remove(&number).is_some());
             drop(place);
         }));
     }
 }
 
 /// Passes the frames of a guest to the replica that it names, until either side ends.
-async fn serve(pipe: Pipe, number: u64, relays: &Relays) {
+async fn serve(pipe: Pipe, number: u64, overview: &Overview) {
     let ((outbox, outgoing), (signals, mut frames)) = (queue(), mpsc::channel(1));
     let forward = async {
         let hello: Hello = receive(&mut frames).await?;
-        let replica = lock(&relays.0).get(&hello.group)?.clone();
+        let replica = lock(&overview.relays.0).get(&hello.group)?.clone();
+        if short_name(&hello.group).starts_with(LEASES) {
+            overview.guests.send_modify(|all| _ = all.insert(number, hello.id));
+        }
         let mut event = Event::Opened(number, Box::new(hello), outbox);
         while replica.send(event).await.is_ok() {
             event = Event::Calls(number, receive(&mut frames).await?);

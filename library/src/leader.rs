@@ -1,6 +1,7 @@
 //! Leader election and locks: the handle of a leader, which ends by the local clock.
 
 mod announcements;
+mod expiry;
 mod fenced;
 mod freshness;
 mod guard;
@@ -16,8 +17,10 @@ use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::time::sleep_until;
 
 pub use self::announcements::{LeaderInfo, Leaders};
+pub(crate) use self::expiry::remove_expired;
 pub use self::guard::Guard;
 pub(crate) use self::lease::Leases;
+pub(crate) use self::table::Owner;
 use self::table::Table;
 use crate::host::Host;
 use crate::{Error, Replica, lock};
@@ -90,6 +93,8 @@ pub struct Leader {
     name: Arc<str>,
     /// The table that has the lease; `None` for a lock of `fenced`.
     table: Option<Replica<Table>>,
+    /// The duration of the lease.
+    duration: Duration,
     token: u64,
     validity: Arc<Validity>,
     /// The file by which `fenced` sees that the leader exists.
@@ -163,7 +168,12 @@ pub(crate) async fn acquire(
         }
         Safety::Lease(duration) if (MIN_LEASE..=MAX_LEASE).contains(&duration) => {
             let leader = leases.acquire(name, duration, patience).await?;
-            Ok(Leader { name: name.into(), table: Some(leases.table().clone()), ..leader })
+            Ok(Leader {
+                name: name.into(),
+                table: Some(leases.table().clone()),
+                duration,
+                ..leader
+            })
         }
         Safety::Lease(duration) => {
             Err(Error::Invalid(format!("a lease lasts from 100 ms to one day, not {duration:?}")))
@@ -177,8 +187,20 @@ impl Leader {
         let (keeper, handle) = mpsc::channel(1);
         let (sender, released) = oneshot::channel();
         let term = Term { validity: Arc::clone(&validity), leader: keeper, _released: sender };
-        let (name, table) = ("".into(), None);
-        (Self { name, table, token, validity, _record: None, _alive: handle, released }, term)
+        let (name, table, duration) = ("".into(), None, Duration::ZERO);
+        (
+            Self {
+                name,
+                table,
+                duration,
+                token,
+                validity,
+                _record: None,
+                _alive: handle,
+                released,
+            },
+            term,
+        )
     }
 
     /// The fencing token: higher than that of every earlier leader under this name.

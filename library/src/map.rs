@@ -1,25 +1,43 @@
 //! A replicated map with revisions, compare-and-set, batches and watch, built as a state machine.
 
 mod batch;
+mod feed;
+mod keeper;
 mod kept;
+mod owners;
 mod prefix;
 mod slices;
+mod transcode;
 mod watch;
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+use tokio::sync::mpsc;
+use tokio::time::timeout;
 
-pub use self::batch::Batch;
 pub(crate) use self::batch::Head;
-use self::batch::Transaction;
+pub use self::batch::{Batch, Conflict};
+use self::batch::{Refusal, Transaction};
+use self::feed::Feed;
+use self::keeper::Keeper;
 use self::kept::Kept;
+use self::owners::Owners;
+pub use self::prefix::Page;
 pub use self::watch::Watch;
-use self::watch::Watches;
+use crate::catalog::retirement;
+use crate::leader::Owner;
+use crate::leader::table::Table;
+use crate::node::require_release;
 use crate::replica::{Place, hash};
+use crate::replication::REQUEST_TIMEOUT;
 use crate::replication::wire::StateHash;
 use crate::{Data, Error, Machine, Replica, Status};
+
+/// Number of entries above which another thread frees a deleted map.
+const LARGE: usize = 10_000;
 
 /// A value, and the revision of the write that stored it.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -34,47 +52,76 @@ pub struct Versioned<V> {
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum Change<K, V> {
-    /// All watched entries. They replace everything that the watch has returned before.
+    /// All watched entries at a revision of the map. They replace everything that the watch has returned before.
     #[non_exhaustive]
-    Reset { entries: BTreeMap<K, Versioned<V>> },
+    Reset { entries: BTreeMap<K, Versioned<V>>, revision: u64 },
     #[non_exhaustive]
     Put { key: K, value: V, revision: u64 },
     #[non_exhaustive]
     Removed { key: K, revision: u64 },
 }
 
+impl<K, V> Change<K, V> {
+    /// The revision of the map after this change.
+    #[must_use]
+    pub const fn revision(&self) -> u64 {
+        let (Self::Reset { revision, .. }
+        | Self::Put { revision, .. }
+        | Self::Removed { revision, .. }) = self;
+        *revision
+    }
+
+    const fn key(&self) -> Option<&K> {
+        match self {
+            Self::Reset { .. } => None,
+            Self::Put { key, .. } | Self::Removed { key, .. } => Some(key),
+        }
+    }
+}
+
 type Rows<K, V> = BTreeMap<Kept<K>, Versioned<Kept<V>>>;
 
 #[derive(Serialize, Deserialize)]
-#[serde(bound = "K: Data + Ord, V: Data", from = "Snapshot<K, V>")]
+#[serde(bound = "K: Data + Clone + Ord, V: Data", from = "Snapshot<K, V>")]
 pub(crate) struct Entries<K, V> {
     entries: Rows<K, V>,
     #[serde(rename = "revision")]
     head: Head,
+    #[serde(skip_serializing_if = "Owners::is_empty")]
+    owners: Owners<K>,
+    /// Whether [`Map::delete`] was the last write.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    is_deleted: bool,
     /// Follows each change, so that a comparison costs nothing for a map of any size.
     #[serde(skip)]
     hash: hash::Sum,
     #[serde(skip)]
-    watches: Watches<K, V>,
+    feed: Feed<K, V>,
 }
 
 /// The serialized fields of [`Entries`].
 #[derive(Deserialize)]
-#[serde(bound = "K: Data + Ord, V: Data")]
+#[serde(bound = "K: Data + Clone + Ord, V: Data")]
 struct Snapshot<K, V> {
+    #[serde(deserialize_with = "slices::load")]
     entries: Rows<K, V>,
     #[serde(rename = "revision")]
     head: Head,
+    #[serde(default = "Owners::default")]
+    owners: Owners<K>,
+    #[serde(default)]
+    is_deleted: bool,
 }
 
 impl<K: Data, V: Data> From<Snapshot<K, V>> for Entries<K, V> {
-    fn from(Snapshot { entries, head }: Snapshot<K, V>) -> Self {
+    fn from(Snapshot { entries, head, owners, is_deleted }: Snapshot<K, V>) -> Self {
         let mut hash = hash::Sum::default();
         for (key, entry) in &entries {
             hash.add(&hashed(key, entry));
         }
         head.tokens.iter().for_each(|token| hash.add(&token));
-        Self { entries, head, hash, ..Self::default() }
+        owners.by_key.iter().for_each(|(key, owner)| hash.add(&(&key.value, owner)));
+        Self { feed: Feed::new(head.revision), entries, head, owners, is_deleted, hash }
     }
 }
 
@@ -105,26 +152,32 @@ impl<K: Clone + Ord, V: Clone> Entries<K, V> {
 
 impl<K, V> Default for Entries<K, V> {
     fn default() -> Self {
-        let (entries, head, hash, watches) = Default::default();
-        Self { entries, head, hash, watches }
+        let (entries, head, owners, hash) = Default::default();
+        Self { entries, head, owners, is_deleted: false, hash, feed: Feed::new(0) }
     }
 }
 
-/// The option is the expected revision of the key, with 0 for an absent key.
+/// The option is the expected revision of the key, with 0 for an absent key. The variants after
+/// `Batch` need [`require_release`].
 #[derive(Serialize, Deserialize)]
 #[serde(bound = "K: Data, V: Data")]
 pub(crate) enum Command<K, V> {
     Put(Kept<K>, Kept<V>, Option<u64>),
     Remove(Kept<K>, Option<u64>),
     Batch(Transaction<K, V>),
+    /// A batch with further keys that have an owner.
+    Owned(Transaction<K, V>, Vec<(Kept<K>, Kept<V>, Owner)>),
+    /// Removes the keys of owners that have ended.
+    Expire(Vec<Owner>),
+    Delete,
 }
 
 impl<K: Data + Clone + Ord, V: Data + Clone> Machine for Entries<K, V> {
     type Command = Command<K, V>;
     /// The revision afterwards, or why nothing has changed.
-    type Reply = Result<u64, Error>;
+    type Reply = Result<u64, Refusal<K>>;
 
-    fn apply(&mut self, command: Command<K, V>) -> Result<u64, Error> {
+    fn apply(&mut self, command: Command<K, V>) -> Result<u64, Refusal<K>> {
         match command {
             Command::Put(key, value, expected) => {
                 self.check(&key, expected)?;
@@ -133,21 +186,44 @@ impl<K: Data + Clone + Ord, V: Data + Clone> Machine for Entries<K, V> {
             }
             Command::Remove(key, expected) => {
                 self.check(&key, expected)?;
-                self.entries.get(&key).ok_or(Error::Conflict)?;
+                if !self.entries.contains_key(&key) {
+                    return Err(Refusal::Conflict(Conflict { key: key.value, revision: None }));
+                }
                 self.head.revision += 1;
                 self.remove(&key);
             }
-            Command::Batch(batch) => self.apply_batch(batch)?,
+            Command::Batch(batch) => self.apply_batch(batch, Vec::new())?,
+            Command::Owned(batch, owned) => self.apply_batch(batch, owned)?,
+            Command::Expire(owners) => self.expire(&owners),
+            Command::Delete => self.delete(),
         }
+        self.feed.end_write();
         Ok(self.head.revision)
     }
 }
 
 /// The steps of a write. It raises the revision of the map before it changes a key.
 impl<K: Data + Clone + Ord, V: Data + Clone> Entries<K, V> {
-    fn check(&self, key: &Kept<K>, expected: Option<u64>) -> Result<(), Error> {
-        let found = || self.entries.get(key).map_or(0, |entry| entry.revision);
-        if expected.is_some_and(|it| it != found()) { Err(Error::Conflict) } else { Ok(()) }
+    fn check(&self, key: &Kept<K>, expected: Option<u64>) -> Result<(), Refusal<K>> {
+        let Some(expected) = expected else { return Ok(()) };
+        let revision = self.entries.get(key).map(|entry| entry.revision);
+        if revision.unwrap_or(0) == expected {
+            return Ok(());
+        }
+        Err(Refusal::Conflict(Conflict { key: key.value.clone(), revision }))
+    }
+
+    /// Keeps the revision and the guards, so that no condition from before holds again.
+    fn delete(&mut self) {
+        let mut head = std::mem::take(&mut self.head);
+        head.revision += 1;
+        let (entries, owners) = Default::default();
+        let empty = Snapshot { entries, head, owners, is_deleted: true };
+        let Self { entries, .. } = std::mem::replace(self, empty.into());
+        if entries.len() > LARGE {
+            // If no thread can be started, the entries are freed here.
+            let _ = std::thread::Builder::new().spawn(|| drop(entries));
+        }
     }
 
     fn take(&mut self, key: &Kept<K>) -> Option<K> {
@@ -158,8 +234,9 @@ impl<K: Data + Clone + Ord, V: Data + Clone> Entries<K, V> {
 
     fn insert(&mut self, key: Kept<K>, value: Kept<V>) {
         let revision = self.head.revision;
-        let put = || Change::Put { key: key.value.clone(), value: value.value.clone(), revision };
-        self.watches.publish(&key.value, Some(&value.value), put);
+        self.is_deleted = false;
+        self.disown(&key);
+        self.feed.publish(&key.value, Some(&value.value), revision);
         let entry = Versioned { value, revision };
         self.hash.add(&hashed(&key, &entry));
         // The search is the largest cost of a write, and an overwrite needs only one.
@@ -175,9 +252,9 @@ impl<K: Data + Clone + Ord, V: Data + Clone> Entries<K, V> {
     }
 
     fn remove(&mut self, key: &Kept<K>) {
-        let revision = self.head.revision;
+        self.disown(key);
         if let Some(key) = self.take(key) {
-            self.watches.publish(&key, None, || Change::Removed { key: key.clone(), revision });
+            self.feed.publish(&key, None, self.head.revision);
         }
     }
 }
@@ -204,13 +281,34 @@ impl<K: Data + Clone + Ord, V: Data + Clone> Entries<K, V> {
 /// }
 /// ```
 #[derive(Clone)]
-pub struct Map<K: Data + Clone + Ord, V: Data + Clone>(Replica<Entries<K, V>>);
+pub struct Map<K: Data + Clone + Ord, V: Data + Clone>(Replica<Entries<K, V>>, Arc<Attachment>);
+
+/// The part that the handles of a map share.
+struct Attachment {
+    table: Replica<Table>,
+    /// Its end stops the tasks of the map, which would keep the replica open.
+    _alive: mpsc::Receiver<()>,
+}
 
 impl<K: Data + Clone + Ord, V: Data + Clone> Map<K, V> {
-    pub(crate) async fn open(place: Place) -> Result<Self, Error> {
+    pub(crate) async fn open(place: Place, table: Replica<Table>) -> Result<Self, Error> {
+        let (overview, is_voter) = (Arc::clone(&place.overview), place.guest_timeout.is_none());
         let replica = Replica::open_with(place, None, Entries::hash, slices::save).await?;
         replica.count_keys_with(|map| map.entries.len());
-        Ok(Self(replica))
+        let (handles, alive) = mpsc::channel(1);
+        let keeper = Keeper { replica: replica.clone(), table: table.clone(), overview };
+        replica.host.spawn(Box::pin(async move {
+            tokio::select! {
+                biased;
+                () = handles.closed() => {}
+                () = keeper.run(), if is_voter => {}
+            }
+        }));
+        Ok(Self(replica, Arc::new(Attachment { table, _alive: alive })))
+    }
+
+    async fn submit(&self, command: Command<K, V>) -> Result<u64, Error> {
+        self.0.submit(command).await?.map_err(Error::from)
     }
 
     /// Returns the latest value of a key (a linearizable read).
@@ -230,7 +328,7 @@ impl<K: Data + Clone + Ord, V: Data + Clone> Map<K, V> {
 
     /// Stores a value, and returns its revision.
     pub async fn put(&self, key: K, value: V) -> Result<u64, Error> {
-        self.0.submit(Command::Put(key.into(), value.into(), None)).await?
+        self.submit(Command::Put(key.into(), value.into(), None)).await
     }
 
     /// Stores a value if the key has the `expected` revision, or is absent for `None`. Returns the
@@ -242,7 +340,7 @@ impl<K: Data + Clone + Ord, V: Data + Clone> Map<K, V> {
         value: V,
     ) -> Result<u64, Error> {
         let command = Command::Put(key.into(), value.into(), Some(expected.unwrap_or(0)));
-        self.0.submit(command).await?
+        self.submit(command).await
     }
 
     /// Removes a key. Returns whether it was present.
@@ -252,7 +350,26 @@ impl<K: Data + Clone + Ord, V: Data + Clone> Map<K, V> {
 
     /// Removes a key if it has the `expected` revision, and otherwise returns [`Error::Conflict`].
     pub async fn compare_and_remove(&self, key: K, expected: u64) -> Result<(), Error> {
-        self.0.submit(Command::Remove(key.into(), Some(expected))).await?.map(drop)
+        self.submit(Command::Remove(key.into(), Some(expected))).await.map(drop)
+    }
+
+    /// Deletes the map on all nodes: removes its entries in one write, frees their space on the
+    /// disks, and [retires](crate::Node::retire) its name. Watches get a
+    /// [`Change::Reset`]. The next write of a key creates the map again, with higher revisions.
+    ///
+    /// # Errors
+    /// Those of a write, and [`Wait::Release`](crate::Wait::Release) during an upgrade.
+    pub async fn delete(&self) -> Result<(), Error> {
+        require_release(&self.1.table).await?;
+        self.submit(Command::Delete).await?;
+        // The caller may close the map on all nodes next, which ends their keepers.
+        let (record, table) = (retirement(self.0.group()), &self.1.table);
+        let retired = table.until(|it| it.has_record(&record));
+        timeout(REQUEST_TIMEOUT, retired)
+            .await
+            .ok()
+            .and_then(Result::ok)
+            .ok_or(Error::OutcomeUnknown)
     }
 
     /// Follows the changes of this replica.

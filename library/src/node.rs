@@ -1,6 +1,7 @@
 //! The handle of a node.
 
 mod backup;
+mod members;
 mod names;
 mod subscriptions;
 mod voters;
@@ -15,6 +16,8 @@ use tokio::sync::oneshot;
 use tokio::time::timeout;
 use tracing::warn;
 
+pub use self::members::MemberInfo;
+pub(crate) use self::members::require_release;
 use crate::configuration::DEFAULT_FAILURE_TIMEOUT;
 use crate::founding::Founding;
 use crate::group::{LEASES, MACHINE, MAP, are_related, group};
@@ -141,6 +144,8 @@ impl Node {
         if !options.is_guest {
             leases.spawn(guest::admit(Arc::clone(&registry.host), Arc::clone(&overview)));
             leases.spawn(names::record(leases.table().clone(), Arc::clone(&overview)));
+            leases.spawn(members::publish(leases.table().clone(), Arc::clone(&overview)));
+            leases.spawn(leader::remove_expired(leases.table().clone()));
         }
         if !options.is_guest && registry.host.storage(&lease_group).is_some() {
             let name = group(&registry.application, "programs", "all")?;
@@ -278,8 +283,8 @@ impl Node {
         Ok(())
     }
 
-    /// Returns the last holder of a lease, unless it has resigned. The read is linearizable, but
-    /// the lease may have expired. Cancel safe.
+    /// Returns the holder of a lease. The read is linearizable, but the lease may have expired: the
+    /// voters remove it shortly after a candidate could have taken it. Cancel safe.
     ///
     /// # Errors
     /// As [`Replica::read`].
@@ -297,7 +302,7 @@ impl Node {
         V: Data + Clone,
     {
         let place = self.0.registry.reserve(MAP, name, Some(self)).await?;
-        Map::open(place).await
+        Map::open(place, self.0.leases.table().clone()).await
     }
 
     /// Opens the replica of a state machine on this node, and loads its stored state. All voters

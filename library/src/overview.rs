@@ -42,6 +42,8 @@ pub(crate) struct Overview {
     /// The open replicas, for the status of the node.
     pub(crate) rows: watch::Sender<Rows>,
     pub(crate) relays: Relays,
+    /// The id of each guest that follows the lease table of this voter, by its connection.
+    pub(crate) guests: watch::Sender<BTreeMap<u64, u32>>,
     pub(crate) sources: Sources,
     /// On a guest: the epoch in which a closed replica has left a command without a result, by
     /// group. The next replica under that name waits for its end.
@@ -54,13 +56,29 @@ pub(crate) struct Overview {
 
 impl Overview {
     pub(crate) fn new(founding: Founding) -> Self {
-        let (catalog, presence, rows, relays, sources, unsettled, replicas, stopped) =
+        let (catalog, presence, rows, relays, guests, sources, unsettled, replicas, stopped) =
             Default::default();
-        Self { founding, catalog, presence, rows, relays, sources, unsettled, replicas, stopped }
+        Self {
+            founding,
+            catalog,
+            presence,
+            rows,
+            relays,
+            guests,
+            sources,
+            unsettled,
+            replicas,
+            stopped,
+        }
     }
 
     pub(crate) fn subscribe(&self) -> watch::Receiver<BTreeMap<String, Summary>> {
         self.replicas.subscribe()
+    }
+
+    /// Tells the subscribers that the catalog has changed.
+    pub(crate) fn wake(&self) {
+        self.replicas.send_modify(|_| ());
     }
 
     pub(crate) fn publish(&self, group: &str, summary: Summary) {

@@ -9,6 +9,7 @@ mod relay;
 mod retry;
 
 use std::fmt;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
@@ -26,6 +27,7 @@ use crate::host::Host;
 use crate::overview::Overview;
 use crate::replication::wire::{Ballot, StateHash};
 use crate::replication::{REQUEST_TIMEOUT, State};
+use crate::status::instruments::Instruments;
 use crate::status::listing::Listing;
 use crate::witness::Access;
 use crate::{Error, Risk, Wait, lock};
@@ -159,6 +161,8 @@ struct Shared<M> {
     /// Only a map has this function.
     count_keys: OnceLock<fn(&M) -> usize>,
     save: SaveFunction<M>,
+    /// Whether the state has become much smaller than its snapshot.
+    has_shrunk: AtomicBool,
 }
 
 impl<M: Machine> Replica<M> {
@@ -190,6 +194,7 @@ impl<M: Machine> Replica<M> {
             listing,
             count_keys: OnceLock::new(),
             save,
+            has_shrunk: AtomicBool::new(false),
         });
         let (requests, queue) = mpsc::channel(QUEUE);
         let (host, node) = (Arc::clone(&place.host), place.node);
@@ -304,6 +309,10 @@ impl<M: Machine> Replica<M> {
         &self.shared.group
     }
 
+    pub(crate) fn instruments(&self) -> &Instruments {
+        &self.shared.listing.instruments
+    }
+
     /// Sets the function for [`ReplicaStatus::keys`](crate::ReplicaStatus::keys).
     pub(crate) fn count_keys_with(&self, count: fn(&M) -> usize) {
         self.shared.count_keys.get_or_init(|| count);
@@ -320,6 +329,35 @@ impl<M: Machine> Replica<M> {
     /// Completes at the next change of the state or the status after this call.
     pub(crate) fn changed(&self) -> Notified<'_> {
         self.shared.changed.notified()
+    }
+
+    /// Like [`Replica::read_local`], and waits for a job without blocking.
+    pub(crate) async fn peek<T>(&self, read: impl FnOnce(&M) -> T) -> T {
+        let _access = self.shared.access.read().await;
+        self.read_local(read)
+    }
+
+    /// Waits until a condition holds for the local state, or the replica stops.
+    pub(crate) async fn until(&self, holds: impl Fn(&M) -> bool) -> Result<(), Error> {
+        loop {
+            let changed = self.changed();
+            self.check()?;
+            if self.read_local(&holds) {
+                return Ok(());
+            }
+            changed.await;
+        }
+    }
+
+    /// Waits for the end of the replica's task, without waking at each write.
+    pub(crate) async fn ended(&self) -> Error {
+        self.requests.closed().await;
+        self.check().err().unwrap_or(Error::Stopped)
+    }
+
+    /// Replaces the snapshot and the log on the disk soon.
+    pub(crate) fn request_snapshot(&self) {
+        self.shared.has_shrunk.store(true, Ordering::Relaxed);
     }
 
     /// Returns the error that has stopped the replica.

@@ -3,7 +3,7 @@
 //! Each replica sees the members of its group and their acknowledgements. So the status needs no
 //! messages of its own, and covers nodes that hang.
 
-mod instruments;
+pub(crate) mod instruments;
 pub(crate) mod listing;
 
 use std::collections::BTreeMap;

@@ -69,6 +69,9 @@ pub(crate) struct Hello {
     /// An earlier connection may still bring a command into this epoch, so the voter must end it.
     #[prost(message, optional, tag = "5")]
     pub(crate) unsettled: Option<Ballot>,
+    /// The id of the guest; 0 in release 0.5.
+    #[prost(uint32, tag = "6")]
+    pub(crate) id: u32,
 }
 
 /// Each further message of a guest.

@@ -17,6 +17,7 @@ use super::freshness::Freshness;
 use super::table::{Command, Table, Version};
 use super::{Leader, Patience, Term};
 use crate::replication::REQUEST_TIMEOUT;
+use crate::status::instruments::Leadership;
 use crate::{Error, Replica, Wait, lock};
 
 /// Number of renewals per lease duration.
@@ -35,6 +36,7 @@ struct Shared {
     attempts: Mutex<BTreeMap<String, Attempt>>,
     attempt_ended: Notify,
     freshness: Freshness,
+    metrics: Leadership,
 }
 
 struct Attempt {
@@ -55,7 +57,8 @@ enum Step {
 impl Leases {
     pub(crate) fn new(table: Replica<Table>) -> Self {
         let (attempts, attempt_ended, freshness) = Default::default();
-        let shared = Arc::new(Shared { table, attempts, attempt_ended, freshness });
+        let metrics = table.instruments().leadership();
+        let shared = Arc::new(Shared { table, attempts, attempt_ended, freshness, metrics });
         let leases = Self { shared: Arc::clone(&shared), is_leaving: watch::Sender::new(false) };
         leases.spawn(async move { shared.freshness.follow(&shared.table).await });
         leases
@@ -116,7 +119,7 @@ impl Leases {
                 }
                 Step::Receive(grant) => tokio::select! {
                     biased;
-                    why = stopped(table) => return Err(why),
+                    why = table.ended() => return Err(why),
                     grant = grant => match grant {
                         Ok((leader, start)) if host.now() < start + duration / 2 => {
                             return Ok(leader);
@@ -167,16 +170,6 @@ impl Leases {
     }
 }
 
-async fn stopped(table: &Replica<Table>) -> Error {
-    loop {
-        let changed = table.changed();
-        match table.check() {
-            Ok(()) => changed.await,
-            Err(why) => return why,
-        }
-    }
-}
-
 /// The task of one lease, from the request to the release.
 struct Task {
     shared: Arc<Shared>,
@@ -203,12 +196,19 @@ impl Task {
         // Without a caller, this drops the leader.
         drop(caller.send((leader, start)));
         let mut is_leaving = self.is_leaving.clone();
+        let held = self.shared.metrics.on_grant();
+        let keep = async {
+            self.renew(token, seen, start, &term).await;
+            drop(held);
+            term.abandoned().await;
+        };
         tokio::select! {
             biased;
             () = term.abandoned() => {}
             true = async { is_leaving.wait_for(|it| *it).await.is_ok() } => return,
-            () = async { self.renew(token, seen, start, &term).await; term.abandoned().await } => {}
+            () = keep => {}
         }
+        self.shared.metrics.lost.increment((!term.is_valid()).into());
         self.release(token, Some(term)).await;
     }
 

@@ -74,6 +74,19 @@ struct Lease {
     duration: Duration,
 }
 
+/// A lease that has keys in a map. Later leases under one name compare as greater.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+pub(crate) struct Owner {
+    pub(crate) name: String,
+    pub(crate) token: u64,
+    pub(crate) duration: Duration,
+}
+
+/// The time from which a lease has ended, if it had this version `since` then.
+fn expiry(since: Duration, duration: Duration) -> Duration {
+    since + duration + duration / 10
+}
+
 /// The state of a name as a candidate has seen it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) struct Version {
@@ -131,7 +144,28 @@ impl Table {
     }
 
     pub(crate) fn holder(&self, name: &str) -> Option<Holder> {
-        self.leases.get(name).map(|lease| Holder { node: lease.node, token: lease.token })
+        let lease = self.leases.get(name).filter(|lease| !lease.duration.is_zero())?;
+        Some(Holder { node: lease.node, token: lease.token })
+    }
+
+    /// Whether a lease can no longer be valid. This replica must be past its grant.
+    pub(crate) fn has_ended(&self, owner: &Owner, now: Duration) -> bool {
+        let is_held = self.leases.get(&owner.name).is_some_and(|it| it.token == owner.token);
+        let has_waited = self.local.since.is_some_and(|at| now >= expiry(at, owner.duration));
+        !is_held && self.has_started() && (self.waited >= owner.duration || has_waited)
+    }
+
+    /// The leases of applications that have expired by `now`, and the next expiry of another one.
+    pub(crate) fn expired(&self, now: Duration) -> (Vec<(String, Version)>, Option<Duration>) {
+        let (mut expired, mut next) = (Vec::new(), None::<Duration>);
+        for (name, lease) in self.leases.iter().filter(|(name, _)| name.len() < RECORD_WIDTH) {
+            match self.observe(name, lease.duration) {
+                Some((seen, at)) if at <= now => expired.push((name.clone(), seen)),
+                Some((_, at)) => next = Some(next.map_or(at, |next| next.min(at))),
+                None => {}
+            }
+        }
+        (expired, next)
     }
 
     /// Returns the version of a name, and the time from which a candidate may replace it. Returns
@@ -139,7 +173,6 @@ impl Table {
     pub(crate) fn observe(&self, name: &str, duration: Duration) -> Option<(Version, Duration)> {
         let is_known = self.has_started() && !self.local.changed.contains(name);
         let (since, version) = (self.local.since.filter(|_| is_known)?, self.version(name));
-        let expiry = |since: Duration, duration: Duration| since + duration + duration / 10;
         let is_settled = self.waited >= duration;
         let unknown = if is_settled { Duration::ZERO } else { expiry(since, duration) };
         let seen = self.local.versions.get(name).map_or(since, |seen| since.max(*seen));
@@ -162,6 +195,10 @@ impl Table {
         let names = self.leases.range("/".to_owned().."0".to_owned()).map(|(name, _)| name);
         let records = names.filter(|name| name.len() >= RECORD_WIDTH);
         records.map(|name| name.trim_start_matches('/').to_owned()).collect()
+    }
+
+    pub(crate) fn has_record(&self, record: &str) -> bool {
+        self.leases.contains_key(&padded(record))
     }
 
     pub(crate) fn add_record(&self, record: &str, node: u32) -> Command {

@@ -15,6 +15,8 @@ use serde::{Deserialize, Serialize};
 
 use super::kept::Kept;
 use super::{Command, Entries, Map};
+use crate::leader::Owner;
+use crate::node::require_release;
 use crate::{Data, Error, Guard, Leader};
 
 /// Conditions and writes for [`Map::write`]. All conditions refer to the map before the writes.
@@ -38,8 +40,33 @@ use crate::{Data, Error, Guard, Leader};
 pub struct Batch<K, V> {
     guards: Vec<Guard>,
     revisions: Vec<(K, Option<u64>)>,
-    /// `None` removes the key.
-    writes: BTreeMap<K, Option<V>>,
+    /// Each value, with its owner. `None` removes the key.
+    writes: BTreeMap<K, Option<(V, Option<Guard>)>>,
+}
+
+/// The first [`Batch::if_revision`] that has not held, from [`Map::try_write`].
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct Conflict<K> {
+    pub key: K,
+    /// The revision that the key had instead; `None` if it was absent.
+    pub revision: Option<u64>,
+}
+
+/// Why a command has changed nothing.
+#[derive(PartialEq, Eq, Debug)]
+pub(crate) enum Refusal<K> {
+    Lost,
+    Conflict(Conflict<K>),
+}
+
+impl<K> From<Refusal<K>> for Error {
+    fn from(refusal: Refusal<K>) -> Self {
+        match refusal {
+            Refusal::Lost => Self::Lost,
+            Refusal::Conflict(_) => Self::Conflict,
+        }
+    }
 }
 
 impl<K, V> Default for Batch<K, V> {
@@ -69,7 +96,20 @@ impl<K: Ord, V> Batch<K, V> {
 
     /// Stores a value. It replaces an earlier write of this batch to the key.
     pub fn put(mut self, key: K, value: V) -> Self {
-        self.writes.insert(key, Some(value));
+        self.writes.insert(key, Some((value, None)));
+        self
+    }
+
+    /// Like [`Batch::put`], for a key that ends with a lease (an ephemeral key). The voters remove
+    /// it within about half a second after `owner` has been dropped or its lease has expired, and
+    /// never earlier. A later write of the key replaces or ends the ownership.
+    ///
+    /// [`Map::write`] fails with [`Error::Lost`] if the owner has ended, or a later leader under
+    /// its name has keys in the map. It fails with [`Error::Invalid`] for
+    /// [`Safety::Fenced`](crate::Safety::Fenced), and with [`Wait::Release`](crate::Wait::Release)
+    /// during an upgrade.
+    pub fn put_owned(mut self, key: K, value: V, owner: &Leader) -> Self {
+        self.writes.insert(key, Some((value, Some(Guard::of(owner, "")))));
         self
     }
 
@@ -79,17 +119,19 @@ impl<K: Ord, V> Batch<K, V> {
         self
     }
 
-    fn into_command(self) -> Command<K, V> {
+    fn into_command(self) -> Result<Command<K, V>, Error> {
         let tokens = self.guards.into_iter().map(|it| (it.name, it.token)).collect();
         let revisions = self.revisions.into_iter().map(|(key, it)| (key.into(), it)).collect();
-        let (mut puts, mut removals) = (Vec::new(), Vec::new());
+        let (mut puts, mut removals, mut owned) = (Vec::new(), Vec::new(), Vec::new());
         for (key, value) in self.writes {
             match value {
-                Some(value) => puts.push((key.into(), value.into())),
+                Some((value, None)) => puts.push((key.into(), value.into())),
+                Some((value, Some(it))) => owned.push((key.into(), value.into(), it.into_owner()?)),
                 None => removals.push(key.into()),
             }
         }
-        Command::Batch(Transaction { tokens, revisions, removals, puts })
+        let batch = Transaction { tokens, revisions, removals, puts };
+        Ok(if owned.is_empty() { Command::Batch(batch) } else { Command::Owned(batch, owned) })
     }
 }
 
@@ -137,12 +179,18 @@ pub(crate) struct Transaction<K, V> {
 }
 
 impl<K: Data + Clone + Ord, V: Data + Clone> Entries<K, V> {
-    pub(super) fn apply_batch(&mut self, batch: Transaction<K, V>) -> Result<(), Error> {
+    pub(super) fn apply_batch(
+        &mut self,
+        batch: Transaction<K, V>,
+        owned: Vec<(Kept<K>, Kept<V>, Owner)>,
+    ) -> Result<(), Refusal<K>> {
         let Transaction { tokens, revisions, removals, puts } = batch;
         let is_outdated =
             |name: &String, token| self.head.tokens.get(name).is_some_and(|it| *it > token);
-        if tokens.iter().any(|it| is_outdated(&it.0, it.1)) {
-            return Err(Error::Lost);
+        if tokens.iter().any(|it| is_outdated(&it.0, it.1))
+            || owned.iter().any(|it| self.owners.has_successor_of(&it.2))
+        {
+            return Err(Refusal::Lost);
         }
         for (key, expected) in &revisions {
             self.check(key, Some(expected.unwrap_or(0)))?;
@@ -155,10 +203,14 @@ impl<K: Data + Clone + Ord, V: Data + Clone> Entries<K, V> {
             self.head.tokens.insert(name, token);
         }
         let removes = removals.iter().any(|key| self.entries.contains_key(key));
-        self.head.revision += u64::from(removes || !puts.is_empty());
+        self.head.revision += u64::from(removes || !puts.is_empty() || !owned.is_empty());
         removals.iter().for_each(|key| self.remove(key));
         for (key, value) in puts {
             self.insert(key, value);
+        }
+        for (key, value, owner) in owned {
+            self.insert(key.clone(), value);
+            self.own(key, owner);
         }
         Ok(())
     }
@@ -173,6 +225,17 @@ impl<K: Data + Clone + Ord, V: Data + Clone> Map<K, V> {
     /// [`Batch::if_revision`]. Those of [`Replica::submit`](crate::Replica::submit): a batch has at
     /// most 512 KiB. [`Error::Invalid`] for the guard of another map.
     pub async fn write(&self, batch: Batch<K, V>) -> Result<u64, Error> {
+        self.try_write(batch).await?.map_err(|_| Error::Conflict)
+    }
+
+    /// Like [`Map::write`], and returns the key of a conflict in place of [`Error::Conflict`].
+    ///
+    /// # Errors
+    /// The other ones of [`Map::write`].
+    pub async fn try_write(&self, batch: Batch<K, V>) -> Result<Result<u64, Conflict<K>>, Error> {
+        if batch.writes.values().flatten().any(|(_, owner)| owner.is_some()) {
+            require_release(&self.1.table).await?;
+        }
         if batch.guards.iter().any(|guard| guard.group != self.0.group()) {
             let text = "the guard belongs to another map: call guard on this one";
             return Err(Error::Invalid(text.to_owned()));
@@ -180,7 +243,12 @@ impl<K: Data + Clone + Ord, V: Data + Clone> Map<K, V> {
         if !batch.guards.iter().all(Guard::is_valid) {
             return Err(Error::Lost);
         }
-        self.0.submit(batch.into_command()).await?
+        let command = batch.into_command()?;
+        match self.0.submit(command).await? {
+            Ok(revision) => Ok(Ok(revision)),
+            Err(Refusal::Conflict(conflict)) => Ok(Err(conflict)),
+            Err(Refusal::Lost) => Err(Error::Lost),
+        }
     }
 
     /// Makes this map refuse the batches of all earlier leaders under the name of this one, also

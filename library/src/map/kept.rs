@@ -5,8 +5,10 @@ use std::borrow::Borrow;
 use std::cmp::Ordering;
 use std::io;
 
+use serde::de::DeserializeSeed;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
 
+use super::transcode::Transcoder;
 use crate::Data;
 
 /// Initial size of the buffer for an encoding, bytes. Most keys and values then need no second one.
@@ -36,9 +38,8 @@ impl<T: Serialize> Serialize for Kept<T> {
 
 impl<'de, T: Data> Deserialize<'de> for Kept<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let received = rmpv::Value::deserialize(deserializer)?;
         let mut original = Vec::with_capacity(CAPACITY);
-        rmpv::encode::write_value(&mut original, &received).map_err(de::Error::custom)?;
+        Transcoder(&mut original).deserialize(deserializer)?;
         let value = rmp_serde::from_slice(&original).map_err(de::Error::custom)?;
         let is_same = is_encoded_as(&value, &original);
         Ok(Self { value, original: (!is_same).then(|| original.into()) })
@@ -119,6 +120,13 @@ mod tests {
         assert_eq!(rmp_serde::from_slice::<Kept<Known>>(&encoded).unwrap().original, None);
         let unknown: Kept<Unknown> = rmp_serde::from_slice(&encoded).unwrap();
         assert_eq!(rmp_serde::to_vec_named(&unknown).unwrap(), encoded);
+    }
+
+    #[test]
+    fn an_extension_type_is_passed_on_unchanged() {
+        let encoded = rmp_serde::to_vec(&rmpv::Value::Ext(7, vec![1, 2, 3])).unwrap();
+        let unknown: Kept<Unknown> = rmp_serde::from_slice(&encoded).unwrap();
+        assert_eq!(rmp_serde::to_vec(&unknown).unwrap(), encoded);
     }
 
     #[test]

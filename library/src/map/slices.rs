@@ -1,12 +1,17 @@
-//! Encodes the snapshot of a map in slices, so that local reads need not wait for all of it.
+//! Encodes the snapshot of a map in slices, so that local reads need not wait for all of it, and
+//! decodes its entries.
 
+use std::collections::BTreeMap;
+use std::fmt;
 use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Mutex;
 
 use bytes::Bytes;
+use serde::de::{MapAccess, Visitor};
 use serde::ser::SerializeMap;
-use serde::{Serialize, Serializer};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+use super::owners::Stored;
 use super::{Entries, Head};
 use crate::replica::encode;
 use crate::{Data, Error, lock};
@@ -21,6 +26,10 @@ struct Snapshot<'a, K, V> {
     entries: Slices<'a, K, V>,
     #[serde(rename = "revision")]
     head: Head,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    owners: Stored<K>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    is_deleted: bool,
 }
 
 struct Slices<'a, K, V>(&'a Mutex<Entries<K, V>>);
@@ -31,8 +40,39 @@ where
     K: Data + Clone + Ord,
     V: Data + Clone,
 {
-    let head = lock(map).head.clone();
-    encode(&Snapshot { entries: Slices(map), head })
+    let (head, owners, is_deleted) = {
+        let map = lock(map);
+        (map.head.clone(), map.owners.by_key.clone(), map.is_deleted)
+    };
+    encode(&Snapshot { entries: Slices(map), head, owners, is_deleted })
+}
+
+/// Builds the tree in one pass. Single insertions would search for each key, and leave the nodes
+/// half empty.
+pub(super) fn load<'de, D, K, V>(deserializer: D) -> Result<BTreeMap<K, V>, D::Error>
+where
+    D: Deserializer<'de>,
+    K: Deserialize<'de> + Ord,
+    V: Deserialize<'de>,
+{
+    Ok(deserializer.deserialize_map(Pairs(Vec::new()))?.into_iter().collect())
+}
+
+struct Pairs<K, V>(Vec<(K, V)>);
+
+impl<'de, K: Deserialize<'de>, V: Deserialize<'de>> Visitor<'de> for Pairs<K, V> {
+    type Value = Vec<(K, V)>;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a map")
+    }
+
+    fn visit_map<A: MapAccess<'de>>(mut self, mut entries: A) -> Result<Self::Value, A::Error> {
+        while let Some(entry) = entries.next_entry()? {
+            self.0.push(entry);
+        }
+        Ok(self.0)
+    }
 }
 
 impl<K: Data + Clone + Ord, V: Data + Clone> Serialize for Slices<'_, K, V> {
@@ -67,6 +107,8 @@ mod tests {
             lock(&map).apply(Command::Put(key.into(), key.to_string().into(), None)).unwrap();
             if key == SLICE {
                 lock(&map).head.tokens.insert("lease/job".to_owned(), 7);
+                let (name, duration) = ("job".to_owned(), std::time::Duration::from_secs(1));
+                lock(&map).own(key.into(), crate::leader::Owner { name, token: 7, duration });
             }
         }
     }

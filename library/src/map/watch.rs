@@ -1,90 +1,26 @@
 //! Watches: each has a bounded queue of changes, and starts again with a copy after a gap.
 
-use std::collections::VecDeque;
 use std::fmt;
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use tokio::time::timeout_at;
 
+use super::feed::Backlog;
 use super::prefix::Prefix;
-use super::{Change, Entries, Map};
+use super::{Change, Map};
 use crate::replication::REQUEST_TIMEOUT;
 use crate::{Data, Error, lock};
-
-/// Number of changes that a watch can be behind, and their encoded size in bytes.
-const MAX_BACKLOG: usize = 1024;
-const MAX_BACKLOG_BYTES: usize = 16 << 20;
-
-/// The changes that one watch has not returned yet, with their sizes.
-struct Backlog<K, V> {
-    prefix: Option<Prefix<K>>,
-    changes: VecDeque<(Change<K, V>, usize)>,
-    bytes: usize,
-}
-
-impl<K, V> Backlog<K, V> {
-    /// Returns `false` after an overflow, which frees all changes.
-    fn push(&mut self, change: Change<K, V>, size: usize) -> bool {
-        self.changes.push_back((change, size));
-        self.bytes += size;
-        let fits = self.changes.len() <= MAX_BACKLOG && self.bytes <= MAX_BACKLOG_BYTES;
-        if !fits {
-            (self.changes, self.bytes) = (VecDeque::new(), 0);
-        }
-        fits
-    }
-
-    fn pop(&mut self) -> Option<Change<K, V>> {
-        let (change, size) = self.changes.pop_front()?;
-        self.bytes -= size;
-        Some(change)
-    }
-}
-
-/// The watches of one state. An overflow removes a watch from here, and a snapshot removes all. So
-/// a backlog without a weak reference has a gap.
-pub(super) struct Watches<K, V>(Mutex<Vec<Subscriber<K, V>>>);
-
-type Subscriber<K, V> = Weak<Mutex<Backlog<K, V>>>;
-
-impl<K, V> Default for Watches<K, V> {
-    fn default() -> Self {
-        Self(Mutex::default())
-    }
-}
-
-impl<K: Data, V: Data> Watches<K, V> {
-    /// Queues a change of `key` for the watches that cover it.
-    pub(super) fn publish(&self, key: &K, value: Option<&V>, change: impl Fn() -> Change<K, V>) {
-        let measure = || rmp_serde::to_vec_named(&(key, value)).map_or(0, |bytes| bytes.len());
-        let mut size = None;
-        lock(&self.0).retain(|backlog| {
-            let Some(backlog) = backlog.upgrade() else { return false };
-            let mut backlog = lock(&backlog);
-            backlog.prefix.as_ref().is_some_and(|prefix| !prefix.covers(key))
-                || backlog.push(change(), *size.get_or_insert_with(measure))
-        });
-    }
-}
-
-impl<K: Clone + Ord, V: Clone> Entries<K, V> {
-    /// Adds a watch, and returns its first event.
-    fn subscribe(&self, backlog: &Arc<Mutex<Backlog<K, V>>>) -> Change<K, V> {
-        let mut watches = lock(&self.watches.0);
-        watches.retain(|it| it.strong_count() > 0);
-        watches.push(Arc::downgrade(backlog));
-        let prefix = &lock(backlog).prefix;
-        let entries = prefix.as_ref().map_or_else(|| self.copy(), |it| self.copy_prefix(it));
-        Change::Reset { entries }
-    }
-}
 
 /// A subscription to the changes of a map, from [`Map::watch`] or [`Map::watch_prefix`]. It keeps
 /// the replica open.
 pub struct Watch<K: Data + Clone + Ord, V: Data + Clone> {
     map: Map<K, V>,
-    backlog: Arc<Mutex<Backlog<K, V>>>,
+    /// The lock makes a watch `Sync` for all keys.
+    prefix: Mutex<Option<Prefix<K>>>,
+    backlog: Arc<Backlog<K, V>>,
+    /// The argument of [`Watch::after`], until the first subscription.
+    after: Option<u64>,
     requires_ready: bool,
     /// The end of the wait for the replica. It outlasts a cancelled call.
     deadline: Option<Duration>,
@@ -92,8 +28,8 @@ pub struct Watch<K: Data + Clone + Ord, V: Data + Clone> {
 
 impl<K: Data + Clone + Ord, V: Data + Clone> Watch<K, V> {
     pub(super) fn new(map: Map<K, V>, prefix: Option<Prefix<K>>) -> Self {
-        let backlog = Arc::new(Mutex::new(Backlog { prefix, changes: VecDeque::new(), bytes: 0 }));
-        Self { map, backlog, requires_ready: false, deadline: None }
+        let (prefix, backlog) = (prefix.into(), Backlog::new());
+        Self { map, prefix, backlog, after: None, requires_ready: false, deadline: None }
     }
 
     /// Makes [`Watch::next`] return [`Error::Unavailable`] after each 5 seconds in which the
@@ -105,39 +41,90 @@ impl<K: Data + Clone + Ord, V: Data + Clone> Watch<K, V> {
         self
     }
 
+    /// Begins with the first change after a revision, which may come from any node. The watch
+    /// begins with [`Change::Reset`] instead if this replica lacks one of these changes. A replica
+    /// keeps the last 4 MiB of them, and none from before the snapshot that it has loaded.
+    #[must_use]
+    pub fn after(self, revision: u64) -> Self {
+        Self { backlog: Backlog::new(), after: Some(revision), ..self }
+    }
+
     /// Waits until the replica is ready and returns [`Change::Reset`]. Then returns each change, in
     /// the order of the revisions. The changes of one batch have the same revision. Another reset
     /// replaces changes that this replica has skipped with a snapshot, and a backlog of more than
-    /// 1024 changes or 16 MiB. Cancel safe.
+    /// 16 MiB. Cancel safe.
     ///
     /// # Errors
     /// The error that has stopped the replica, and that of [`Watch::require_ready`].
     pub async fn next(&mut self) -> Result<Change<K, V>, Error> {
-        let replica = &self.map.0;
         loop {
-            let deadline = self.deadline.take();
-            let (changed, has_gap) = (replica.changed(), Arc::weak_count(&self.backlog) == 0);
-            if let Some(change) = lock(&self.backlog).pop() {
+            let (deadline, replica) = (self.deadline.take(), &self.map.0);
+            let changed = replica.changed();
+            if let Some(change) = self.backlog.pop(None) {
                 return Ok(change);
             }
             replica.check()?;
-            let waiting = replica.status().waiting;
-            if has_gap && waiting.is_none() {
-                return Ok(replica.read_local(|map| map.subscribe(&self.backlog)));
+            let has_gap = self.backlog.has_gap();
+            let waiting = (has_gap || self.requires_ready).then(|| replica.status().waiting);
+            match waiting {
+                Some(None) if has_gap => {
+                    drop(changed);
+                    if let Some(reset) = self.subscribe().await? {
+                        return Ok(reset);
+                    }
+                }
+                Some(Some(reason)) if self.requires_ready => {
+                    let now = replica.host.now();
+                    let end = deadline.unwrap_or(now + REQUEST_TIMEOUT);
+                    if end <= now {
+                        return Err(Error::Unavailable(reason));
+                    }
+                    self.deadline = Some(end);
+                    // The next round reads the clock.
+                    let _ = timeout_at(replica.host.instant(end), changed).await;
+                }
+                _ => tokio::select! {
+                    biased;
+                    () = self.backlog.changed.notified() => {}
+                    () = changed, if waiting.is_some() => {}
+                    why = replica.ended() => return Err(why),
+                },
             }
-            let Some(reason) = waiting.filter(|_| self.requires_ready) else {
-                changed.await;
-                continue;
-            };
-            let now = replica.host.now();
-            let end = deadline.unwrap_or(now + REQUEST_TIMEOUT);
-            if end <= now {
-                return Err(Error::Unavailable(reason));
-            }
-            self.deadline = Some(end);
-            // The next round reads the clock.
-            let _ = timeout_at(replica.host.instant(end), changed).await;
         }
+    }
+
+    /// Like [`Watch::next`], and returns all changes of one write, or one reset. So the caller
+    /// never sees half of a [`Batch`](crate::Batch), and can pass their [`Change::revision`] to
+    /// [`Watch::after`]. Cancel safe.
+    ///
+    /// # Errors
+    /// As [`Watch::next`].
+    pub async fn next_batch(&mut self) -> Result<Vec<Change<K, V>>, Error> {
+        let first = self.next().await?;
+        let revision = Some(first.revision());
+        let rest = std::iter::from_fn(|| self.backlog.pop(revision));
+        Ok(std::iter::once(first).chain(rest).collect())
+    }
+
+    /// Returns a reset, unless the watch resumes or must try again.
+    async fn subscribe(&mut self) -> Result<Option<Change<K, V>>, Error> {
+        let replica = &self.map.0;
+        // Either this replica is behind, or the revision belongs to another history.
+        if self.after > Some(replica.read_local(|map| map.head.revision)) {
+            match replica.read(|_| ()).await {
+                Err(Error::Unavailable(_)) if !self.requires_ready => return Ok(None),
+                result => result?,
+            }
+        }
+        let (after, prefix) = (self.after.take(), lock(&self.prefix));
+        Ok(replica.read_local(|map| {
+            let (revision, prefix) = (map.head.revision, prefix.as_ref());
+            if map.feed.subscribe(&self.backlog, prefix, after.filter(|it| *it <= revision)) {
+                return None;
+            }
+            let entries = prefix.map_or_else(|| map.copy(), |it| map.copy_prefix(it));
+            Some(Change::Reset { entries, revision })
+        }))
     }
 }
 

@@ -1,13 +1,15 @@
-//! Keeps the records of the [catalog](crate::catalog) up to date, and retires names.
+//! Keeps the records of the [catalog](crate::catalog) up to date, and lists, retires and forgets
+//! names.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::{sleep_until, timeout};
 
 use super::Node;
-use crate::catalog::{Correction, retirement};
-use crate::group::{MACHINE, MAP, group};
+use crate::catalog::{self, Correction, retirement};
+use crate::group::{MACHINE, MAP, group, short_name};
 use crate::leader::table::Table;
 use crate::overview::Overview;
 use crate::replication::REQUEST_TIMEOUT;
@@ -53,6 +55,49 @@ pub(super) async fn record(table: Replica<Table>, overview: Arc<Overview>) {
 }
 
 impl Node {
+    /// Lists the maps and machines of the cluster as `map/NAME` and `machine/NAME`, also those that
+    /// are closed here. Deleted and retired ones are left out. Cancel safe.
+    ///
+    /// # Errors
+    /// As [`Replica::read`].
+    pub async fn names(&self) -> Result<BTreeSet<String>, Error> {
+        let records = self.0.leases.table().read(Table::records).await?;
+        let mut groups = self.0.registry.overview.catalog.started_groups();
+        groups.extend(catalog::groups(&records).cloned());
+        groups.retain(|group| !records.contains(&retirement(group)));
+        Ok(groups.iter().map(|group| short_name(group).to_owned()).collect())
+    }
+
+    /// Gives up a map or machine of which no voter has a copy, for example after a restore without
+    /// it. The name is then new, and begins empty when a majority has it open. Cancel safe.
+    ///
+    /// # Errors
+    /// [`Error::Invalid`] if a voter has a copy, or the cluster has no such name. Those of
+    /// [`Replica::submit`].
+    pub async fn forget(&self, name: &str) -> Result<(), Error> {
+        self.check_is_voter()?;
+        let (registry, table) = (&self.0.registry, self.0.leases.table());
+        let records = table.read(Table::records).await?;
+        let seats = registry.overview.get(table.group()).unwrap_or_default().seats;
+        let mut refusal = Some(format!("no map or machine has the name {name:?}"));
+        for kind in [MAP, MACHINE] {
+            let group = group(&registry.application, kind, name)?;
+            let mut holders = catalog::holders(&records, &seats, &group);
+            let has_own = registry.overview.catalog.started_groups().contains(&group);
+            holders.extend(has_own.then_some(table.node));
+            if let Some(node) = holders.first() {
+                let text = format!("node {node} has a copy of {kind}/{name}, so it is not lost");
+                refusal = refusal.and(Some(text));
+            } else if records.contains(&group) {
+                while let Some(command) = table.read_local(|it| it.remove_record(&group)) {
+                    table.submit(command).await?;
+                }
+                refusal = None;
+            }
+        }
+        refusal.map_or(Ok(()), |text| Err(Error::Invalid(text)))
+    }
+
     /// Declares that the program no longer needs the map and the machine with this name. They are
     /// then left out of backups, are no [problem](crate::Condition::Closed), and delay no removal
     /// of a voter. Their data stays on the disks that have it.

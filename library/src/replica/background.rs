@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use tokio::sync::mpsc;
 use tokio::task::yield_now;
@@ -97,6 +98,9 @@ impl<M: Machine> Background<M> {
 
     /// Starts the next job. Call it after each flush.
     pub(super) fn start(&mut self, core: &mut Core<Arc<Shared<M>>>) {
+        if self.shared.has_shrunk.swap(false, Ordering::Relaxed) {
+            core.request_snapshot();
+        }
         self.captures.retain(|_, it| self.host.now() <= it.deadline && !it.reply.is_closed());
         let Some(job) = core.next_job() else { return };
         let (host, shared) = (Arc::clone(&self.host), Arc::clone(&self.shared));

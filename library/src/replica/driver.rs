@@ -191,6 +191,8 @@ impl<M: Machine> Driver<M> {
                 view = self.views.next() => self.on_view(view.ok_or(Error::Stopped)?),
                 result = finished(&mut self.write) => {
                     result?;
+                    let time = host.now().saturating_sub(self.written_at);
+                    self.shared.listing.instruments.syncs.record(time);
                     self.core.on_written();
                 }
                 () = &mut tick => {
@@ -440,6 +442,8 @@ impl<M: Machine> Driver<M> {
         let old = std::mem::replace(&mut *lock(&self.shared.status), new.clone());
         self.log(&old, &new);
         let applied = self.core.applied();
+        let is_elected = applied.epoch != self.published.epoch && !self.members.is_empty();
+        self.shared.listing.instruments.elections.increment(is_elected.into());
         if std::mem::replace(&mut self.published, applied) != applied || old != new {
             self.shared.changed.notify_waiters();
         }

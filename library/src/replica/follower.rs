@@ -165,7 +165,8 @@ impl<M: Machine> Follower<M> {
         let (group, history) = (self.place.group.clone(), self.history.clone());
         let voters = host.views().voters().into_iter().collect();
         let unsettled = self.calls.unsettled();
-        let hello = Hello { group, applied: self.applied, history, voters, unsettled };
+        let hello =
+            Hello { group, applied: self.applied, history, voters, unsettled, id: self.place.node };
         outbox.push(checksum::encode(&hello).into());
         let start = host.now() + MAX_DELAY.min(DELAY_STEP * self.failures);
         let mut pipe = std::pin::pin!(async {

@@ -154,6 +154,10 @@ impl Relay {
         }
     }
 
+    pub(super) fn guests(&self) -> usize {
+        self.guests.len()
+    }
+
     /// Whether a guest waits for this request.
     pub(super) fn awaits(&self, id: u64) -> bool {
         self.owners.get(&id).is_some_and(|number| self.guests.contains_key(number))

@@ -165,6 +165,12 @@ impl<S: State> Core<S> {
         Ok(())
     }
 
+    /// Makes the next compaction due.
+    pub(crate) fn request_snapshot(&mut self) {
+        let it = &mut self.compaction;
+        it.applied_bytes = it.applied_bytes.max(it.snapshot_bytes).max(self.limits.log);
+    }
+
     fn trim(&mut self, snapshot_bytes: usize) {
         let previous = self.compaction.index;
         self.compaction.restart(self.applied.index, snapshot_bytes);

@@ -37,11 +37,51 @@ const GAUGES: [Definition; 10] = [
 
 const REQUESTS: &str = "clusterd_requests_total";
 const DURATION: &str = "clusterd_request_duration_seconds";
+const SYNCS: &str = "clusterd_sync_duration_seconds";
 
 pub(crate) struct Instruments {
     gauges: [Gauge; GAUGES.len()],
     reads: Requests,
     writes: Requests,
+    labels: Vec<Label>,
+    is_sequencer: Gauge,
+    guests: Gauge,
+    pub(crate) elections: Counter,
+    pub(crate) syncs: Histogram,
+}
+
+/// Counts one lease as held while it exists.
+pub(crate) struct HeldLease(Gauge);
+
+impl Drop for HeldLease {
+    fn drop(&mut self) {
+        self.0.decrement(1);
+    }
+}
+
+/// The metrics of the leaders on one node.
+pub(crate) struct Leadership {
+    held: Gauge,
+    acquired: Counter,
+    pub(crate) lost: Counter,
+}
+
+impl Leadership {
+    pub(crate) fn on_grant(&self) -> HeldLease {
+        self.acquired.increment(1);
+        self.held.increment(1);
+        HeldLease(self.held.clone())
+    }
+}
+
+fn gauge(name: &'static str, description: &'static str, labels: &[Label]) -> Gauge {
+    metrics::describe_gauge!(name, description);
+    metrics::gauge!(name, labels.to_vec())
+}
+
+fn counter(name: &'static str, description: &'static str, labels: &[Label]) -> Counter {
+    metrics::describe_counter!(name, description);
+    metrics::counter!(name, labels.to_vec())
 }
 
 struct Requests {
@@ -60,10 +100,8 @@ impl Instruments {
         ];
         metrics::describe_counter!(REQUESTS, "Linearizable reads and writes, by their outcome");
         metrics::describe_histogram!(DURATION, Unit::Seconds, "Time until a request has a result");
-        let gauges = GAUGES.map(|(name, description, _)| {
-            metrics::describe_gauge!(name, description);
-            metrics::gauge!(name, labels.clone())
-        });
+        let gauges = GAUGES.map(|(name, description, _)| gauge(name, description, &labels));
+        metrics::describe_histogram!(SYNCS, Unit::Seconds, "Time of a write to the disk");
         let [reads, writes] = ["read", "write"].map(|kind| {
             let labels = [&labels[..], &[Label::new("kind", kind)]].concat();
             let [ok, failed, unknown] = ["ok", "failed", "unknown"].map(|outcome| {
@@ -72,13 +110,44 @@ impl Instruments {
             });
             Requests { ok, failed, unknown, duration: metrics::histogram!(DURATION, labels) }
         });
-        Self { gauges, reads, writes }
+        Self {
+            gauges,
+            reads,
+            writes,
+            is_sequencer: gauge(
+                "clusterd_sequencer",
+                "1 if this node orders the commands",
+                &labels,
+            ),
+            guests: gauge("clusterd_guests", "Guests that follow this replica", &labels),
+            elections: counter("clusterd_elections_total", "Epochs that have begun", &labels),
+            syncs: metrics::histogram!(SYNCS, labels.clone()),
+            labels,
+        }
+    }
+
+    /// Only the lease table has these metrics.
+    pub(crate) fn leadership(&self) -> Leadership {
+        let labels = &self.labels;
+        Leadership {
+            held: gauge("clusterd_leases_held", "Leases that this node holds", labels),
+            acquired: counter("clusterd_leases_acquired_total", "Leases that were granted", labels),
+            lost: counter("clusterd_leases_lost_total", "Leases that have ended in use", labels),
+        }
+    }
+
+    pub(crate) fn show_role(&self, is_sequencer: bool, guests: usize) {
+        self.is_sequencer.set(u8::from(is_sequencer));
+        self.guests.set(float(wide(guests)));
     }
 
     /// Sets the gauges. Those of a closed replica are 0, because the facade cannot remove them.
     pub(super) fn show(&self, row: Option<&Row>) {
         for (gauge, (.., value)) in self.gauges.iter().zip(GAUGES) {
             gauge.set(float(row.map_or(0, value)));
+        }
+        if row.is_none_or(|row| row.replica.status.stopped.is_some()) {
+            self.show_role(false, 0);
         }
     }
 

@@ -142,7 +142,7 @@ async fn watcher(node: Node, map: Numbers, seen: Shared) {
     while let Ok(change) = watch.next().await {
         let mut seen = lock(&seen);
         match change {
-            Change::Reset { entries } => {
+            Change::Reset { entries, .. } => {
                 seen.revisions.extend(entries.values().map(|it| (it.revision, it.value)));
             }
             Change::Put { value, revision, .. } => drop(seen.revisions.insert((revision, value))),

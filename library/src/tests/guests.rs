@@ -37,7 +37,9 @@ fn a_guest_reads_writes_watches_and_leads() {
         let (guest, map) = start(cluster, GUEST).await;
         let mut watch = map.watch();
         assert_eq!(value(&map, 1).await, Some(10));
-        assert!(matches!(watch.next().await, Ok(Change::Reset { entries }) if entries.len() == 1));
+        assert!(
+            matches!(watch.next().await, Ok(Change::Reset { entries, .. }) if entries.len() == 1)
+        );
         assert_eq!(map.compare_and_set(1, None, 11).await, Err(Error::Conflict));
         assert_eq!((map.put(2, 20).await, value(&a, 2).await), (Ok(2), Some(20)));
         a.put(3, 30).await.unwrap();

@@ -29,7 +29,7 @@ fn a_watch_gets_every_change_and_starts_again_after_a_snapshot() {
     simulation.run(async |cluster| {
         let [a, _b, c] = open_all(cluster).await;
         let mut watch = c.watch();
-        assert_eq!(watch.next().await, Ok(Change::Reset { entries: BTreeMap::new() }));
+        assert_eq!(watch.next().await, Ok(Change::Reset { entries: BTreeMap::new(), revision: 0 }));
         a.put(1, 10).await.unwrap();
         a.remove(1).await.unwrap();
         assert_eq!(watch.next().await, Ok(Change::Put { key: 1, value: 10, revision: 1 }));
@@ -41,7 +41,10 @@ fn a_watch_gets_every_change_and_starts_again_after_a_snapshot() {
             a.put(key, 7).await.unwrap();
         }
         cluster.heal();
-        assert_eq!(watch.next().await, Ok(Change::Reset { entries: a.entries().await.unwrap() }));
+        assert_eq!(
+            watch.next().await,
+            Ok(Change::Reset { entries: a.entries().await.unwrap(), revision: 52 })
+        );
         cluster.node(3).leave().await;
         assert_eq!(watch.next().await, Err(Error::Stopped));
     });

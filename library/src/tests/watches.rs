@@ -24,7 +24,7 @@ fn a_prefix_selects_exactly_its_keys() {
             assert_eq!(found.keys().collect::<Vec<_>>(), keys[range]);
         }
         let (mut watch, entries) = (map.watch_prefix("a/"), map.get_prefix("a/").await.unwrap());
-        assert_eq!(watch.next().await, Ok(Change::Reset { entries }));
+        assert_eq!(watch.next().await, Ok(Change::Reset { entries, revision: 1 }));
         let others = (0..2000).fold(Batch::new(), |all, key| all.put(format!("b/{key}"), 0));
         let batch = others.remove("a".into()).remove("a/1".into()).put("a/2".into(), 7);
         let revision = map.write(batch).await.unwrap();
@@ -35,7 +35,7 @@ fn a_prefix_selects_exactly_its_keys() {
 }
 
 #[test]
-fn a_stalled_watch_holds_a_bounded_number_of_changes_and_bytes() {
+fn a_stalled_watch_holds_a_bounded_number_of_bytes() {
     Simulation::new(1).run(async |cluster| {
         let map: Map<u32, String> = cluster.node(1).map("large").await.unwrap();
         let (mut stalled, mut prompt) = (map.watch(), map.watch());
@@ -46,12 +46,8 @@ fn a_stalled_watch_holds_a_bounded_number_of_changes_and_bytes() {
             map.put(0, "x".repeat(500_000)).await.unwrap();
             assert!(matches!(prompt.next().await, Ok(Change::Put { .. })));
         }
-        assert!(matches!(stalled.next().await, Ok(Change::Reset { .. })));
-        for (count, is_reset) in [(1025, true), (1024, false)] {
-            let batch = (0..count).fold(Batch::new(), |all, key| all.put(key, String::new()));
-            map.write(batch).await.unwrap();
-            assert_eq!(matches!(stalled.next().await, Ok(Change::Reset { .. })), is_reset);
-        }
+        assert!(matches!(stalled.next().await, Ok(Change::Put { revision: 1, .. })));
+        assert!(matches!(stalled.next().await, Ok(Change::Reset { revision: 34, .. })));
     });
 }
 

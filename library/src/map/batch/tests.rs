@@ -32,7 +32,7 @@ fn with_token(token: u64) -> Command<u8, ()> {
 fn a_map_without_guards_keeps_its_plain_encoding() {
     let mut map = Entries::default();
     assert_eq!(map.apply(received(&OldCommand::Put(1, (), None))), Ok(1));
-    let batch = Batch::new().remove(1_u8).put(2, ()).put(3, ()).into_command();
+    let batch = Batch::new().remove(1_u8).put(2, ()).put(3, ()).into_command().unwrap();
     assert_eq!(map.apply(received(&batch)), Ok(2));
     assert_eq!(map.apply(received(&OldCommand::Remove(3, Some(2)))), Ok(3));
     let entries = [(2, Versioned { value: (), revision: 2 })].into();
@@ -51,5 +51,5 @@ fn a_snapshot_keeps_the_tokens() {
     let snapshot = to_vec_named(&map).unwrap();
     let mut copy: Entries<u8, ()> = from_slice(&snapshot).unwrap();
     assert!(copy.hash() == hashes[1] && hashes[0] != hashes[1]);
-    assert_eq!([6, 7].map(|token| copy.apply(with_token(token))), [Err(Error::Lost), Ok(0)]);
+    assert_eq!([6, 7].map(|token| copy.apply(with_token(token))), [Err(Refusal::Lost), Ok(0)]);
 }

@@ -71,6 +71,8 @@ impl<M: Machine> Driver<M> {
             log_bytes,
             snapshot_bytes,
         };
+        let is_sequencer = status.sequencer == Some(self.place.node);
+        self.shared.listing.instruments.show_role(is_sequencer, self.relay.guests());
         self.shared.listing.publish(replica, conditions, self.missing_copies());
     }
 

@@ -279,7 +279,7 @@ impl Client {
                 change = Some(watch.next().await);
             }
             match change {
-                Some(Ok(Change::Reset { entries })) => copy = entries,
+                Some(Ok(Change::Reset { entries, .. })) => copy = entries,
                 Some(Ok(Change::Put { key, value, revision })) => {
                     copy.insert(key, Versioned { value, revision });
                 }
