@@ -17,6 +17,7 @@ mod leaders;
 mod limits;
 mod memory;
 mod names;
+mod owners;
 mod planted;
 mod reads;
 mod replicas;

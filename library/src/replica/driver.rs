@@ -214,7 +214,7 @@ impl<M: Machine> Driver<M> {
             if self.core.is_empty() {
                 self.core.set_first_start(self.first_start());
             }
-            if !self.core.is_recorded() {
+            if !self.core.is_recorded() || self.core.is_empty() {
                 self.core.set_recorded(self.place.overview.catalog.is_recorded(&self.place.group));
             }
             if let Some(step) = step {

@@ -6,7 +6,7 @@ use tokio::time::{sleep, timeout};
 
 use super::{Numbers, open, open_all, restart, value};
 use crate::testing::Simulation;
-use crate::{Error, Wait};
+use crate::{Batch, Change, Error, Wait};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -109,4 +109,53 @@ fn a_map_that_a_majority_has_begun_does_not_begin_again_after_the_loss_of_a_disk
             }
         });
     }
+}
+
+#[test]
+fn a_deleted_map_leaves_the_list_and_the_disks_until_its_next_write() {
+    Simulation::new(3).durable().run(async |cluster| {
+        let ([a, b, c], node) = (open_all(cluster).await, cluster.node(2));
+        let batch = (0..2000).fold(Batch::new(), |all, key| all.put(key, 10));
+        let mut watch = b.watch().after(a.write(batch).await.unwrap());
+        assert_eq!(node.names().await, Ok(["map/numbers".to_owned()].into()));
+        cluster.crash(3);
+        drop(c);
+        a.delete().await.unwrap();
+        assert_eq!(watch.next().await, Ok(Change::Reset { entries: [].into(), revision: 2 }));
+        let c = restart(cluster, 3).await;
+        sleep(3 * SECOND).await;
+        assert_eq!((node.names().await, value(&c, 1).await), (Ok([].into()), None));
+        for id in 1..=3 {
+            let size = cluster.node(id).status().replicas["map/numbers"].snapshot_bytes;
+            assert!((1..100).contains(&size), "{size} bytes on node {id}");
+        }
+        assert_eq!(c.put(1, 11).await, Ok(3));
+        sleep(SECOND).await;
+        assert_eq!(node.names().await.unwrap().len(), 1);
+        c.delete().await.unwrap();
+        drop((a, b, c, watch));
+        cluster.wipe(1);
+        cluster.start(1).await.ready().await.unwrap();
+        sleep(SECOND).await;
+        assert_eq!((node.names().await, node.status().problems), (Ok([].into()), vec![]));
+    });
+}
+
+#[test]
+fn only_a_map_without_a_copy_is_forgotten_and_then_begins_empty() {
+    Simulation::new(3).durable().run(async |cluster| {
+        open_all(cluster).await[0].put(1, 10).await.unwrap();
+        for id in 1..=3 {
+            sleep(SECOND).await;
+            for name in ["numbers", "unknown"] {
+                assert!(matches!(cluster.node(1).forget(name).await, Err(Error::Invalid(_))));
+            }
+            cluster.wipe(id);
+            cluster.start(id).await.ready().await.unwrap();
+        }
+        let maps = [open(cluster, 1).await, open(cluster, 2).await, open(cluster, 3).await];
+        assert!(matches!(maps[0].get(&1).await, Err(Error::Unavailable(_))));
+        cluster.node(1).forget("numbers").await.unwrap();
+        assert_eq!(value(&maps[1], 1).await, None);
+    });
 }

@@ -178,7 +178,7 @@ fn a_node_is_not_ready_while_a_majority_hangs() {
     });
 }
 
-/// The series of node 1 for the map, by name and further labels.
+/// The series of node 1 for the map and its leaders, by name and further labels.
 #[derive(Default)]
 struct Recorder(Mutex<BTreeMap<String, Arc<AtomicU64>>>);
 
@@ -194,7 +194,10 @@ impl metrics::HistogramFn for Samples {
 impl Recorder {
     fn series(&self, key: &Key) -> Arc<AtomicU64> {
         let labels: Vec<_> = key.labels().map(metrics::Label::value).collect();
-        let [_, "1", MAP, rest @ ..] = &labels[..] else { return Arc::default() };
+        let [_, "1", replica, rest @ ..] = &labels[..] else { return Arc::default() };
+        if *replica != MAP && !key.name().contains("leases") {
+            return Arc::default();
+        }
         Arc::clone(lock(&self.0).entry([&[key.name()][..], rest].concat().join(" ")).or_default())
     }
 
@@ -268,5 +271,35 @@ fn a_read_that_times_out_behind_a_snapshot_counts_as_failed() {
         };
         let (node, mut bytes) = (cluster.node(1), Vec::new());
         tokio::join!(node.backup(&mut bytes), read).0.unwrap();
+    });
+}
+
+#[test]
+fn the_metrics_show_leases_elections_guests_and_syncs() {
+    let recorder = Recorder::default();
+    let _installed = metrics::set_default_local_recorder(&recorder);
+    let gauge = |name| f64::from_bits(recorder.count(name));
+    let leases = || ["acquired", "lost"].map(|it| recorder.count(&format!("leases_{it}_total")));
+    Simulation::new(3).durable().run(async |cluster| {
+        let [a, _b, _c] = open_all(cluster).await;
+        cluster.set_voters(4, &[1, 4]);
+        let _guest = cluster.start_guest(4).await.map::<u32, u64>("numbers").await.unwrap();
+        [2, 3].into_iter().for_each(|id| cluster.set_connection_cut(4, id, true));
+        let leader = cluster.node(1).lead("job", crate::Safety::Lease(2 * SECOND)).await.unwrap();
+        sleep(3 * SECOND).await;
+        let is_sequencer = f64::from(a.status().sequencer == Some(1));
+        assert_eq!(["leases_held", "guests", "sequencer"].map(gauge), [1.0, 1.0, is_sequencer]);
+        let counts = || ["sync_duration_seconds", "elections_total"].map(|it| recorder.count(it));
+        let [syncs, elections] = counts();
+        a.put(1, 10).await.unwrap();
+        sleep(SECOND).await;
+        assert!(counts()[0] > syncs && counts()[1] == elections);
+        cluster.partition(&[1]);
+        leader.lost().await;
+        cluster.heal();
+        drop(leader);
+        sleep(6 * SECOND).await;
+        assert_eq!((leases(), [gauge("leases_held")]), ([1, 1], [0.0]));
+        assert!(counts()[1] > elections);
     });
 }

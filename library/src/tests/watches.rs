@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::open_all;
 use crate::testing::Simulation;
@@ -77,5 +77,64 @@ fn a_watch_reports_that_its_node_is_cut_off_and_then_continues() {
         for watch in [&mut watch, &mut silent] {
             assert_eq!(watch.next().await, Ok(Change::Put { key: 1, value: 10, revision }));
         }
+    });
+}
+
+#[test]
+fn a_watch_resumes_on_a_node_that_is_behind_and_returns_each_batch_whole() {
+    Simulation::new(3).run(async |cluster| {
+        let [a, _b, c] = open_all(cluster).await;
+        cluster.pause(3);
+        let first = a.put(0, 1).await.unwrap();
+        a.write((0..1500).fold(Batch::new(), |all, key| all.put(key, 2))).await.unwrap();
+        a.remove(7).await.unwrap();
+        let mut watch = c.watch().after(first);
+        assert!(timeout(SECOND / 10, watch.next_batch()).await.is_err());
+        cluster.resume(3);
+        for mut watch in [watch, a.watch().after(first)] {
+            let batch = watch.next_batch().await.unwrap();
+            assert!(batch.len() == 1500 && batch.iter().all(|it| it.revision() == 2));
+            assert_eq!(watch.next_batch().await, Ok(vec![Change::Removed { key: 7, revision: 3 }]));
+            assert!(timeout(SECOND, watch.next()).await.is_err());
+        }
+    });
+}
+
+#[test]
+fn a_watch_begins_with_a_reset_if_its_revision_is_too_old_or_unknown() {
+    Simulation::new(1).durable().force_snapshots().run(async |cluster| {
+        let mut map: Map<u32, String> = cluster.node(1).map("large").await.unwrap();
+        for _ in 0..10 {
+            map.put(0, "x".repeat(500_000)).await.unwrap();
+        }
+        let first = async |map: &Map<u32, String>, after| {
+            let change = map.watch().after(after).next().await.unwrap();
+            (matches!(change, Change::Reset { .. }), change.revision())
+        };
+        let found = [first(&map, 1).await, first(&map, 2).await, first(&map, 11).await];
+        assert_eq!(found, [(true, 10), (false, 3), (true, 10)]);
+        sleep(SECOND).await;
+        map = cluster.start(1).await.map("large").await.unwrap();
+        assert_eq!(first(&map, 5).await, (true, 10));
+    });
+}
+
+#[test]
+fn pages_of_any_size_have_each_key_of_the_prefix_once() {
+    Simulation::new(1).run(async |cluster| {
+        let map: Map<String, u8> = cluster.node(1).map("tree").await.unwrap();
+        let keys = ["a", "b/", "b/1", "b/2", "b/3", "b0"];
+        let batch = keys.iter().fold(Batch::new(), |all, key| all.put((*key).into(), 0));
+        map.write(batch).await.unwrap();
+        for limit in 1..=5 {
+            let (mut pages, mut after) = (Vec::new(), Some(String::new()));
+            while after.is_some() {
+                let page = map.get_page("b/", after, limit).await.unwrap();
+                pages.push(Vec::from_iter(page.entries.into_keys()));
+                after = page.next;
+            }
+            assert_eq!(pages, Vec::from_iter(keys[1..5].chunks(limit)));
+        }
+        assert!(matches!(map.get_page("b/", None, 0).await, Err(Error::Invalid(_))));
     });
 }

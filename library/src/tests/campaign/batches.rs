@@ -1,4 +1,5 @@
-//! The part of a history that uses batches, guards, prefixes, `try_lead` and the stream of leaders.
+//! The part of a history that uses batches, guards, owners, prefixes, pages, watches that resume,
+//! `try_lead` and the stream of leaders.
 //!
 //! A batch concerns several keys, so the model is a whole small map. Each batch also stores a
 //! marker. A client that depends on a batch has that marker in its replica, so the history needs no
@@ -17,7 +18,11 @@ use crate::tests::history::{self, LOCK};
 use crate::{Batch, Change, Error, Guard, Leader, Map, Node, Safety, Versioned, lock};
 
 const PREFIX: &str = "k/";
-const KEYS: [&str; 3] = ["k/", "k/1", "k/2"];
+const KEYS: [&str; 4] = ["k/", "k/1", "k/2", "k/3"];
+
+/// The index of the key that leaders own. No condition refers to it.
+const OWNED: usize = 3;
+
 const LEASE: &str = "writer";
 
 /// The key under which the lease is recorded.
@@ -29,22 +34,25 @@ type Values = [u64; KEYS.len()];
 #[derive(Clone, Copy, Debug, Default)]
 struct Write {
     token: Option<u64>,
+    /// The token of the owner of the last value, or 0.
+    owner: u64,
     expected: [Option<u64>; KEYS.len()],
     values: [Option<u64>; KEYS.len()],
 }
 
 #[derive(Clone, Copy, Debug)]
 enum Operation {
-    Read(Values),
+    /// The values, and the token of the leader that was valid at the reply.
+    Read(Values, Option<u64>),
     Applied(Write),
     Conflict(Write),
 }
 
-/// The values, and the token of the last guard.
+/// The values, the token of the last guard, and that of the owner.
 struct Model;
 
 impl Specification for Model {
-    type State = (Values, u64);
+    type State = (Values, u64, u64);
     type Operation = Operation;
 
     fn init() -> Self::State {
@@ -52,17 +60,21 @@ impl Specification for Model {
     }
 
     fn apply(operation: &Operation, state: &Self::State) -> (bool, Self::State) {
-        let (values, token) = *state;
+        let (values, token, owner) = *state;
         let matches = |write: &Write| {
             write.expected.iter().zip(values).all(|(it, value)| it.is_none_or(|it| it == value))
         };
         match operation {
-            Operation::Read(read) => (*read == values, *state),
+            Operation::Read(read, valid) if owner != 0 && read[OWNED] == 0 => {
+                (read[..OWNED] == values[..OWNED] && *valid != Some(owner), (*read, token, 0))
+            }
+            Operation::Read(read, _) => (*read == values, *state),
             Operation::Conflict(write) => (!matches(write), *state),
             Operation::Applied(write) => {
                 let own = write.token.unwrap_or(token);
                 let new = std::array::from_fn(|at| write.values[at].unwrap_or(values[at]));
-                (matches(write) && own >= token, (new, own))
+                let owner = if write.values[OWNED].is_some() { write.owner } else { owner };
+                (matches(write) && own >= token, (new, own, owner))
             }
         }
     }
@@ -74,6 +86,9 @@ pub(super) struct Log {
     records: Vec<(u64, u64, Operation)>,
     /// The batches that nobody has seen yet, by the time of their call. `None` if one has failed.
     unseen: BTreeMap<u64, Option<Write>>,
+    /// The values at each revision that a page or a watch has shown.
+    states: BTreeMap<u64, Values>,
+    guards: Vec<Guard>,
     violation: Option<String>,
 }
 
@@ -93,6 +108,12 @@ impl Log {
     }
 }
 
+type Entries = BTreeMap<String, Versioned<u64>>;
+
+fn values(entries: &Entries) -> Values {
+    KEYS.map(|key| entries.get(key).map_or(0, |it| it.value))
+}
+
 /// The markers lie on both sides of the prefix.
 fn marker(call: u64) -> String {
     format!("{}{call}", if call.is_multiple_of(2) { "k." } else { "k0" })
@@ -104,7 +125,7 @@ pub(super) struct Client {
     map: Map<String, u64>,
     seen: Shared,
     random: Rng,
-    last_read: BTreeMap<String, Versioned<u64>>,
+    last_read: Entries,
     /// The last batch that has succeeded. The next one removes its marker.
     last_write: u64,
 }
@@ -118,7 +139,8 @@ impl Client {
     /// After a loss, the lease table may show an earlier holder. `keeps_leases` rules that out.
     pub(super) fn launch(mut self, cluster: &Cluster, lease: Safety, keeps_leases: bool) {
         let id = self.node.id();
-        cluster.spawn(id, self.clone().mirror());
+        let random = self.random.fork();
+        cluster.spawn(id, Self { random, ..self.clone() }.mirror());
         cluster.spawn(id, self.clone().follow(keeps_leases));
         let random = self.random.fork();
         cluster.spawn(id, Self { random, ..self.clone() }.compete(lease, keeps_leases));
@@ -164,14 +186,33 @@ impl Client {
         let call = self.tick();
         if self.random.u8(..3) > 0 {
             self.write(call, leader).await;
-        } else if let Ok(entries) = self.map.get_prefix(PREFIX).await {
+        } else if let Ok(entries) = self.read(call).await {
             let is_known = |key: &String| KEYS.contains(&key.as_str());
             self.require(entries.keys().all(is_known), "a read has a key without the prefix");
             self.last_read = entries;
-            let value = |key: &str| self.last_read.get(key).map_or(0, |it| it.value);
-            self.record(call, Operation::Read(KEYS.map(value)));
+            let valid = {
+                let guards = &mut lock(&self.seen).batches.guards;
+                guards.retain(Guard::is_valid);
+                guards.last().map(|guard| guard.token)
+            };
+            self.record(call, Operation::Read(values(&self.last_read), valid));
         }
         self.find_markers();
+    }
+
+    async fn read(&self, call: u64) -> Result<Entries, Error> {
+        if call.is_multiple_of(2) {
+            return self.map.get_prefix(PREFIX).await;
+        }
+        let page = self.map.get_page(PREFIX, None, KEYS.len()).await?;
+        self.require(page.next.is_none(), "the last page has a next one");
+        self.compare(page.revision, &page.entries);
+        Ok(page.entries)
+    }
+
+    fn compare(&self, revision: u64, entries: &Entries) {
+        let other = lock(&self.seen).batches.states.insert(revision, values(entries));
+        self.require(other.is_none_or(|it| it == values(entries)), "a revision has two states");
     }
 
     async fn write(&mut self, call: u64, leader: Option<(&Guard, &Leader)>) {
@@ -181,7 +222,7 @@ impl Client {
             (batch, write.token) = (batch.if_leading(guard), Some(leader.token()));
         }
         for (at, key) in KEYS.into_iter().enumerate() {
-            if self.random.u8(..5) == 0 {
+            if at != OWNED && self.random.u8(..5) == 0 {
                 let read = self.last_read.get(key);
                 batch = batch.if_revision(key.to_owned(), read.map(|it| it.revision));
                 write.expected[at] = Some(read.map_or(0, |it| it.value));
@@ -192,8 +233,21 @@ impl Client {
                 _ => (batch, None),
             };
         }
+        if let Some((_, leader)) = leader.filter(|_| self.random.bool()) {
+            batch = batch.put_owned(KEYS[OWNED].to_owned(), call, leader);
+            (write.values[OWNED], write.owner) = (Some(call), leader.token());
+        }
         lock(&self.seen).batches.unseen.insert(call, Some(write));
-        let result = impatient(&mut self.random, self.map.write(batch)).await;
+        let mut result = None;
+        if let Some(reply) = impatient(&mut self.random, self.map.try_write(batch)).await {
+            if let Ok(Err(conflict)) = &reply {
+                // Only the condition for this key counts.
+                let at = KEYS.iter().position(|key| *key == conflict.key);
+                write.expected =
+                    std::array::from_fn(|it| write.expected[it].filter(|_| Some(it) == at));
+            }
+            result = Some(reply.and_then(|it| it.map_err(|_| Error::Conflict)));
+        }
         self.find_markers();
         let is_unseen = lock(&self.seen).batches.unseen.contains_key(&call);
         match result {
@@ -243,6 +297,7 @@ impl Client {
         let value = token.to_string();
         let (guard, _) = tokio::join!(self.map.guard(leader), leader.announce(&value));
         let Ok(guard) = guard else { return };
+        lock(&self.seen).batches.guards.push(guard.clone());
         self.record(call, Operation::Applied(Write { token: Some(token), ..Write::default() }));
         for _ in 0..self.random.u8(..10) {
             if leader.is_valid() {
@@ -265,26 +320,35 @@ impl Client {
         }
     }
 
-    /// Builds a copy from a watch, and compares it with the replica when the watch is silent.
-    async fn mirror(self) {
+    /// Builds a copy from a watch, and compares it with the replica when the watch is silent. The
+    /// watch is often replaced by one that resumes.
+    async fn mirror(mut self) {
         let (mut watch, mut copy) = (self.map.watch_prefix(PREFIX), BTreeMap::new());
         loop {
-            let mut change = timeout(Duration::ZERO, watch.next()).await.ok();
+            let mut change = timeout(Duration::ZERO, watch.next_batch()).await.ok();
             if change.is_none() {
                 let local =
                     |key: &&str| Some(((*key).to_owned(), self.map.get_local(&(*key).into())?));
                 let is_equal = copy == KEYS.iter().filter_map(local).collect::<BTreeMap<_, _>>();
                 let may_differ = self.map.status().waiting.is_some();
                 self.require(is_equal || may_differ, "a watch differs from its replica");
-                change = Some(watch.next().await);
+                change = Some(watch.next_batch().await);
             }
-            match change {
-                Some(Ok(Change::Reset { entries, .. })) => copy = entries,
-                Some(Ok(Change::Put { key, value, revision })) => {
-                    copy.insert(key, Versioned { value, revision });
+            let Some(Ok(changes)) = change else { return };
+            let revision = changes[0].revision();
+            for change in changes {
+                match change {
+                    Change::Reset { entries, .. } => copy = entries,
+                    Change::Put { key, value, revision } => {
+                        copy.insert(key, Versioned { value, revision });
+                    }
+                    Change::Removed { key, .. } => drop(copy.remove(&key)),
                 }
-                Some(Ok(Change::Removed { key, .. })) => drop(copy.remove(&key)),
-                Some(Err(_)) | None => return,
+            }
+            self.compare(revision, &copy);
+            if self.random.u8(..4) == 0 {
+                pause(&mut self.random, 500).await;
+                watch = self.map.watch_prefix(PREFIX).after(revision);
             }
         }
     }
