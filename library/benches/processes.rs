@@ -2,8 +2,9 @@
 //! the commands.
 //!
 //! - `etcd [SECONDS] [ROW…]` measures writes, reads and pauses, beside etcd. The rows are `write`,
-//!   `read`, `writers`, `follower`, `sequencer`, `distance` and `snapshot`; by default all.
+//!   `read`, `writers`, `large`, `follower`, `sequencer`, `distance` and `snapshot`; by default all.
 //!   If `HIQLITE_NODE` names the program of `tests/hiqlite`, the first three include hiqlite.
+//! - `scale` measures the library with guests, 1,000 watches, 100 maps and a million keys.
 //! - `faults [SECONDS]` kills and stops processes, and checks the history for linearizability.
 //! - `steady [SECONDS]` checks that the leader stays on a loaded machine.
 
@@ -23,6 +24,8 @@ mod hiqlite;
 mod history;
 #[path = "processes/load.rs"]
 mod load;
+#[path = "processes/scale.rs"]
+mod scale;
 #[path = "processes/snapshot.rs"]
 mod snapshot;
 #[path = "processes/speed.rs"]
@@ -61,6 +64,7 @@ async fn main() {
             speed::compare(seconds(time), rows).await;
         }
         ["etcd", ref rows @ ..] => speed::compare(TURN, rows).await,
+        ["scale"] => scale::measure(scratch().path()).await,
         ["faults"] => faults::run(Duration::from_secs(600)).await,
         ["faults", time] => faults::run(seconds(time)).await,
         ["steady"] => steady::run(Duration::from_secs(3600)).await,
@@ -69,7 +73,7 @@ async fn main() {
             tracing_subscriber::fmt().with_writer(std::io::stderr).init();
             serve(role, id.parse().expect("an id"), network, Path::new(dir)).await;
         }
-        _ => panic!("usage: processes etcd|faults|steady [SECONDS]"),
+        _ => panic!("usage: processes etcd|scale|faults|steady [SECONDS]"),
     }
 }
 
@@ -81,6 +85,7 @@ async fn serve(role: &str, id: u32, network: &str, dir: &Path) {
     let builder = Node::builder("bench", "the key of the benchmark");
     let builder = match role {
         "memory" => builder.port(5415),
+        "scale" => builder.port(5455).state_dir(dir).admit_guests(),
         "snapshot" => builder.port(5445).state_dir(dir),
         "daemon" => builder.port(5425).failure_timeout(DAEMON_TIMEOUT).run_dir(dir),
         _ => builder.state_dir(dir),
@@ -92,8 +97,9 @@ async fn serve(role: &str, id: u32, network: &str, dir: &Path) {
     if is_founder {
         std::fs::write(state_dir.join("new-cluster"), "").expect("the directory is writable");
     }
-    let node = builder.voters(IDS.map(|id| (id, format!("{network}.{id}")))).start(id).await;
-    let node = node.expect("the node starts");
+    let builder = builder.voters(IDS.map(|id| (id, format!("{network}.{id}"))));
+    let started = std::time::Instant::now();
+    let node = builder.clone().start(id).await.expect("the node starts");
     match role {
         "speed" => Client::library(&node).await.serve().await,
         "daemon" => {
@@ -102,6 +108,7 @@ async fn serve(role: &str, id: u32, network: &str, dir: &Path) {
             let program = program.start().await.expect("the daemon runs");
             Client::library(&program).await.serve().await;
         }
+        "scale" => scale::serve(node, builder, started).await,
         "snapshot" => snapshot::serve(node).await,
         "faults" => faults::serve(node).await,
         _ => steady::serve(node).await,

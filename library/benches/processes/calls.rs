@@ -11,6 +11,7 @@ pub(crate) enum Row {
     Write,
     Read,
     Writers,
+    Large,
     LostFollower,
     LostSequencer,
     Distance,
@@ -20,7 +21,7 @@ pub(crate) enum Row {
 impl Row {
     /// The value that a call writes, or `None` if it reads.
     pub(crate) fn value(self) -> Option<String> {
-        (self != Self::Read).then(|| "x".repeat(100))
+        (self != Self::Read).then(|| "x".repeat(if self == Self::Large { 64 << 10 } else { 100 }))
     }
 }
 
@@ -44,7 +45,14 @@ pub(crate) trait Caller: Send + 'static {
 /// Returns calls per second, or the median or the longest latency in milliseconds.
 pub(crate) async fn measure(caller: &impl Caller, row: Row, time: Duration) -> f64 {
     let (start, mut tasks) = (Instant::now(), JoinSet::new());
-    for number in 0..if row == Row::Writers { 64 } else { 1 } {
+    let writers = if row == Row::Large {
+        8
+    } else if row == Row::Writers {
+        64
+    } else {
+        1
+    };
+    for number in 0..writers {
         let mut client = caller.another();
         tasks.spawn(async move {
             let mut latencies = Vec::new();
@@ -62,7 +70,7 @@ pub(crate) async fn measure(caller: &impl Caller, row: Row, time: Duration) -> f
     let [_, median, longest] = spread(latencies);
     match row {
         Row::Write | Row::Read => median,
-        Row::Writers => rate,
+        Row::Writers | Row::Large => rate,
         Row::LostFollower | Row::LostSequencer | Row::Distance | Row::Snapshot => longest,
     }
 }

@@ -27,6 +27,10 @@ const END_STREAM: u8 = 1;
 const ACK: u8 = 1;
 const END_HEADERS: u8 = 4;
 
+// The defaults for the size of a frame and for flow control, bytes.
+const MAX_FRAME: usize = 16_384;
+const WINDOW: usize = 65_535;
+
 pub(crate) fn start(id: u32, dir: &Path, site: Option<&Site>) -> Child {
     let url = |id: u32, port| {
         let scheme = if port == PEER_PORT { "https" } else { "http" };
@@ -57,6 +61,15 @@ struct Header {
     member_id: u64,
 }
 
+/// A `PutRequest`, or a `RangeRequest` without the value.
+#[derive(Message)]
+struct Request {
+    #[prost(string, tag = "1")]
+    key: String,
+    #[prost(string, tag = "2")]
+    value: String,
+}
+
 /// Puts the length in front of less than 128 bytes.
 fn short(bytes: &[u8]) -> Vec<u8> {
     [&[u8::try_from(bytes.len()).expect("short")], bytes].concat()
@@ -66,6 +79,8 @@ pub(crate) struct Client {
     socket: BufReader<TcpStream>,
     output: Vec<u8>,
     next_stream: u32,
+    /// Number of bytes that the server accepts on this connection.
+    window: usize,
 }
 
 impl Client {
@@ -73,7 +88,8 @@ impl Client {
         let socket = TcpStream::connect((host, CLIENT_PORT)).await?;
         socket.set_nodelay(true)?;
         let output = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".to_vec();
-        let mut client = Self { socket: BufReader::new(socket), output, next_stream: 1 };
+        let mut client =
+            Self { socket: BufReader::new(socket), output, next_stream: 1, window: WINDOW };
         client.frame(SETTINGS, 0, 0, &[]);
         client.frame(WINDOW_UPDATE, 0, 0, &(1_u32 << 30).to_be_bytes());
         Ok(client)
@@ -85,13 +101,11 @@ impl Client {
         self.output.extend([&head, payload].concat());
     }
 
-    /// Writes a value, or makes a linearizable read. Returns whether that has succeeded. Key and
-    /// value have less than 128 bytes together.
+    /// Writes a value, or makes a linearizable read. Returns whether that has succeeded.
     pub(crate) async fn put_or_get(&mut self, key: &str, value: Option<&str>) -> io::Result<bool> {
-        let mut request = [&[0x0a][..], &short(key.as_bytes())].concat();
-        request.extend(value.iter().flat_map(|it| [&[0x12][..], &short(it.as_bytes())].concat()));
+        let request = Request { key: key.into(), value: value.unwrap_or_default().into() };
         let path = if value.is_some() { "/etcdserverpb.KV/Put" } else { "/etcdserverpb.KV/Range" };
-        Ok(!self.call(path, &request).await?.is_empty())
+        Ok(!self.call(path, &request.encode_to_vec()).await?.is_empty())
     }
 
     pub(crate) async fn is_leader(&mut self) -> io::Result<bool> {
@@ -110,9 +124,15 @@ impl Client {
             headers.extend([name, &short(value.as_bytes())].concat());
         }
         self.frame(HEADERS, END_HEADERS, stream, &headers);
-        self.frame(DATA, END_STREAM, stream, &[&[0; 4][..], &short(request)].concat());
-        let mut reply = Vec::new();
+        let length = u32::try_from(request.len()).map_err(io::Error::other)?.to_be_bytes();
+        let (message, mut reply) = ([&[0][..], &length, request].concat(), Vec::new());
+        let (mut rest, mut window) = (&message[..], WINDOW);
         loop {
+            while let size @ 1.. = rest.len().min(MAX_FRAME).min(window).min(self.window) {
+                let flags = if size == rest.len() { END_STREAM } else { 0 };
+                self.frame(DATA, flags, stream, &rest[..size]);
+                (rest, window, self.window) = (&rest[size..], window - size, self.window - size);
+            }
             self.socket.write_all(&std::mem::take(&mut self.output)).await?;
             let mut head = [0; 9];
             self.socket.read_exact(&mut head).await?;
@@ -123,6 +143,11 @@ impl Client {
             match kind {
                 SETTINGS if flags & ACK == 0 => self.frame(SETTINGS, ACK, 0, &[]),
                 PING if flags & ACK == 0 => self.frame(PING, ACK, 0, &payload),
+                WINDOW_UPDATE => {
+                    let step = payload.iter().fold(0, |all, byte| all << 8 | usize::from(*byte));
+                    window += if is_ours { step } else { 0 };
+                    self.window += if id == [0; 4] { step } else { 0 };
+                }
                 DATA if is_ours => reply.extend(payload),
                 HEADERS if is_ours && flags & END_STREAM != 0 => return Ok(reply),
                 _ => {}

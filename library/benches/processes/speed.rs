@@ -30,10 +30,11 @@ const STOP_AFTER: Duration = Duration::from_millis(200);
 const STOP_WINDOW: Duration = Duration::from_millis(1200);
 
 /// Each row with its argument and its title.
-const ROWS: [(Row, &str, &str); 7] = [
+const ROWS: [(Row, &str, &str); 8] = [
     (Row::Write, "write", "one durable write, ms"),
     (Row::Read, "read", "one linearizable read, ms"),
     (Row::Writers, "writers", "64 writers, writes per second"),
+    (Row::Large, "large", "8 writers with values of 64 KiB, writes per second"),
     (Row::LostFollower, "follower", "a follower is lost: longest write, ms"),
     (Row::LostSequencer, "sequencer", "the ordering node is lost: longest write, ms"),
     (Row::Distance, "distance", "a follower is 50 ms away: longest write, ms"),
@@ -232,7 +233,7 @@ impl System {
                 }
                 round % 2
             }
-            Row::Write | Row::Read | Row::Writers | Row::Snapshot => round,
+            Row::Write | Row::Read | Row::Writers | Row::Large | Row::Snapshot => round,
         };
         self.processes[writer].request(Request::Measure(row, time)).await
     }
@@ -273,7 +274,7 @@ impl Table {
                 (2, format!("{floor:.2} times the floor; {etcd:.2} of etcd's time"))
             }
             Row::Read => (3, format!("{:.2} of a write", ratio(Row::Write, Kind::Library))),
-            Row::Writers => (0, format!("{:.1} times etcd", ratio(row, Kind::Etcd))),
+            Row::Writers | Row::Large => (0, format!("{:.1} times etcd", ratio(row, Kind::Etcd))),
             Row::LostFollower | Row::LostSequencer | Row::Distance | Row::Snapshot => {
                 (0, String::new())
             }
