@@ -197,6 +197,7 @@ impl Builder {
             }
             (_, _) => None,
         };
+        let state_dir = local.state_dir.clone();
         let system = System::embed(id, configuration, key, local).await?;
         system.restore(seeds).await?;
         let host = system.into_host();
@@ -205,7 +206,7 @@ impl Builder {
             Some(client) => Options { witness: Some(client.start(id, &*host).await?), ..options },
             None => options,
         };
-        Node::new(host, id, &application, options).await
+        Ok(Node::new(host, id, &application, options).await?.with_admin(state_dir).await)
     }
 
     fn check(&self) -> Result<(), Error> {
@@ -292,11 +293,13 @@ impl Connector {
         let run_dir = self.local.run_dir.clone().or_else(|| variable("CLUSTER_RUN_DIR"));
         let run_dir = run_dir.unwrap_or_else(|| "/run/cluster".into());
         let socket = socket.unwrap_or_else(|| run_dir.join("clusterd.sock"));
+        let state_dir = self.local.state_dir.clone();
         let (system, id) = System::connect(socket, self.local).await?;
         system.restore(seeds).await?;
         let (run_dir, is_join_only) = (Some(run_dir), self.is_join_only);
         let options = Options { run_dir, is_join_only, ..Options::default() };
-        Node::new(system.into_host(), id, &self.application, options).await
+        let node = Node::new(system.into_host(), id, &self.application, options).await?;
+        Ok(node.with_admin(state_dir).await)
     }
 }
 

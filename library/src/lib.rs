@@ -27,6 +27,8 @@
 #![cfg_attr(any(doc, doctest), doc = include_str!("../operation.md"))]
 #![cfg_attr(not(target_os = "linux"), expect(dead_code, reason = "only a real node uses it"))]
 
+#[doc(hidden)]
+pub mod admin;
 mod backup;
 mod builder;
 #[cfg(test)]

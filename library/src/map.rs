@@ -2,6 +2,7 @@
 
 mod batch;
 mod feed;
+mod inspect;
 mod keeper;
 mod kept;
 mod owners;
@@ -22,6 +23,7 @@ pub(crate) use self::batch::Head;
 pub use self::batch::{Batch, Conflict};
 use self::batch::{Refusal, Transaction};
 use self::feed::Feed;
+pub(crate) use self::inspect::{Maps, to_json};
 use self::keeper::Keeper;
 use self::kept::Kept;
 use self::owners::Owners;
@@ -296,12 +298,17 @@ impl<K: Data + Clone + Ord, V: Data + Clone> Map<K, V> {
         let replica = Replica::open_with(place, None, Entries::hash, slices::save).await?;
         replica.count_keys_with(|map| map.entries.len());
         let (handles, alive) = mpsc::channel(1);
+        let orders = overview.maps.register(replica.group());
+        // This handle does not keep the map open.
+        let detached = Attachment { table: table.clone(), _alive: mpsc::channel(1).1 };
+        let detached = Self(replica.clone(), Arc::new(detached));
         let keeper = Keeper { replica: replica.clone(), table: table.clone(), overview };
         replica.host.spawn(Box::pin(async move {
             tokio::select! {
                 biased;
                 () = handles.closed() => {}
                 () = keeper.run(), if is_voter => {}
+                () = detached.inspect(orders, &handles) => {}
             }
         }));
         Ok(Self(replica, Arc::new(Attachment { table, _alive: alive })))

@@ -1,5 +1,6 @@
 //! The handle of a node.
 
+mod admin;
 mod backup;
 mod members;
 mod names;

@@ -11,6 +11,7 @@ use crate::catalog::Catalog;
 use crate::founding::Founding;
 use crate::group::{LEASES, short_name};
 use crate::guest::Relays;
+use crate::map::Maps;
 use crate::presence::Presence;
 use crate::replication::Seating;
 use crate::replication::wire::{Ballot, Seats};
@@ -45,6 +46,7 @@ pub(crate) struct Overview {
     /// The id of each guest that follows the lease table of this voter, by its connection.
     pub(crate) guests: watch::Sender<BTreeMap<u64, u32>>,
     pub(crate) sources: Sources,
+    pub(crate) maps: Maps,
     /// On a guest: the epoch in which a closed replica has left a command without a result, by
     /// group. The next replica under that name waits for its end.
     pub(crate) unsettled: Mutex<BTreeMap<String, Ballot>>,
@@ -56,7 +58,7 @@ pub(crate) struct Overview {
 
 impl Overview {
     pub(crate) fn new(founding: Founding) -> Self {
-        let (catalog, presence, rows, relays, guests, sources, unsettled, replicas, stopped) =
+        let (catalog, presence, rows, relays, guests, sources, maps, unsettled, replicas, stopped) =
             Default::default();
         Self {
             founding,
@@ -66,6 +68,7 @@ impl Overview {
             relays,
             guests,
             sources,
+            maps,
             unsettled,
             replicas,
             stopped,

@@ -38,6 +38,7 @@ impl Builder {
         }
         let system = System::guest(configuration, &self.key, self.local.next_key.as_ref())?;
         let options = Options { is_guest: true, ..self.options };
-        Node::new(system.into_host(), id, &configuration.cluster, options).await
+        let node = Node::new(system.into_host(), id, &configuration.cluster, options).await?;
+        Ok(node.with_admin(None).await)
     }
 }

@@ -189,12 +189,7 @@ impl<M: Machine> Driver<M> {
             tokio::select! {
                 biased;
                 view = self.views.next() => self.on_view(view.ok_or(Error::Stopped)?),
-                result = finished(&mut self.write) => {
-                    result?;
-                    let time = host.now().saturating_sub(self.written_at);
-                    self.shared.listing.instruments.syncs.record(time);
-                    self.core.on_written();
-                }
+                result = finished(&mut self.write) => result.map(|()| self.on_written())?,
                 () = &mut tick => {
                     tick_at = host.now() + TICK;
                     tick.as_mut().reset(host.instant(tick_at));
@@ -240,6 +235,12 @@ impl<M: Machine> Driver<M> {
                 tick.as_mut().reset(host.instant(tick_at));
             }
         }
+    }
+
+    fn on_written(&mut self) {
+        let time = self.place.host.now().saturating_sub(self.written_at);
+        self.shared.listing.instruments.syncs.record(time);
+        self.core.on_written();
     }
 
     fn on_view(&mut self, view: View) {
