@@ -41,6 +41,9 @@ pub(crate) struct Header {
     /// The maps and machines that the program has left out.
     #[prost(message, repeated, tag = "4")]
     pub(crate) omitted: Vec<Section>,
+    /// The id of the cluster; 0 in release 0.5.
+    #[prost(fixed64, tag = "20")]
+    pub(crate) cluster: u64,
 }
 
 /// A map or machine.

@@ -54,7 +54,7 @@ impl Builder {
     /// `HOST:PORT` or `[IPV6]:PORT` gives a node its own port, for UDP and TCP. It uses the UDP
     /// port below, too, so the ports on one host must differ by at least 2.
     ///
-    /// After [`Node::add_voter`] or [`Node::remove_voter`], the list in the state directory is used
+    /// After [`Node::add_voter`] or [`Node::remove_voter`], the list in the log is used
     /// instead.
     pub fn voters<H: Into<String>>(mut self, voters: impl IntoIterator<Item = (u32, H)>) -> Self {
         for (id, host) in voters {
@@ -102,7 +102,7 @@ impl Builder {
 
     /// Keeps a node in memory from starting empty: it waits with
     /// [`Wait::NoCluster`](crate::Wait::NoCluster) until it reaches voters with a state. So after a
-    /// restart of all nodes, the cluster needs [`Node::accept_loss`].
+    /// restart of all nodes, the operator must found the cluster again.
     ///
     /// This has no effect with [`Builder::state_dir`], where no start founds a cluster.
     pub const fn join_only(mut self) -> Self {
@@ -163,7 +163,7 @@ impl Builder {
         self.start_with(id, None).await
     }
 
-    /// Starts the first voter of a new cluster, with the maps and machines from [`Node::backup`].
+    /// Does [`recover`](crate::recover) from a stream of [`Node::backup`], and starts that voter.
     /// Start all other voters with [`Builder::start`]. Each needs an empty [`Builder::state_dir`].
     /// The name of the cluster, its key and its voters may differ from the old ones.
     ///
@@ -173,8 +173,8 @@ impl Builder {
     /// Cancel safe: the directory gets the whole backup or none of it.
     ///
     /// # Errors
-    /// [`Error::Invalid`] if the backup is truncated or damaged, the directory has a state, or the
-    /// clock is behind the time of the backup. Otherwise as [`Builder::start`].
+    /// [`Error::Invalid`] if the backup is truncated or damaged, or the directory has a state.
+    /// Otherwise as [`Builder::start`].
     pub async fn restore(self, id: u32, backup: impl AsyncRead + Unpin) -> Result<Node, Error> {
         let seeds = read_backup(backup, self.configuration.cluster.clone()).await?;
         self.start_with(id, Some(seeds)).await

@@ -8,6 +8,7 @@
 //! | the name of a group | it has had its first start |
 //! | `copy NODE ID KIND NAME` | the disk of that node has it; `ID` is the seat in the lease table |
 //! | `retired KIND NAME` | the program no longer needs it |
+//! | `voters VERSION ID=HOST…` | the [list of voters](crate::voter_list) after a change |
 //!
 //! A disk that is replaced has another seat, so its earlier records no longer count.
 
@@ -55,27 +56,20 @@ struct Facts {
     started: BTreeSet<String>,
     /// The maps whose last write has deleted them. An open one does not revive its name.
     deleted: BTreeSet<String>,
-    /// The records in the local lease table, whether it has been ready, and whether it had a loss.
+    /// The records in the local lease table, and whether it has been ready.
     records: Records,
     is_current: bool,
-    has_had_loss: bool,
 }
 
 impl Catalog {
-    /// Whether the lease table has been ready since the start of this node.
-    pub(crate) fn has_cluster(&self) -> bool {
-        lock(&self.0).is_current
-    }
-
     pub(crate) fn is_recorded(&self, group: &str) -> bool {
         lock(&self.0).records.contains(group)
     }
 
-    /// Whether the cluster has never had a group. After a loss, the voters record their groups
-    /// again, and a damaged one cannot.
-    pub(crate) fn is_new(&self, group: &str, is_damaged: bool) -> bool {
+    /// Whether the cluster has never had a group.
+    pub(crate) fn is_new(&self, group: &str) -> bool {
         let facts = lock(&self.0);
-        facts.is_current && !facts.records.contains(group) && !(facts.has_had_loss && is_damaged)
+        facts.is_current && !facts.records.contains(group)
     }
 
     /// The maps and machines that have had a first start, and are not retired.
@@ -118,12 +112,11 @@ impl Catalog {
         lock(&self.0).started.extend(groups);
     }
 
-    /// Takes the records of the lease table. `has_had_loss` is `None` while that is not ready.
-    pub(crate) fn on_records(&self, records: Records, has_had_loss: Option<bool>) {
+    /// Takes the records of the lease table.
+    pub(crate) fn on_records(&self, records: Records, is_ready: bool) {
         let facts = &mut *lock(&self.0);
         facts.records = records;
-        facts.is_current |= has_had_loss.is_some();
-        facts.has_had_loss |= has_had_loss == Some(true);
+        facts.is_current |= is_ready;
     }
 
     /// The next change of the records. `seat` is that of this node, if it has a disk.

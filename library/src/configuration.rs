@@ -66,8 +66,6 @@ fn check_addresses(voters: &BTreeMap<u32, String>, default_port: u16) -> Result<
 #[derive(Debug)]
 pub(crate) struct Proposal {
     pub(crate) configuration: Configuration,
-    /// Whether the cluster may lose quorum. A single node has none until a second one starts.
-    pub(crate) force: bool,
     /// The voters before the change, ascending.
     pub(crate) before: Vec<u32>,
 }
@@ -81,7 +79,6 @@ pub(crate) fn with_voter(
 ) -> Result<Option<Proposal>, Error> {
     let mut configuration = in_use.embedded().ok_or_else(|| invalid(NOT_EMBEDDED))?.clone();
     let before: Vec<u32> = configuration.voters.keys().copied().collect();
-    let force = before.len() == 1;
     let previous = match host {
         Some(host) => configuration.voters.insert(id, host.to_owned()),
         None => configuration.voters.remove(&id),
@@ -94,7 +91,7 @@ pub(crate) fn with_voter(
         (_, _) => configuration.version += 1,
     }
     check(&configuration)?;
-    Ok(Some(Proposal { configuration, force, before }))
+    Ok(Some(Proposal { configuration, before }))
 }
 
 fn invalid(why: impl std::fmt::Display) -> Error {

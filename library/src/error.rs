@@ -35,24 +35,13 @@ pub enum Error {
     /// The node has left the cluster, or the state machine has panicked.
     #[error("the node or the replica has stopped")]
     Stopped,
-    /// This replica has applied writes that the cluster lacks, although nobody has accepted a loss.
-    /// It has stopped, and keeps its state.
+    /// This replica has applied writes that the cluster lacks. It has stopped, and keeps its state.
     #[error(
         "the cluster lacks writes that this node has applied, so another voter has started from an \
-         old copy of its state_dir. To give up those writes, move the state_dir of this node aside"
+         old copy of its state_dir. To keep those writes, recover from the state_dir of this node. \
+         To give them up, move it aside"
     )]
     RolledBack,
-}
-
-impl Error {
-    /// Adds to a failure to store the voters that their change has taken effect.
-    pub(crate) fn after_voter_change(self) -> Self {
-        let Self::Io(why) = self else { return self };
-        Self::Io(format!(
-            "the change of the voters is in force, but this node has not stored it: {why}. Free \
-             some space or repair the disk, and repeat the call"
-        ))
-    }
 }
 
 /// Why a replica is not ready, or a request has had no turn.
@@ -75,16 +64,16 @@ pub enum Wait {
     /// No reachable replica has a state. An absent one might, so the first start needs all voters.
     #[error(
         "the first start needs all voters: start the others with the same key and settings, and \
-         open this name there. If one is gone for good, call accept_loss"
+         open this name there. If one is gone for good, restart all with a list that lacks it"
     )]
     FirstStart,
     /// Too few of the reachable replicas have kept their state. Writes may be missing in it.
     #[error(
-        "too few voters have kept their state: start the others. If they are gone for good, call \
-         accept_loss"
+        "too few voters have kept their state: start the others. If they are gone for good, stop \
+         all nodes, and recover from a state_dir or a backup. Without state_dir, restart all"
     )]
     StateLost,
-    /// The voters have states from two first starts. Each may have writes that the other lacks.
+    /// This replica has another [cluster id](crate::ClusterId) or first start than other voters.
     #[error(
         "the voters have states from two first starts, and this one may be the only copy: compare \
          them, stop the nodes with the unwanted one, and move their state_dir aside"
@@ -102,14 +91,14 @@ pub enum Wait {
     #[error(
         "no voter with a state responds: start the others. To found a cluster, create the file \
          new-cluster in the state_dir of one voter. If only this name is lost for good, call \
-         accept_loss"
+         forget, or recover from a backup"
     )]
     NoCluster,
     /// A majority of the voters does not list this node, so it cannot read, write or lead.
     #[error("the cluster refuses this node: it was removed or never added")]
     Refused,
     /// This replica needs the witness to continue alone. The witness has not replied yet, fails, or
-    /// has lost its record. `accept_loss` replaces a lost record.
+    /// has lost its record, or that belongs to another cluster.
     #[error(
         "the other voter is absent, and the witness does not respond or has lost its record: \
          restore one of them"
@@ -119,7 +108,7 @@ pub enum Wait {
     /// [`Status::ahead`](crate::Status::ahead) names the other voter.
     #[error(
         "the other voter has continued without this node, and may have later writes: start it. If \
-         it is gone for good, call accept_loss"
+         it is gone for good, recover from the state_dir of this node"
     )]
     Outdated,
     /// The replicas work, but earlier requests have taken all the time of this one.

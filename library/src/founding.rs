@@ -1,12 +1,13 @@
-//! Decides whether an empty replica may take part in a first start (bootstrap) without consent.
+//! Decides whether an empty replica may take part in a first start (bootstrap).
 //!
 //! Empty directories do not prove that there is no cluster. So nodes with a disk found one only at
-//! the request of the operator: a file in the state directory, which is removed afterwards.
+//! the request of the operator: a file in the state directory, which is removed afterwards, or a
+//! call of the tool, which ends with that call.
 //!
 //! A map or machine is new if the lease table has no [record](crate::catalog) of it. A majority
 //! then begins it, unless one of the voters that take part has the record.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use tokio::time::{sleep_until, timeout_at};
@@ -28,9 +29,8 @@ pub(crate) struct Founder<'a> {
     pub(crate) group: &'a str,
     pub(crate) is_lease_table: bool,
     pub(crate) is_durable: bool,
-    /// Whether the directory has damaged files, which may contain a state.
-    pub(crate) is_damaged: bool,
-    pub(crate) has_daemons: bool,
+    /// Whether the configuration is that of daemons, and some of them are not members.
+    pub(crate) lacks_daemons: bool,
 }
 
 #[derive(Debug)]
@@ -38,12 +38,29 @@ pub(crate) struct Founding {
     /// Until this time, a running cluster may still find this node.
     pub(crate) listens_until: Duration,
     is_join_only: bool,
+    /// Whether the file exists, and the number of calls that wait for a first start.
     is_requested: AtomicBool,
+    calls: AtomicUsize,
+}
+
+/// Permits a first start until it is dropped.
+pub(crate) struct Call<'a>(&'a Founding);
+
+impl Drop for Call<'_> {
+    fn drop(&mut self) {
+        self.0.calls.fetch_sub(1, Ordering::Relaxed);
+    }
 }
 
 impl Founding {
     pub(crate) const fn new(listens_until: Duration, is_join_only: bool) -> Self {
-        Self { listens_until, is_join_only, is_requested: AtomicBool::new(false) }
+        let (is_requested, calls) = (AtomicBool::new(false), AtomicUsize::new(0));
+        Self { listens_until, is_join_only, is_requested, calls }
+    }
+
+    pub(crate) fn call(&self) -> Call<'_> {
+        self.calls.fetch_add(1, Ordering::Relaxed);
+        Call(self)
     }
 
     pub(crate) fn first_start(
@@ -52,17 +69,18 @@ impl Founding {
         catalog: &Catalog,
     ) -> Option<FirstStart> {
         let after_listening = |rule| FirstStart { at: self.listens_until, rule };
-        let is_new = !founder.is_lease_table && catalog.is_new(founder.group, founder.is_damaged);
+        let is_new = !founder.is_lease_table && catalog.is_new(founder.group);
+        let is_requested =
+            self.is_requested.load(Ordering::Relaxed) || self.calls.load(Ordering::Relaxed) > 0;
         if is_new {
             // Among daemons, a lease table in memory can lose its records without all voters.
-            let is_certain = founder.is_durable || !founder.has_daemons;
+            let is_certain = founder.is_durable || !founder.lacks_daemons;
             let rule = if is_certain { Rule::Majority } else { Rule::Unanimous };
             Some(FirstStart { at: Duration::ZERO, rule })
-        } else if founder.is_durable {
-            let is_founder = founder.is_lease_table && self.is_requested.load(Ordering::Relaxed);
-            is_founder.then(|| after_listening(Rule::Founder))
+        } else if founder.is_lease_table && is_requested {
+            Some(after_listening(Rule::Founder))
         } else {
-            (!self.is_join_only).then(|| after_listening(Rule::Unanimous))
+            (!founder.is_durable && !self.is_join_only).then(|| after_listening(Rule::Unanimous))
         }
     }
 

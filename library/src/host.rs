@@ -30,7 +30,6 @@ pub(crate) mod system;
 mod voters;
 
 use std::io;
-use std::path::PathBuf;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -39,7 +38,7 @@ use bytes::Bytes;
 use tokio::sync::{mpsc, oneshot};
 
 use self::pipe::{Ends, Pipe};
-use crate::configuration::{InUse, Proposal};
+use crate::configuration::{Configuration, InUse};
 use crate::replication::wire::{Claim, Snapshot, Ticket};
 use crate::replication::{Limits, Stored, Write};
 use crate::view::Publisher;
@@ -88,11 +87,13 @@ pub(crate) trait Host: Send + Sync {
     /// Removes that request, if there is one.
     fn end_founding(&self) -> Task<'_, Result<(), Error>>;
     fn configuration(&self) -> Task<'_, Result<InUse, Error>>;
-    /// Makes all nodes use another version of the configuration.
-    fn reconfigure(&self, proposal: Proposal) -> Task<'_, Result<(), Error>>;
-    /// Completes when the voters in use would survive a power failure, if this node has a disk.
-    fn store_voters(&self) -> Task<'_, Result<(), Error>>;
-    /// Sets the history that an embedded node claims on the next rings.
+    /// Makes all nodes use another version of the configuration, also without quorum.
+    fn reconfigure(&self, configuration: Configuration) -> Task<'_, Result<(), Error>>;
+    /// Whether the files that this node has opened are still in its state directory.
+    fn has_files(&self) -> Task<'_, bool> {
+        Box::pin(std::future::ready(true))
+    }
+    /// Sets the cluster that an embedded node claims on the next rings.
     fn claim(&self, claim: Claim);
     /// Closes the storage, and makes an embedded node leave the cluster.
     fn stop(&self) -> Task<'_, ()>;
@@ -125,9 +126,7 @@ pub(crate) trait Storage: Send + Sync {
     /// Writes a large state ahead, beside other writes, and returns the snapshot for a [`Write`].
     /// The write of any other snapshot makes the result invalid.
     fn stage(&self, snapshot: Snapshot) -> Task<'static, Result<Snapshot, Error>>;
-    /// Copies the stored state to a place that no write changes, and returns that for the log.
-    fn set_aside(&self) -> Task<'static, Result<PathBuf, Error>>;
-    /// Completes when the changes, and the voters in use, would survive a power failure.
+    /// Completes when the changes would survive a power failure.
     fn write(&self, write: Write) -> Task<'static, Result<(), Error>>;
 }
 

@@ -11,7 +11,7 @@
 //! | [`Node::map`] | a linearizable [`Map`] with compare-and-set, atomic batches and watch |
 //! | [`Node::replicate`] | a [`Replica`] of your own state [`Machine`] |
 //! | [`Node::status`] | readiness, lag, sizes, and the problems of the replicas on all nodes |
-//! | [`Node::backup`] | all maps and machines as a stream, for [`Builder::restore`] |
+//! | [`Node::backup`] | all maps and machines as a stream, for [`recover`] |
 //!
 //! A guest ([`Builder::start_guest`]) reads, writes and leads without a vote. This is a complete
 //! program:
@@ -44,27 +44,30 @@ pub mod fuzz;
 mod group;
 mod guest;
 mod host;
+mod identity;
 mod large;
 mod leader;
 mod map;
 mod node;
 mod overview;
 mod planted;
-mod precedence;
-mod presence;
+mod recovery;
 mod replica;
 mod replication;
 mod status;
 #[cfg(feature = "testing")]
 pub mod testing;
 mod view;
+mod voter_list;
 mod witness;
 
 pub use self::builder::{Builder, Connector};
 pub use self::error::{Error, Wait};
+pub use self::identity::ClusterId;
 pub use self::leader::{Guard, Holder, Leader, LeaderInfo, Leaders, Safety};
 pub use self::map::{Batch, Change, Conflict, Map, Page, Versioned, Watch};
 pub use self::node::{MemberInfo, Node};
+pub use self::recovery::{Contents, recover, verify};
 pub use self::replica::{Data, Machine, Replica, Status};
 pub use self::status::{Condition, NodeStatus, Problem, ReplicaStatus, Statuses};
 pub use self::view::{Member, View, Views};

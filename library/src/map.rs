@@ -29,6 +29,7 @@ use self::kept::Kept;
 use self::owners::Owners;
 pub use self::prefix::Page;
 pub use self::watch::Watch;
+use crate::backup::seed::Raise;
 use crate::catalog::retirement;
 use crate::leader::Owner;
 use crate::leader::table::Table;
@@ -172,6 +173,8 @@ pub(crate) enum Command<K, V> {
     /// Removes the keys of owners that have ended.
     Expire(Vec<Owner>),
     Delete,
+    /// Ends the log of a recovered map: raises its revision, and drops the tokens of its guards.
+    Recover(Raise),
 }
 
 impl<K: Data + Clone + Ord, V: Data + Clone> Machine for Entries<K, V> {
@@ -198,6 +201,7 @@ impl<K: Data + Clone + Ord, V: Data + Clone> Machine for Entries<K, V> {
             Command::Owned(batch, owned) => self.apply_batch(batch, owned)?,
             Command::Expire(owners) => self.expire(&owners),
             Command::Delete => self.delete(),
+            Command::Recover(raise) => self.recover(raise),
         }
         self.feed.end_write();
         Ok(self.head.revision)
@@ -213,6 +217,13 @@ impl<K: Data + Clone + Ord, V: Data + Clone> Entries<K, V> {
             return Ok(());
         }
         Err(Refusal::Conflict(Conflict { key: key.value.clone(), revision }))
+    }
+
+    /// Begins again as after a snapshot, so that no watch resumes at a revision of the old cluster.
+    fn recover(&mut self, raise: Raise) {
+        let Self { entries, head, owners, is_deleted, .. } = std::mem::take(self);
+        let head = Head { revision: raise.apply(head.revision), ..Head::default() };
+        *self = Snapshot { entries, head, owners, is_deleted }.into();
     }
 
     /// Keeps the revision and the guards, so that no condition from before holds again.
@@ -394,11 +405,6 @@ impl<K: Data + Clone + Ord, V: Data + Clone> Map<K, V> {
     /// Like [`Replica::ready`].
     pub async fn ready(&self) -> Result<(), Error> {
         self.0.ready().await
-    }
-
-    /// Like [`Replica::accept_loss`]. Revisions of lost writes may be used again.
-    pub async fn accept_loss(&self) -> Result<(), Error> {
-        self.0.accept_loss().await
     }
 }
 

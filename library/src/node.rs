@@ -14,7 +14,7 @@ use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 use tokio::sync::oneshot;
-use tokio::time::timeout;
+use tokio::time::{sleep_until, timeout};
 use tracing::warn;
 
 pub use self::members::MemberInfo;
@@ -30,13 +30,19 @@ use crate::replica::{LeaseHooks, Place};
 use crate::replication::REQUEST_TIMEOUT;
 use crate::witness::Access;
 use crate::{
-    Builder, Connector, Data, Error, Holder, Leader, Machine, Map, Replica, Safety, Views, Wait,
-    guest, leader, lock,
+    Builder, ClusterId, Connector, Data, Error, Holder, Leader, Machine, Map, Replica, Safety,
+    Views, Wait, guest, leader, lock,
 };
 
 /// A node makes no first start until twice the failure timeout and this time have passed. By then a
 /// running cluster has given up the previous process of the node, and has found the new one.
 const DISCOVERY_MARGIN: Duration = Duration::from_millis(500);
+
+/// Time in which all voters must take part in a first start that the tool requests.
+const FOUNDING_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// Interval at which an idle node checks that its files still exist.
+const FILE_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The settings of a node that its host does not need.
 #[derive(Clone, Debug, Default)]
@@ -144,16 +150,16 @@ impl Node {
         let leases = Leases::new(Replica::open(place, Some(hooks)).await?);
         if !options.is_guest {
             leases.spawn(guest::admit(Arc::clone(&registry.host), Arc::clone(&overview)));
+            leases.spawn(voters::follow(leases.table().clone()));
             leases.spawn(names::record(leases.table().clone(), Arc::clone(&overview)));
             leases.spawn(members::publish(leases.table().clone(), Arc::clone(&overview)));
             leases.spawn(leader::remove_expired(leases.table().clone()));
         }
         if !options.is_guest && registry.host.storage(&lease_group).is_some() {
-            let name = group(&registry.application, "programs", "all")?;
             let table = leases.table().clone();
             leases.spawn(async move {
                 let founding = overview.founding.follow_request(&table);
-                tokio::join!(founding, overview.presence.follow(&*table.host, &name));
+                tokio::join!(founding, check_files(&table));
             });
         }
         if let Some(witness) = options.witness.clone() {
@@ -194,13 +200,26 @@ impl Node {
         self.0.registry.overview.until_all(|replica| replica.is_ready || replica.is_new).await
     }
 
-    /// Like [`Replica::accept_loss`], for the lease table. The absent voters must be gone for good:
-    /// otherwise there can be two leaders. Maps and machines need their own consent.
-    ///
-    /// # Errors
-    /// As [`Replica::accept_loss`].
-    pub async fn accept_loss(&self) -> Result<(), Error> {
-        self.0.leases.table().accept_loss().await
+    /// The id that the cluster has got when it was founded or recovered. `None` until this node has
+    /// the state of a cluster.
+    #[must_use]
+    pub fn cluster_id(&self) -> Option<ClusterId> {
+        self.0.registry.overview.identity().map(|it| ClusterId(it.id))
+    }
+
+    /// Founds a cluster of empty voters, for the tool of an operator. A program could repeat this
+    /// after the loss of its disks, so the call is not public. The permission ends with it.
+    pub(crate) async fn found(&self) -> Result<ClusterId, Error> {
+        self.check_is_voter()?;
+        let (table, founding) = (self.0.leases.table(), &self.0.registry.overview.founding);
+        let exists = |id| Error::Invalid(format!("this node belongs to cluster {id} already"));
+        // Until then, a running cluster may still find this node.
+        sleep_until(table.host.instant(founding.listens_until)).await;
+        self.cluster_id().map_or(Ok(()), |id| Err(exists(id)))?;
+        let _call = founding.call();
+        let waits = || Error::Unavailable(table.status().waiting.unwrap_or(Wait::FirstStart));
+        timeout(FOUNDING_TIMEOUT, table.ready()).await.map_err(|_| waits())??;
+        self.cluster_id().ok_or_else(waits)
     }
 
     /// Waits until the caller is the only leader under this name, which has 1 to 255 bytes. This is
@@ -351,6 +370,17 @@ impl Node {
             host.stop().await;
         };
         self.detach(leave).await;
+    }
+}
+
+/// Makes the table write when the files are gone, so that it waits with [`Wait::Disk`].
+async fn check_files(table: &Replica<Table>) {
+    while table.check().is_ok() {
+        sleep_until(table.host.instant(table.host.now() + FILE_CHECK_INTERVAL)).await;
+        if !table.host.has_files().await {
+            // The status has the result.
+            let _ = table.store().await;
+        }
     }
 }
 

@@ -11,8 +11,8 @@ use crate::catalog::Catalog;
 use crate::founding::Founding;
 use crate::group::{LEASES, short_name};
 use crate::guest::Relays;
+use crate::identity::Identity;
 use crate::map::Maps;
-use crate::presence::Presence;
 use crate::replication::Seating;
 use crate::replication::wire::{Ballot, Seats};
 use crate::status::listing::Rows;
@@ -22,8 +22,8 @@ use crate::{Error, Status, lock};
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Summary {
     pub(crate) is_ready: bool,
-    pub(crate) has_had_loss: bool,
-    pub(crate) has_had_consent: bool,
+    /// Only the lease table has one.
+    pub(crate) identity: Option<Identity>,
     /// Whether the replica waits with [`Wait::NewName`](crate::Wait::NewName).
     pub(crate) is_new: bool,
     pub(crate) seats: Seats,
@@ -39,7 +39,6 @@ pub(crate) struct Summary {
 pub(crate) struct Overview {
     pub(crate) founding: Founding,
     pub(crate) catalog: Catalog,
-    pub(crate) presence: Presence,
     /// The open replicas, for the status of the node.
     pub(crate) rows: watch::Sender<Rows>,
     pub(crate) relays: Relays,
@@ -58,12 +57,11 @@ pub(crate) struct Overview {
 
 impl Overview {
     pub(crate) fn new(founding: Founding) -> Self {
-        let (catalog, presence, rows, relays, guests, sources, maps, unsettled, replicas, stopped) =
+        let (catalog, rows, relays, guests, sources, maps, unsettled, replicas, stopped) =
             Default::default();
         Self {
             founding,
             catalog,
-            presence,
             rows,
             relays,
             guests,
@@ -122,6 +120,11 @@ impl Overview {
 
     pub(crate) fn get(&self, group: &str) -> Option<Summary> {
         self.replicas.borrow().get(group).cloned()
+    }
+
+    /// The cluster of this node, after its first start.
+    pub(crate) fn identity(&self) -> Option<Identity> {
+        self.replicas.borrow().values().find_map(|summary| summary.identity)
     }
 
     /// The groups for which a condition does not hold.

@@ -284,27 +284,6 @@ impl<M: Machine> Replica<M> {
         }
     }
 
-    /// Accepts the loss that the status shows, and waits until this replica is ready. The cluster
-    /// continues with the most recent state among a majority of the voters, even if that is empty
-    /// or lacks acknowledged commands. A voter that returns with more sets its state aside.
-    ///
-    /// A loss is [`Wait::StateLost`], [`Wait::FirstStart`], [`Wait::Outdated`], [`Wait::Witness`]
-    /// if the record or the other voter's state is lost, or [`Wait::NoCluster`] for a name in a
-    /// cluster that works. With a witness, this replica then continues alone, so the other voter
-    /// must have stopped. The call has no effect on a replica that is ready.
-    ///
-    /// The consent ends with the call. Cancel safe: a cancelled call may have taken effect.
-    ///
-    /// # Errors
-    /// [`Error::Unavailable`] if the replica waits for another reason. With `state_dir`, that is
-    /// [`Wait::Majority`] until each running voter has opened this name. [`Error::OutcomeUnknown`]
-    /// if a replica comes or goes during the call, or after 30 seconds. [`Error::Invalid`] on a
-    /// guest.
-    pub async fn accept_loss(&self) -> Result<(), Error> {
-        self.check()?;
-        self.request(false, Request::AcceptLoss).await.map(drop)
-    }
-
     pub(crate) fn group(&self) -> &str {
         &self.shared.group
     }
@@ -467,7 +446,7 @@ pub(crate) fn encode<T: Serialize>(value: &T) -> Result<Bytes, Error> {
     rmp_serde::to_vec_named(value).map(Bytes::from).map_err(failed)
 }
 
-fn decode<T: DeserializeOwned>(what: &str, bytes: &[u8]) -> Result<T, Error> {
+pub(crate) fn decode<T: DeserializeOwned>(what: &str, bytes: &[u8]) -> Result<T, Error> {
     rmp_serde::from_slice(bytes).map_err(|why| {
         let (name, why) = (std::any::type_name::<T>(), why.to_string());
         Error::Encoding(format!("cannot decode {what} as {name}: {}", text::printable(&why)))

@@ -42,18 +42,23 @@
 //! (section 6 of the paper). Nodes are added and removed in the same way ([`seats`]). A disk that
 //! is reset to an earlier state breaks this argument ([`erasure`]).
 //!
-//! **Forced epochs.** Without a majority of the seats, an epoch starts in three cases only: a first
-//! start is allowed ([`bootstrap`]), the application accepts the loss, or all replicas are volatile
-//! (the lease table without a disk). Its first entry tells the state machine that entries may be
-//! missing. So does the first entry of an epoch that joins replicas from different forced epochs. A
-//! command from before such an entry has an unknown outcome, because it was computed from an
-//! incomplete state. A replica with a state never follows a history that began empty, unless an
-//! application has consented after the history of that replica began.
+//! **Forced epochs.** Without a majority of the seats, an epoch starts in two cases only: a first
+//! start is allowed ([`bootstrap`]), or all replicas are volatile (the lease table without a disk).
+//! Its first entry tells the state machine that entries may be missing. So does the first entry of
+//! an epoch that joins replicas from different forced epochs. A command from before such an entry
+//! has an unknown outcome, because it was computed from an incomplete state. A replica with a state
+//! on its disk never follows another history. After a loss, only a [recovery](crate::recovery)
+//! continues, as a new cluster.
 //!
 //! **Two voters.** With a witness, one of two seats can continue without the other ([`alone`]).
 //!
 //! **Snapshots.** A replica applies nothing while it encodes or decodes its state ([`jobs`]), so
 //! the applied position can be behind the committed one. The replicas take [`turns`].
+//!
+//! # Parts
+//!
+//! [`interface`] has all inputs and outputs, and [`invariants`] the checks after each flush. Each
+//! field of [`Core`] is the state of one job, in the module of its type.
 
 mod alone;
 mod bootstrap;
@@ -65,6 +70,8 @@ mod election;
 mod epoch;
 mod erasure;
 mod feed;
+mod group;
+mod interface;
 mod invariants;
 mod jobs;
 mod log;
@@ -82,38 +89,40 @@ mod turns;
 mod watchdog;
 pub(crate) mod wire;
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::time::Duration;
 
 use bytes::Bytes;
 use prost::Message;
 
-pub(crate) use self::alone::PEER_TIMEOUT;
 use self::alone::Witnessed;
+pub(crate) use self::alone::{PEER_TIMEOUT, Reading};
 use self::bootstrap::Bootstrap;
 pub(crate) use self::bootstrap::{FirstStart, Rule};
-use self::catch_up::{CatchUp, Download, Offer, Part, Waiting};
+use self::catch_up::{CatchUp, Transfer};
 use self::comparison::Comparison;
 use self::direct::Direct;
 pub(crate) use self::direct::{Action, announcement};
-use self::durability::{Compaction, KEEP_LOG, Receipt, StoredCommit};
+use self::durability::Disk;
 pub(crate) use self::durability::{Seeds, Stored, Write};
-use self::election::Election;
+use self::election::{Ballots, Election};
 use self::epoch::Epoch;
 pub(crate) use self::epoch::is_majority;
+use self::erasure::Evidence;
+use self::group::Group;
+pub(crate) use self::group::Roster;
+pub(crate) use self::interface::{Input, Notice, Outcome, Output, Setup};
+use self::invariants::Checked;
 use self::jobs::Jobs;
 pub(crate) use self::jobs::{Job, MAX_HOLD_MILLIS, Product};
 use self::log::Log;
 pub(crate) use self::progress::Progress;
 use self::reads::Barriers;
-use self::reports::Reports;
 use self::requests::Queue;
-pub(crate) use self::seats::{Roster, Seating};
+pub(crate) use self::seats::Seating;
 use self::turns::Turns;
 use self::watchdog::Watchdog;
-use self::wire::{
-    Ack, Ballot, Body, Entry, Envelope, Meta, Position, Requests, Snapshot, StateHash, Ticket,
-};
+use self::wire::{Ack, Ballot, Body, Entry, Envelope, Meta, Position, Requests, StateHash};
 use crate::planted::{Bug, planted};
 use crate::{Error, Wait, checksum};
 
@@ -155,28 +164,6 @@ impl Default for Limits {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) enum Output<R> {
-    /// Multicast this message to the group, with agreed delivery.
-    Send(Bytes),
-    Direct(Action),
-    /// Deposit this part. Pass its announcement to [`Core::route`], or else its content.
-    Deposit(Part),
-    /// Fetch a part from this node in place of any earlier one, and call [`Core::on_collected`].
-    Collect(u32, Ticket),
-    /// The request with this id has ended.
-    Done(u64, Outcome<R>),
-}
-
-#[derive(Clone, Debug)]
-pub(crate) enum Outcome<R> {
-    /// The reply to a command, or `None` for a read barrier.
-    Applied(Option<R>),
-    /// The request has no effect, now or later.
-    Refused(Wait),
-    Unknown,
-}
-
-#[derive(Clone, Debug)]
 enum Role {
     Idle,
     Electing(Election),
@@ -188,8 +175,14 @@ enum Role {
     Unlisted,
 }
 
-/// One replica. The caller sets the time, passes events, calls [`Core::flush`], and then takes the
-/// outputs and the next write.
+/// The messages that this replica has sent for its seat in the current epoch.
+#[derive(Clone, Copy, Debug, Default)]
+struct Vote {
+    acknowledged: u64,
+    requested_seat: bool,
+}
+
+/// One replica.
 #[cfg_attr(test, derive(Clone))]
 pub(crate) struct Core<S: State> {
     node: u32,
@@ -198,147 +191,95 @@ pub(crate) struct Core<S: State> {
     /// Monotonic time and Unix time.
     now: Duration,
     wall: Duration,
-    roster: Roster,
-    /// Whether nodes keep their seats although the roster lacks them.
-    keeps_seats: bool,
-    /// The members of the cluster, with or without a replica.
-    running: Vec<u32>,
-    bare_daemons: Vec<u32>,
-    /// Nodes with a replica in the group, ascending.
-    members: Vec<u32>,
     outputs: VecDeque<Output<S::Reply>>,
+    failure: Option<Error>,
+    checked: Checked,
 
+    // The replicated data.
     state: S,
     applied: Position,
     meta: Meta,
     log: Log,
-    requests: Queue,
-    barriers: Barriers,
+    disk: Disk,
+    jobs: Jobs,
+    turns: Turns,
+    transfer: Transfer,
 
+    // The agreement on the log.
+    group: Group,
+    bootstrap: Bootstrap,
+    ballots: Ballots,
     role: Role,
     epoch: Option<Epoch>,
-    reports: Reports,
-    /// The members that have sent a message without a checksum, as releases before 0.5 did.
-    too_old: BTreeSet<u32>,
-    must_report: bool,
-    prepare_at: Duration,
-    last_prepared: u64,
-    acknowledged: u64,
-    requested_seat: bool,
-    bootstrap: Bootstrap,
-    accepts_loss: bool,
-    /// Whether the state machine can continue after a loss without consent.
-    tolerates_loss: bool,
-    was_disconnected: bool,
-    watchdog: Watchdog,
-    comparison: Comparison,
+    vote: Vote,
     witness: Witnessed,
     direct: Direct,
 
-    download: Download,
-    offer: Option<Offer>,
-    served_at: Option<Duration>,
-    waiting: Waiting,
+    // The calls of the application.
+    requests: Queue,
+    barriers: Barriers,
 
-    is_durable: bool,
-    unsaved: Option<Snapshot>,
-    /// Whether the next write erases entries that may have been acknowledged.
-    must_set_aside: bool,
-    commit: StoredCommit,
-    writing: Option<Receipt>,
-    written: Receipt,
-    compaction: Compaction,
-    jobs: Jobs,
-    turns: Turns,
+    // The checks of the other replicas.
+    watchdog: Watchdog,
+    comparison: Comparison,
+    evidence: Evidence,
 }
 
 impl<S: State> Core<S> {
-    /// Creates an empty replica. No two replicas may have the same `seed`.
-    pub(crate) fn new(node: u32, state: S, seed: u64, limits: Limits) -> Self {
+    /// Creates an empty replica.
+    fn new(node: u32, state: S, seed: u64, limits: Limits) -> Self {
         let mut random = fastrand::Rng::with_seed(seed);
         Self {
             node,
             limits,
             now: Duration::ZERO,
             wall: Duration::ZERO,
-            roster: Roster::default(),
-            keeps_seats: false,
-            running: Vec::new(),
-            bare_daemons: Vec::new(),
-            members: Vec::new(),
             outputs: VecDeque::new(),
+            failure: None,
+            checked: Checked::default(),
             state,
             applied: Position::default(),
             meta: Meta { id: random.u64(1..), ..Meta::default() },
             log: Log::default(),
-            requests: Queue::new(random.u64(..)),
-            barriers: Barriers::default(),
-            role: Role::Idle,
-            epoch: None,
-            reports: Reports::default(),
-            too_old: BTreeSet::new(),
-            must_report: false,
-            prepare_at: Duration::ZERO,
-            last_prepared: 0,
-            acknowledged: 0,
-            requested_seat: false,
-            bootstrap: Bootstrap::default(),
-            accepts_loss: false,
-            tolerates_loss: false,
-            was_disconnected: false,
-            watchdog: Watchdog::default(),
-            comparison: Comparison::default(),
-            witness: Witnessed::default(),
-            direct: Direct::default(),
-            download: Download::new(limits),
-            offer: None,
-            served_at: None,
-            waiting: Waiting::new(),
-            is_durable: false,
-            unsaved: None,
-            must_set_aside: false,
-            commit: StoredCommit::default(),
-            writing: None,
-            written: Receipt::default(),
-            compaction: Compaction::default(),
+            disk: Disk::default(),
             jobs: Jobs::default(),
             turns: Turns::default(),
+            transfer: Transfer::new(limits),
+            group: Group::default(),
+            bootstrap: Bootstrap::default(),
+            ballots: Ballots::default(),
+            role: Role::Idle,
+            epoch: None,
+            vote: Vote::default(),
+            witness: Witnessed::default(),
+            direct: Direct::default(),
+            requests: Queue::new(random.u64(..)),
+            barriers: Barriers::default(),
+            watchdog: Watchdog::default(),
+            comparison: Comparison::default(),
+            evidence: Evidence::default(),
             random,
         }
     }
 
-    pub(crate) const fn set_time(&mut self, now: Duration, wall: Duration) {
+    const fn set_time(&mut self, now: Duration, wall: Duration) {
         (self.now, self.wall) = (now, wall);
     }
 
-    /// Lets the replica continue after a loss without consent, unless it has a disk.
-    pub(crate) const fn tolerate_loss(&mut self) {
-        self.tolerates_loss = true;
+    /// Lets the replica continue after a loss, unless it has a disk.
+    const fn tolerate_loss(&mut self) {
+        self.bootstrap.tolerates_loss = true;
     }
 
-    /// The group has other members.
-    pub(crate) fn set_members(&mut self, members: Vec<u32>) {
-        self.too_old.retain(|node| members.contains(node));
-        self.members = members;
+    fn set_members(&mut self, members: Vec<u32>) {
+        self.group.set_members(members);
         self.reset_backoff();
         self.on_ring_change();
     }
 
-    /// This replica is no longer in the group.
-    pub(crate) fn disconnect(&mut self) {
-        self.was_disconnected |= self.is_volatile() && self.meta.lineage != 0;
+    fn disconnect(&mut self) {
+        self.group.was_disconnected |= self.is_volatile() && self.meta.lineage != 0;
         self.set_members(Vec::new());
-    }
-
-    /// Gives or withdraws the consent to continue without the state of a majority.
-    pub(crate) fn accept_loss(&mut self, accepts: bool) {
-        if std::mem::replace(&mut self.accepts_loss, accepts) == accepts {
-            return;
-        }
-        self.must_report |= accepts || self.epoch.is_none();
-        if !accepts && self.epoch.is_none() {
-            self.withdraw_overwrite();
-        }
     }
 
     /// Submits a command, or an entry without one. One [`Output::Done`] has the returned id.
@@ -350,14 +291,14 @@ impl<S: State> Core<S> {
     }
 
     /// Handles a message that was delivered in a regular configuration.
-    pub(crate) fn on_message(&mut self, from: u32, message: Bytes) -> Result<(), Error> {
+    fn on_message(&mut self, from: u32, message: Bytes) -> Result<(), Error> {
         self.deliver(from, message, true)
     }
 
     fn deliver(&mut self, from: u32, message: Bytes, is_on_ring: bool) -> Result<(), Error> {
         // The others may have received an intact copy, so this replica has a gap.
         if !checksum::is_intact(&message) {
-            self.too_old.extend(checksum::is_absent(&message).then_some(from));
+            self.group.too_old.extend(checksum::is_absent(&message).then_some(from));
             self.interrupt();
             return Ok(());
         }
@@ -389,7 +330,7 @@ impl<S: State> Core<S> {
             }
             Body::Ack(ack) => self.append(|epoch| epoch.on_ack(from, ack)),
             Body::Seat(seat) => {
-                self.requested_seat &= from != self.node;
+                self.vote.requested_seat &= from != self.node;
                 self.append(|epoch| epoch.on_seat(seat));
             }
             Body::Barrier(last_read) => self.on_barrier(from, last_read),
@@ -416,6 +357,7 @@ impl<S: State> Core<S> {
     /// Handles timeouts, and sends the messages that the events since the last call require.
     /// A request that `is_cancelled` is refused instead of being sent.
     pub(crate) fn flush(&mut self, is_cancelled: impl Fn(u64) -> bool) -> Result<(), Error> {
+        self.failure.clone().map_or(Ok(()), Err)?;
         // This resets the budget for applying entries, so it is not part of a step.
         self.resume()?;
         self.step(&is_cancelled)?;
@@ -432,10 +374,8 @@ impl<S: State> Core<S> {
             let outcome = if is_unknown { Outcome::Unknown } else { refused };
             self.outputs.push_back(Output::Done(id, outcome));
         }
-        if self.served_at.take_if(|at| self.now > *at + KEEP_LOG).is_some() {
-            self.offer = None;
-        }
-        self.watchdog.check(self.now, self.epoch.as_ref(), &self.listed_members());
+        self.transfer.expire(self.now);
+        self.watchdog.check(self.now, self.epoch.as_ref(), &self.group.listed());
         self.name_silent_members();
         self.choose_path();
         self.report();
@@ -456,7 +396,7 @@ impl<S: State> Core<S> {
         self.compact()
     }
 
-    pub(crate) fn next_output(&mut self) -> Option<Output<S::Reply>> {
+    fn next_output(&mut self) -> Option<Output<S::Reply>> {
         self.outputs.pop_front()
     }
 
@@ -467,7 +407,7 @@ impl<S: State> Core<S> {
 
     /// Like [`Core::wait`], without regard to a change of the path.
     fn obstacle_to_readiness(&self) -> Option<Wait> {
-        if !self.too_old.is_empty() {
+        if !self.group.too_old.is_empty() {
             return Some(Wait::Upgrade);
         } else if let Some(reason) = self.exclusion() {
             return Some(reason);
@@ -492,7 +432,8 @@ impl<S: State> Core<S> {
     }
 
     fn is_volatile(&self) -> bool {
-        self.tolerates_loss && (!self.is_durable || planted(Bug::LeasesAlwaysConsent))
+        self.bootstrap.tolerates_loss
+            && (!self.disk.is_durable || planted(Bug::LeasesAlwaysConsent))
     }
 
     fn followed(&self) -> Option<&Epoch> {
@@ -533,7 +474,7 @@ impl<S: State> Core<S> {
                 }
             }
             self.applied = Position { epoch: entry.epoch, index: self.applied.index + 1 };
-            self.compaction.applied_bytes += entry.size();
+            self.disk.compaction.applied_bytes += entry.size();
             self.send_digest();
             self.on_applied();
         }
@@ -553,17 +494,20 @@ impl<S: State> Core<S> {
         let seat = self.own_seat(epoch).or_else(|| self.obsolete_seat(epoch));
         // A direct epoch keeps the acknowledgements of nodes that have left.
         let is_present = |seats: wire::Seats| {
-            is_majority(&seats.into_keys().collect::<Vec<_>>(), |it| self.members.contains(it))
+            is_majority(&seats.into_keys().collect::<Vec<_>>(), |it| {
+                self.group.members.contains(it)
+            })
         };
         let works = |seat: &wire::Seat| epoch.changed_by(*seat).is_some_and(is_present);
-        let seat = seat.filter(|seat| !self.requested_seat && works(seat));
+        let seat = seat.filter(|seat| !self.vote.requested_seat && works(seat));
         let stored = self.durable().last;
         let stored = stored.filter(|it| it.epoch == epoch.ballot || planted(Bug::AcksEarlierEpoch));
-        if let Some(Position { index, .. }) = stored.filter(|it| it.index > self.acknowledged) {
+        if let Some(Position { index, .. }) = stored.filter(|it| it.index > self.vote.acknowledged)
+        {
             self.send_ack(Ack { id: self.meta.id, index });
         }
-        if let Some(seat) = seat.filter(|_| self.acknowledged > 0) {
-            self.requested_seat = true;
+        if let Some(seat) = seat.filter(|_| self.vote.acknowledged > 0) {
+            self.vote.requested_seat = true;
             self.send(Body::Seat(seat));
         }
     }

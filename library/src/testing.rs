@@ -43,6 +43,7 @@ use self::host::SimulatedHost;
 pub use self::process::spawn;
 use self::world::{Disk, Shared, World};
 use crate::node::Options;
+use crate::recovery::survivor::Survivor;
 use crate::replication::Limits;
 use crate::{Node, lock};
 
@@ -313,22 +314,6 @@ impl Cluster {
         self.shared.world().make_twin(host, node);
     }
 
-    /// Cuts the power of a node and deletes its `voters.json`.
-    #[cfg(test)]
-    pub(crate) fn delete_voters(&self, id: u32) {
-        self.crash(id);
-        self.shared.world().disk(id).text = None;
-    }
-
-    /// Cuts the power of a node and drops the times of consents from its logs, like release 0.4.
-    #[cfg(test)]
-    pub(crate) fn forget_consents(&self, id: u32) {
-        self.crash(id);
-        let mut world = self.shared.world();
-        let entries = world.disk(id).replicas.values_mut().flat_map(|it| &mut it.entries);
-        entries.filter_map(|it| it.voters.as_mut()).for_each(|it| it.consented_at = 0);
-    }
-
     /// Bytes of all packets of the ring and all direct frames that have arrived at a node.
     #[cfg(test)]
     pub(crate) fn received(&self, id: u32) -> usize {
@@ -369,6 +354,28 @@ impl Cluster {
         let backup = crate::backup::Backup::read(backup).await?;
         for (group, write) in backup.into_seeds(world::CLUSTER, wall, random)? {
             self.shared.world().disk(id).replicas.entry(group).or_default().apply(write);
+        }
+        Ok(self.start(id).await)
+    }
+
+    /// Cuts the power of a node, does [`recover`](crate::recover) in its own directory, and starts
+    /// it with the list of [`Cluster::set_voters`]. [Wipe](Cluster::wipe) the other voters first.
+    ///
+    /// # Errors
+    /// As that call.
+    pub async fn recover(&self, id: u32) -> Result<Node, crate::Error> {
+        self.crash(id);
+        {
+            let mut world = self.shared.world();
+            let (wall, random) = (world.wall(id), world.random.fork());
+            let disk = world.disk(id);
+            let mut groups = disk.replicas.clone();
+            groups.retain(|_, it| it.snapshot.is_some() || !it.entries.is_empty());
+            let seeds = Survivor::new(groups)?.into_seeds(world::CLUSTER, wall, random)?;
+            (disk.replicas, disk.is_founder) = Default::default();
+            for (group, write) in seeds {
+                disk.replicas.entry(group).or_default().apply(write);
+            }
         }
         Ok(self.start(id).await)
     }
@@ -458,37 +465,11 @@ impl Cluster {
         self.shared.world().disk(id).is_founder = true;
     }
 
-    /// Cuts the power of a node, and returns to the states that it has set aside. Returns their
-    /// number.
-    #[cfg(test)]
-    pub(crate) fn use_set_aside(&self, id: u32) -> usize {
-        self.crash(id);
-        let mut world = self.shared.world();
-        let disk = world.disk(id);
-        disk.replicas = std::mem::take(&mut disk.set_aside);
-        disk.replicas.len()
-    }
-
     /// Cuts the power of a node, and deletes only the files of its replicas.
     #[cfg(test)]
     pub(crate) fn lose_state(&self, id: u32) {
         self.crash(id);
         self.shared.world().disk(id).replicas.clear();
-    }
-
-    /// Leaves a damaged file from an earlier start on the disk of a node.
-    #[cfg(test)]
-    pub(crate) fn mark_as_damaged(&self, id: u32) {
-        self.shared.world().disk(id).is_damaged = true;
-    }
-
-    /// Cuts the power of a node. Its replicas lose their votes, and keep their logs.
-    #[cfg(test)]
-    pub(crate) fn lose_votes(&self, id: u32) {
-        self.crash(id);
-        let mut world = self.shared.world();
-        let replicas = world.disk(id).replicas.values_mut();
-        replicas.filter_map(|it| it.meta.as_mut()).for_each(|meta| meta.id = !meta.id);
     }
 
     /// Starts a node after a crash, or a new one after [`Node::add_voter`]. A running node crashes

@@ -1,10 +1,10 @@
 //! Tests on the simulated cluster: scenarios for each promise, and random histories.
 
+mod admission;
 mod backups;
 mod batches;
 mod campaign;
 mod cancellation;
-mod consent;
 mod damage;
 mod direct;
 mod discovery;
@@ -20,6 +20,7 @@ mod names;
 mod owners;
 mod planted;
 mod reads;
+mod recovery;
 mod replicas;
 mod returns;
 mod rivals;
@@ -29,10 +30,8 @@ mod voters;
 mod watches;
 mod witness;
 
-use std::time::Duration;
-
+use crate::Map;
 use crate::testing::{Cluster, Simulation};
-use crate::{Error, Map};
 
 type Numbers = Map<u32, u64>;
 
@@ -61,12 +60,16 @@ async fn open_all(cluster: &Cluster) -> [Numbers; 3] {
     maps
 }
 
-/// Repeats a consent until the status shows the loss.
-async fn when_shown(accept_loss: impl AsyncFn() -> Result<(), Error>) {
-    while let Err(why) = accept_loss().await {
-        assert!(matches!(why, Error::Unavailable(_)), "{why}");
-        tokio::time::sleep(Duration::from_millis(100)).await;
+/// The steps of the guide: makes a new cluster of these voters from the directory of the first one.
+async fn recover(cluster: &Cluster, voters: &[u32]) -> Vec<Numbers> {
+    voters[1..].iter().for_each(|id| cluster.wipe(*id));
+    voters.iter().for_each(|id| cluster.set_voters(*id, voters));
+    cluster.recover(voters[0]).await.unwrap();
+    let mut maps = vec![open(cluster, voters[0]).await];
+    for id in &voters[1..] {
+        maps.push(restart(cluster, *id).await);
     }
+    maps
 }
 
 async fn value(map: &Numbers, key: u32) -> Option<u64> {

@@ -5,7 +5,6 @@ use std::sync::Mutex;
 
 use tokio::sync::broadcast::{self, error::RecvError};
 
-use crate::configuration::Configuration;
 use crate::lock;
 use crate::replication::Roster;
 
@@ -99,8 +98,6 @@ pub(crate) struct Publisher(Mutex<Published>);
 struct Published {
     current: View,
     changes: Option<broadcast::Sender<View>>,
-    /// The voters of the program, if the node has started with them and has had no others since.
-    fallback: Option<BTreeSet<u32>>,
 }
 
 impl Publisher {
@@ -109,15 +106,8 @@ impl Publisher {
         Self(Mutex::new(Published { changes, ..Published::default() }))
     }
 
-    /// Notes the configuration that an embedded node starts with. Call it before the first view.
-    pub(crate) fn on_start(&self, configuration: &Configuration) {
-        let voters = configuration.voters.keys().copied().collect();
-        lock(&self.0).fallback = (configuration.version == 1).then_some(voters);
-    }
-
     pub(crate) fn publish(&self, view: View) {
-        let Published { current, changes, fallback } = &mut *lock(&self.0);
-        fallback.take_if(|it| !view.voters.is_empty() && *it != view.voter_ids());
+        let Published { current, changes } = &mut *lock(&self.0);
         if let Some(changes) = changes.as_ref().filter(|_| *current != view) {
             current.clone_from(&view);
             // Fails without subscribers.
@@ -139,13 +129,6 @@ impl Publisher {
         lock(&self.0).current.voter_ids()
     }
 
-    /// Whether these are the current voters, and result from a change at run time. The list of the
-    /// program proves no removal: a node falls back to it when it has lost `voters.json`.
-    pub(crate) fn proves_removals(&self, voters: &BTreeSet<u32>) -> bool {
-        let published = lock(&self.0);
-        published.fallback.is_none() && published.current.voter_ids() == *voters
-    }
-
     /// Publishes a view without members.
     pub(crate) fn disconnect(&self) {
         let voters = lock(&self.0).current.voters.clone();
@@ -159,7 +142,7 @@ impl Publisher {
     }
 
     pub(crate) fn subscribe(&self) -> Views {
-        let Published { current, changes, .. } = &*lock(&self.0);
+        let Published { current, changes } = &*lock(&self.0);
         let closed = || broadcast::channel(1).1;
         let changes = changes.as_ref().map_or_else(closed, broadcast::Sender::subscribe);
         Views { current: Some(current.clone()), changes }

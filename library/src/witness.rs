@@ -1,6 +1,7 @@
 //! The witness of a node: its settings, and the session that all replicas of the node share.
 
 mod eviction;
+mod ownership;
 #[cfg(feature = "witness")]
 pub(crate) mod settings;
 
@@ -11,7 +12,9 @@ use thiserror::Error;
 use witness::rule::{Arbiter, Claim, Standing};
 use witness::session::{Health, Session};
 
-use crate::replication::{Core, PEER_TIMEOUT, State};
+use self::ownership::Owner;
+use crate::replica::Place;
+use crate::replication::{Core, Input, PEER_TIMEOUT, Reading, State};
 
 /// The end of the group name of the lease table.
 const LEASE_TABLE: &str = "/leases/all";
@@ -53,13 +56,16 @@ pub enum Risk {
          removed, keep it stopped and check the witness"
     )]
     Removed(u32),
+    /// The record has the [id](crate::ClusterId) of another cluster, so this one does not use it.
+    #[error("the witness belongs to cluster {0}, so this one needs both voters: use a new URL")]
+    OtherCluster(crate::ClusterId),
 }
 
 /// The risks for one replica that follow from the state of the witness.
 #[derive(Debug, Default)]
 pub(crate) struct Risks {
     pub(crate) removed: Option<Risk>,
-    /// Why the witness cannot confirm the replica: it fails, or is full.
+    /// Why the witness cannot confirm the replica: it fails, is full, or is another cluster's.
     pub(crate) obstacle: Option<Risk>,
 }
 
@@ -73,41 +79,47 @@ pub(crate) struct Access {
 
 impl Access {
     /// Passes the state of the witness to a replica, and returns the risks that it causes.
-    pub(crate) fn read<S: State>(
-        &self,
-        group: &str,
-        voters: &BTreeSet<u32>,
-        core: &mut Core<S>,
-    ) -> Risks {
+    pub(crate) fn read<S: State>(&self, place: &Place, core: &mut Core<S>) -> Risks {
+        let (topic, voters) = (&*place.group, place.host.views().voters());
+        let identity = place.overview.identity();
         self.session.read(|state| {
+            let (arbiter, owner) = (&state.arbiter, Owner::of(&state.arbiter, identity));
             let failure = match &state.health {
                 Health::Failing(why) => Some(Risk::Witness(why.to_string())),
                 Health::Unknown | Health::Working => None,
             };
-            core.read_witness(group, &state.arbiter, failure.is_some());
-            let removed = eviction::first_removed(&state.arbiter, voters).map(Risk::Removed);
-            let is_unsure = is_unused(core) && !eviction::has_barrier(&state.arbiter, voters);
+            let delay = if is_limited(topic) { delay(arbiter) } else { Duration::ZERO };
+            let (is_failing, is_foreign) = (failure.is_some(), matches!(owner, Owner::Other(_)));
+            core.handle(Input::Witness(Reading { topic, arbiter, is_failing, is_foreign, delay }));
+            core.handle(Input::Room(
+                owner == Owner::Own && has_room(topic, arbiter, &state.health),
+            ));
+            if let Owner::Other(id) = owner {
+                return Risks { removed: None, obstacle: Some(Risk::OtherCluster(id)) };
+            }
+            let removed = eviction::first_removed(arbiter, &voters).map(Risk::Removed);
+            let is_unsure = is_unused(core) && !eviction::has_barrier(arbiter, &voters);
             let unsure = || Risk::Witness("it has not confirmed a write yet".to_owned());
             let failure = failure.or_else(|| is_unsure.then(unsure));
-            if group.ends_with(LEASE_TABLE) {
-                return Risks { removed, obstacle: failure };
-            }
-            core.delay_claims(delay(&state.arbiter));
-            core.set_room(has_room(group, &state.arbiter, &state.health));
-            let topics = state.arbiter.topics();
-            let is_full = !topics.contains_key(group)
-                && topics.keys().filter(|it| is_limited(it)).count() >= MAX_TOPICS;
+            let is_full = is_limited(topic)
+                && !arbiter.topics().contains_key(topic)
+                && arbiter.topics().keys().filter(|it| is_limited(it)).count() >= MAX_TOPICS;
             Risks { removed, obstacle: is_full.then_some(Risk::Full).or(failure) }
         })
     }
 
-    pub(crate) fn write<S: State>(&self, group: &str, voters: &BTreeSet<u32>, core: &mut Core<S>) {
-        self.update_barrier(voters, is_unused(core));
+    pub(crate) fn write<S: State>(&self, place: &Place, core: &mut Core<S>) {
+        let (group, identity) = (&*place.group, place.overview.identity());
+        if let Some(identity) = identity.filter(|_| group.ends_with(LEASE_TABLE)) {
+            self.take_ownership(place.node, identity, core.wait().is_none());
+        }
+        let is_own = self.is_own(identity);
+        self.update_barrier(&place.host.views().voters(), is_own && is_unused(core));
         if core.has_new_claim() {
             let health = self.session.read(|state| state.health.clone());
             self.session.change(|arbiter| {
                 // A replica on another thread may have taken the last place.
-                core.set_room(has_room(group, arbiter, &health));
+                core.handle(Input::Room(is_own && has_room(group, arbiter, &health)));
                 core.write_witness(group, arbiter);
             });
         }

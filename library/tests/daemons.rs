@@ -66,7 +66,7 @@ async fn an_embedded_node_and_a_daemon_form_one_cluster() {
 
 #[tokio::test]
 #[ignore = "root"]
-async fn a_consent_does_not_wait_for_a_daemon_without_the_program() {
+async fn a_first_start_does_not_wait_for_a_daemon_without_the_program() {
     let hosts = ["iscsi1", "iscsi2", "iscsi3"];
     let mut lab = Lab::new(&Setup::new(&configuration(&hosts), 3));
     for host in 0..3 {
@@ -81,13 +81,7 @@ async fn a_consent_does_not_wait_for_a_daemon_without_the_program() {
     }
     let (map, node) = &started[0];
     std::fs::write(dir.path().join("0/new-cluster"), "").unwrap();
-    let consent = async {
-        while node.accept_loss().await.is_err() {
-            tokio::time::sleep(Duration::from_millis(100)).await;
-        }
-        map.ready().await
-    };
-    timeout(TIMEOUT, consent).await.unwrap().unwrap();
+    timeout(TIMEOUT, map.ready()).await.unwrap().unwrap();
     timeout(TIMEOUT, node.ready()).await.unwrap().unwrap();
 }
 

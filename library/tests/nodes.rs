@@ -118,77 +118,35 @@ async fn all_nodes_store_a_change_of_the_voters() {
     found(&dir.path().join("1"));
     let state = |id: u32| dir.path().join(id.to_string());
     let start = async |id| builder(6, 2).state_dir(state(id)).start(id).await;
-    let voters = async |node: &Node| {
-        let mut views = node.views();
-        until_members(&mut views, 2).await;
-        node.views().next().await.unwrap().voters.len()
-    };
     for is_restart in [false, true] {
         let (first, second) = (start(1).await.unwrap(), start(2).await.unwrap());
         let expected = if is_restart { 3 } else { 2 };
-        assert_eq!((voters(&first).await, voters(&second).await), (expected, expected));
+        for node in [&first, &second] {
+            let mut views = node.views();
+            limited(async { while views.next().await.unwrap().voters.len() != expected {} }).await;
+        }
         limited(async { while first.add_voter(3, &host(6, 3)).await.is_err() {} }).await;
-        assert!((1..=2).all(|id| state(id).join("voters.json").exists()));
         limited(first.leave()).await;
         limited(second.leave()).await;
     }
-    std::fs::write(state(1).join("voters.json"), "{").unwrap();
-    let (first, _second) = (start(1).await.unwrap(), start(2).await.unwrap());
-    assert!(state(1).join("voters.json.damaged-1").exists());
-    assert_eq!(voters(&first).await, 3);
-}
-
-/// A directory in place of the temporary file makes each write of `voters.json` fail.
-fn block_voters(state_dir: &Path) {
-    std::fs::create_dir(state_dir.join("voters.new")).expect("the node has made its directory");
-}
-
-fn is_unstored<T>(result: &Result<T, Error>) -> bool {
-    matches!(result, Err(Error::Io(why)) if why.contains("voters.json"))
-}
-
-/// Repeats an addition that has had no effect.
-async fn add_voter(node: &Node, id: u32, host: &str) -> Result<(), Error> {
-    limited(async {
-        loop {
-            match node.add_voter(id, host).await {
-                Err(Error::Unavailable(_)) => {}
-                result => return result,
-            }
-        }
-    })
-    .await
+    let first = start(1).await.unwrap();
+    let mut views = first.views();
+    until_members(&mut views, 1).await;
+    assert_eq!(first.views().next().await.unwrap().voters.len(), 3);
 }
 
 #[tokio::test]
 #[ignore = "slow"]
-async fn a_node_that_cannot_store_the_voters_confirms_no_change_until_it_can() {
+async fn an_idle_node_whose_files_are_removed_says_so_and_acknowledges_nothing() {
     let dir = tempfile::tempdir().unwrap();
-    found(&dir.path().join("1"));
-    let state = |id: u32| dir.path().join(id.to_string());
-    let start = async |id| builder(13, 2).state_dir(state(id)).start(id).await.unwrap();
-    let (first, second) = (start(1).await, start(2).await);
-    limited(second.ready()).await.unwrap();
-    block_voters(&state(2));
-    assert_eq!(add_voter(&first, 3, &host(13, 3)).await, Err(Error::OutcomeUnknown));
-    assert_eq!(second.status().waiting, Some(Wait::Disk));
-    std::fs::remove_dir(state(2).join("voters.new")).unwrap();
-    limited(second.ready()).await.unwrap();
-    assert!(state(2).join("voters.json").exists());
-}
-
-#[tokio::test]
-#[ignore = "slow"]
-async fn the_only_voter_fails_each_repetition_of_a_change_that_it_cannot_store() {
-    let dir = tempfile::tempdir().unwrap();
-    found(dir.path());
-    let node = builder(14, 1).state_dir(dir.path()).start(1).await.unwrap();
-    limited(node.ready()).await.unwrap();
-    block_voters(dir.path());
-    for attempt in 1..=2 {
-        let result = add_voter(&node, 2, &host(14, 2)).await;
-        assert!(is_unstored(&result), "attempt {attempt}: {result:?}");
-    }
+    let state = dir.path().join("1");
+    found(&state);
+    let node = builder(13, 1).state_dir(&state).start(1).await.unwrap();
+    let (map, mut statuses) = (open(&node).await, node.statuses());
+    put(&map, 1, "tea").await;
+    std::fs::rename(&state, dir.path().join("moved")).unwrap();
+    limited(async { while statuses.next().await.unwrap().waiting != Some(Wait::Disk) {} }).await;
+    assert!(map.put(2, "milk".to_owned()).await.is_err());
 }
 
 /// Bytes of all messages that the ring has delivered to the node with this run directory.
@@ -322,26 +280,6 @@ async fn three_unprivileged_processes_replace_a_killed_leader() {
 fn the_readme_shows_the_example() {
     let (_, example) = include_str!("../examples/leader.rs").split_once("\n\n").unwrap();
     assert!(include_str!("../../README.md").contains(example));
-}
-
-#[tokio::test]
-#[ignore = "slow"]
-async fn a_new_voter_stores_the_version_of_a_list_that_its_program_has_already() {
-    let dir = tempfile::tempdir().unwrap();
-    found(&dir.path().join("1"));
-    let start = |id: u32| builder(12, id).state_dir(dir.path().join(id.to_string())).start(id);
-    let first = start(1).await.unwrap();
-    limited(first.ready()).await.unwrap();
-    limited(async { while first.add_voter(2, &host(12, 2)).await.is_err() {} }).await;
-    first.leave().await;
-    // Its first view has the same voters as all later ones.
-    let second = start(2).await.unwrap();
-    until_members(&mut second.views(), 1).await;
-    let _first = start(1).await.unwrap();
-    limited(second.ready()).await.unwrap();
-    second.leave().await;
-    let stored = |id| std::fs::read(dir.path().join(id).join("voters.json")).unwrap();
-    assert_eq!(stored("2"), stored("1"));
 }
 
 #[tokio::test]

@@ -240,7 +240,11 @@ mod long {
         timeout(TIMEOUT, open(&lost).await.ready()).await.unwrap().unwrap();
         timeout(TIMEOUT, lost.ready()).await.unwrap().unwrap();
         tokio::join!(first.leave(), lost.leave());
-        std::fs::remove_file(dir.path().join("1/voters.json")).unwrap();
+        let own = dir.path().join("1");
+        let before = clusterd::verify(&own).unwrap();
+        assert!(before.cluster.is_some() && before.names.keys().eq(["map/words"]), "{before}");
+        assert_eq!(clusterd::recover("tests", &own, &own).as_ref(), Ok(&before));
+        assert_eq!(clusterd::verify(&own.join("set-aside-1")).as_ref(), Ok(&before));
         let mut nodes = Vec::new();
         for id in [1, 3, 4] {
             let builder = Node::builder("tests", "the new key of the cluster");
@@ -249,14 +253,12 @@ mod long {
             let node = builder.state_dir(dir.path().join(id.to_string())).start(id).await.unwrap();
             nodes.push((open(&node).await, node));
         }
-        let (map, node) = &nodes[0];
-        let waiting = || [node.status().waiting, map.status().waiting];
-        until(async || (waiting() == [Some(Wait::StateLost); 2]).then_some(())).await;
-        tokio::try_join!(node.accept_loss(), map.accept_loss()).unwrap();
         for (map, node) in &nodes {
             timeout(TIMEOUT, node.ready()).await.unwrap().unwrap();
             assert_eq!(get(map, 1).await.as_deref(), Some("tea"));
+            assert_ne!(node.cluster_id(), before.cluster);
         }
+        assert!(matches!(clusterd::verify(&own), Err(Error::Io(_))), "its node runs");
     }
 
     #[tokio::test]

@@ -158,6 +158,21 @@ async fn a_backup_of_release_0_5_is_restored_whole() {
     expect_state_of_release_0_5(&[node], dir.path()).await;
 }
 
+#[tokio::test]
+#[ignore = "slow"]
+async fn a_directory_and_a_backup_of_release_0_5_are_recovered_whole() {
+    for source in ["1", "backup"] {
+        let dir = written_by("0.5");
+        let (source, new) = (dir.path().join(source), dir.path().join("new"));
+        let builder = builder(&new, [(1, host(6, 1))]);
+        let contents = clusterd::recover("tests", &source, &new).unwrap();
+        assert!(contents.missing.is_empty() && !contents.names.is_empty(), "{contents}");
+        let node = builder.start(1).await.unwrap();
+        expect_state_of_release_0_5(std::slice::from_ref(&node), dir.path()).await;
+        node.leave().await;
+    }
+}
+
 /// Only nodes 1 and 2 have a write, and then node 2 loses it.
 async fn lose_a_write(test: u32, name: &str, damage: fn(&mut Vec<u8>)) {
     let dir = written_by("0.4");

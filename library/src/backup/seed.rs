@@ -1,9 +1,9 @@
-//! Turns a backup into the stored state of the first node of a new cluster. There is no I/O.
+//! Makes the stored state of the first node of a new cluster. There is no I/O.
 //!
-//! Each replica gets a snapshot of a new history in which nobody has a seat. So it takes part in a
-//! first start, which needs all voters and replaces no other state. The others fetch that snapshot.
+//! Each replica gets the log of a new history in which nobody has a seat. So it takes part in a
+//! first start, which needs all voters and replaces no other state. The others fetch that log.
 //!
-//! The old cluster may have continued after the backup. Tokens and revisions therefore skip one
+//! The old cluster may have continued after the source. Tokens and revisions therefore skip one
 //! number for each microsecond since then, which is more than any cluster uses. They also rise to
 //! at least the Unix time in microseconds, above those of a cluster from any earlier restore.
 
@@ -11,6 +11,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use serde::de::IgnoredAny;
+use serde::{Deserialize, Serialize};
+use tracing::warn;
 
 use super::{Backup, Section, damaged};
 use crate::Error;
@@ -18,8 +20,95 @@ use crate::group::{LEASES, MAP, group};
 use crate::leader::table::Table;
 use crate::map::Head;
 use crate::replica::encode;
-use crate::replication::wire::{Ballot, Meta, Position, Snapshot, Voters};
+use crate::replication::wire::{Ballot, Entry, Meta, Position, Request, Snapshot, Voters};
 use crate::replication::{Seeds, Write};
+
+/// The numbers that are skipped if the clock is behind the time of the source. That is a year of
+/// two million writes in each second.
+const BLIND_SKIP: u64 = 1 << 46;
+
+/// Lifts a token or a revision above all that the old cluster can have used.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct Raise {
+    skipped: u64,
+    floor: u64,
+}
+
+impl Raise {
+    pub(crate) fn apply(self, number: u64) -> u64 {
+        number.saturating_add(self.skipped).max(self.floor)
+    }
+}
+
+/// Makes the first writes of one new cluster.
+pub(crate) struct Seeder {
+    pub(crate) raise: Raise,
+    random: fastrand::Rng,
+    seeds: Seeds,
+}
+
+impl Seeder {
+    /// The source is not older than `since`, which is a Unix time in microseconds.
+    pub(crate) fn new(since: u64, wall: Duration, random: fastrand::Rng) -> Self {
+        let floor = micros(wall);
+        let skipped = floor.checked_sub(since).unwrap_or_else(|| {
+            let behind = Duration::from_micros(since - floor);
+            warn!(
+                "this clock is {behind:?} behind that of the source, so tokens skip 2^46 numbers"
+            );
+            BLIND_SKIP
+        });
+        Self { raise: Raise { skipped, floor }, random, seeds: Seeds::new() }
+    }
+
+    /// Adds a replica that applies these commands to a state, or else to the default one.
+    pub(crate) fn add(&mut self, group: String, state: Option<Bytes>, commands: Vec<Bytes>) {
+        let write = self.seed(0, state, commands);
+        self.seeds.push((group, write));
+    }
+
+    fn seed(&mut self, predecessor: u64, state: Option<Bytes>, commands: Vec<Bytes>) -> Write {
+        let nonce = self.random.u64(2..);
+        let founded = Ballot { number: self.raise.floor.max(1), nonce };
+        let voters =
+            Voters { lineage: nonce, origin: nonce, founded, predecessor, ..Voters::default() };
+        // Each real epoch is later. Only the end of the log has the nonce, so that a part of it
+        // allows no first start.
+        let last = Ballot { number: 0, nonce };
+        let epoch = if commands.is_empty() { last } else { Ballot { nonce: nonce - 1, ..last } };
+        let (position, mut entries) = (Position { epoch, index: 1 }, Vec::new());
+        let (snapshot, from) = if let Some(state) = state {
+            (Some(Snapshot { position, voters, state, ..Snapshot::default() }), 2)
+        } else {
+            entries.push(Entry { epoch, voters: Some(Box::new(voters)), ..Entry::default() });
+            (None, 1)
+        };
+        let committed = 1 + u64::try_from(commands.len()).unwrap_or(0);
+        entries.extend(commands.into_iter().map(|command| Entry {
+            epoch,
+            request: Some(Request { command: Some(command), ..Request::default() }),
+            ..Entry::default()
+        }));
+        entries.last_mut().into_iter().for_each(|entry| entry.epoch = last);
+        let meta = Meta { id: self.random.u64(1..), committed, ..Meta::default() };
+        Write { meta, snapshot, from, entries }
+    }
+
+    /// Adds the lease table. The record of a `missing` group keeps it from starting empty.
+    pub(crate) fn finish(
+        mut self,
+        application: &str,
+        last_token: u64,
+        predecessor: u64,
+        mut missing: Vec<String>,
+    ) -> Result<Seeds, Error> {
+        missing.extend(self.seeds.iter().map(|(group, _)| group.clone()));
+        let table = encode(&Table::restored(self.raise.apply(last_token), &missing))?;
+        let write = self.seed(predecessor, Some(table), Vec::new());
+        self.seeds.push((group(application, LEASES, "all")?, write));
+        Ok(self.seeds)
+    }
+}
 
 impl Backup {
     /// `wall` is the Unix time. Blocks for a large map.
@@ -27,48 +116,25 @@ impl Backup {
         self,
         application: &str,
         wall: Duration,
-        mut random: fastrand::Rng,
+        random: fastrand::Rng,
     ) -> Result<Seeds, Error> {
-        let (Self { header, states }, now) = (self, micros(wall));
-        let skipped = now.checked_sub(header.wall).ok_or_else(|| {
-            let behind = Duration::from_micros(header.wall - now);
-            Error::Invalid(format!(
-                "the clock of this host is {behind:?} behind the time of the backup, so tokens and \
-                 revisions could be used twice: set the clock"
-            ))
-        })?;
-        let raise = |number: u64| Some(number.checked_add(skipped)?.max(now));
+        let Self { header, states } = self;
+        let mut seeder = Seeder::new(header.wall, wall, random);
         let group_of = |it: &Section| group(application, &it.kind, &it.name);
-        let mut seeds = Vec::new();
         for (section, mut state) in header.sections.iter().zip(states) {
             if section.kind == MAP {
-                let invalid = || damaged("a map has no revision");
-                state = skip_revisions(state, raise).ok_or_else(invalid)?;
+                let raised = skip_revisions(state, |it| Some(seeder.raise.apply(it)));
+                state = raised.ok_or_else(|| damaged("a map has no revision"))?;
             }
-            seeds.push((group_of(section)?, seed(state, now, &mut random)));
+            seeder.add(group_of(section)?, Some(state), Vec::new());
         }
-        // The record of an omitted name keeps it from starting empty without consent.
-        let recorded = header.sections.iter().chain(&header.omitted).map(group_of);
-        let recorded = recorded.collect::<Result<Vec<_>, _>>()?;
-        let table = Table::restored(raise(header.last_token).unwrap_or(u64::MAX), &recorded);
-        seeds.push((group(application, LEASES, "all")?, seed(encode(&table)?, now, &mut random)));
-        Ok(seeds)
+        let omitted = header.omitted.iter().map(group_of).collect::<Result<_, _>>()?;
+        seeder.finish(application, header.last_token, header.cluster, omitted)
     }
 }
 
 pub(crate) fn micros(time: Duration) -> u64 {
     time.as_micros().try_into().unwrap_or(u64::MAX)
-}
-
-fn seed(state: Bytes, now: u64, random: &mut fastrand::Rng) -> Write {
-    let nonce = random.u64(2..);
-    let founded = Ballot { number: now, nonce };
-    let voters = Voters { lineage: nonce, origin: nonce, founded, ..Voters::default() };
-    // Each real epoch is later.
-    let position = Position { epoch: Ballot { number: 0, nonce }, index: 1 };
-    let snapshot = Some(Snapshot { position, voters, state, ..Snapshot::default() });
-    let meta = Meta { id: random.u64(1..), committed: 1, ..Meta::default() };
-    Write { meta, snapshot, from: 2, entries: Vec::new() }
 }
 
 /// Raises the revision of an encoded map, whose types are not known here.

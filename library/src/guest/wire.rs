@@ -72,6 +72,9 @@ pub(crate) struct Hello {
     /// The id of the guest; 0 in release 0.5.
     #[prost(uint32, tag = "6")]
     pub(crate) id: u32,
+    /// The id of the cluster whose lease table the guest has followed, or 0.
+    #[prost(fixed64, tag = "20")]
+    pub(crate) cluster: u64,
 }
 
 /// Each further message of a guest.

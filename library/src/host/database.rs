@@ -20,13 +20,14 @@
 //! redb has a checksum for each page, and the rows of a group have their own. Release 0.4 had
 //! another type of key in `journal`, so it refuses these files and cannot overlook their records.
 
-mod aside;
 mod freeing;
+pub(super) mod offline;
 mod recovery;
 mod snapshots;
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry::{Occupied, Vacant};
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
@@ -139,8 +140,8 @@ pub(super) struct Database<D = StateDir> {
     path: PathBuf,
     recent: Mutex<Recent>,
     snapshots: Snapshots,
-    /// Held while a state is set aside.
-    aside: Mutex<()>,
+    /// The device and the inode of the database and the journal, as this node has opened them.
+    inodes: Option<[(u64, u64); 2]>,
     /// The lock of redb would not do: its file can be closed or replaced.
     _lock: Option<std::fs::File>,
 }
@@ -153,7 +154,8 @@ impl Database {
             dir.prepare()?;
             let lock = dir.open_file(LOCK_FILE)?;
             lock.try_lock()?;
-            let database = Self { _lock: Some(lock), ..Self::open_in(dir, CAPACITY)? };
+            let database = Self::open_in(dir, CAPACITY)?;
+            let database = Self { _lock: Some(lock), inodes: inodes(path), ..database };
             database.dir.evict_from_cache(JOURNAL_FILE);
             Ok(database)
         };
@@ -173,8 +175,8 @@ impl<D: Directory> Database<D> {
         let Opened { file, journal, writes, snapshots, discarded } =
             recovery::open(&dir, capacity)?;
         let recent = Mutex::new(Recent { file: Some(file), journal, writes, discarded });
-        let (path, aside) = (dir.path().join(FILE), Mutex::default());
-        let database = Self { path, dir, recent, snapshots, aside, _lock: None };
+        let path = dir.path().join(FILE);
+        let database = Self { path, dir, recent, snapshots, inodes: None, _lock: None };
         database.checkpoint(&mut lock(&database.recent))?;
         Ok(database)
     }
@@ -237,7 +239,14 @@ impl<D: Directory> Database<D> {
     }
 
     pub(super) fn write(&self, group: &str, write: Write) -> Result<(), Error> {
-        self.try_write(group, write).map_err(|why| failed("write", &self.path, &why))
+        self.try_write(group, write).map_err(|why| failed("write", &self.path, &why))?;
+        let gone = "it was removed or replaced, and lacks acknowledged writes. Restart this node";
+        if self.has_files() { Ok(()) } else { Err(failed("write", &self.path, &gone.into())) }
+    }
+
+    /// A write to an open file succeeds also after that has lost its name. Blocks.
+    pub(super) fn has_files(&self) -> bool {
+        self.inodes.is_none() || self.inodes == inodes(self.dir.path())
     }
 
     /// Moves a large state into a file. Blocks, and delays no other call.
@@ -250,21 +259,39 @@ impl<D: Directory> Database<D> {
         Ok(Snapshot { state: Bytes::new(), file: Some(file), ..snapshot })
     }
 
-    /// Stores all seeds or none, in a database without replicas. Blocks.
+    /// Stores all seeds or none, in a database without a state. Blocks.
     pub(super) fn restore(&self, seeds: Seeds) -> Result<(), Error> {
+        self.check_is_empty()?;
+        self.replace(seeds, false)
+    }
+
+    fn check_is_empty(&self) -> Result<(), Error> {
+        if self.stored_groups()?.is_empty() {
+            return Ok(());
+        }
+        Err(Error::Invalid(format!(
+            "{} has a state already: use start, or restore into an empty state_dir",
+            self.dir.path().display()
+        )))
+    }
+
+    /// Replaces all groups in one transaction. Call it before the first write.
+    fn replace(&self, mut seeds: Seeds, forgets_owner: bool) -> Result<(), Error> {
+        for (group, write) in &mut seeds {
+            write.snapshot = write.snapshot.take().map(|it| self.stage(group, it)).transpose()?;
+        }
         let mut recent = lock(&self.recent);
-        let used = self.file(&mut recent).and_then(|file| groups(&begin(file)?));
-        if !used.map_err(|why| failed("read", &self.path, &why))?.is_empty() {
-            return Err(Error::Invalid(format!(
-                "{} has a state already: use start, or restore into an empty state_dir",
-                self.dir.path().display()
-            )));
-        }
-        for (group, mut write) in seeds {
-            write.snapshot = write.snapshot.map(|it| self.stage(&group, it)).transpose()?;
-            recent.writes.add(group, write);
-        }
-        self.checkpoint(&mut recent).map_err(|why| failed("write", &self.path, &why))
+        let mut replace = || -> Result<(), Failure> {
+            let transaction = begin(self.file(&mut recent)?)?;
+            groups(&transaction)?.iter().try_for_each(|group| discard(&transaction, group))?;
+            seeds.iter().try_for_each(|(group, write)| store(&transaction, group, write))?;
+            if forgets_owner {
+                transaction.delete_table(OWNER)?;
+            }
+            Ok(transaction.commit()?)
+        };
+        let result = replace();
+        result.inspect_err(|_| recent.file = None).map_err(|why| failed("write", &self.path, &why))
     }
 
     fn file<'a>(&self, recent: &'a mut Recent) -> Result<&'a redb::Database, Failure> {
@@ -334,6 +361,11 @@ impl<D: Directory> Database<D> {
         recent.discarded.clear();
         Ok(recent.journal.restart(generation).map_err(in_journal)?)
     }
+}
+
+fn inodes(dir: &Path) -> Option<[(u64, u64); 2]> {
+    let inode = |name| dir.join(name).metadata().ok().map(|it| (it.dev(), it.ino()));
+    Some([inode(FILE)?, inode(JOURNAL_FILE)?])
 }
 
 /// With a commit in one phase, redb would take a damaged page for a torn write, and return to the

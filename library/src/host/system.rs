@@ -25,19 +25,21 @@ use tracing::{info, warn};
 
 use super::courier::Courier;
 use super::database::Database;
+pub(crate) use super::database::offline::{read_state_dir, write_state_dir};
 use super::gate::Gate;
 use super::local::{Local, TcpPort};
 use super::opening::{Unopened, when_free};
 use super::pipe::{Ends, Pipe};
 pub(crate) use super::random::random;
 use super::socket::{Connection, Failure};
-use super::voters::{VotersFile, VotersWriter};
-use super::{Event, Host, LINK_QUEUE, Link, Storage, Task};
-use crate::configuration::{Configuration, InUse, NOT_EMBEDDED, Proposal, check};
+use super::{Event, Host, LINK_QUEUE, Link, Storage, Task, voters};
+use crate::configuration::{Configuration, InUse, NOT_EMBEDDED, check};
+use crate::group::{LEASES, group};
 use crate::replication::Seeds;
 use crate::replication::wire::{Claim, Snapshot, Ticket};
 use crate::replication::{Stored, Write};
 use crate::view::Publisher;
+use crate::voter_list::VoterList;
 use crate::{Error, Member, Wait, lock};
 
 /// Delay before the next attempt to connect to the daemon.
@@ -97,7 +99,6 @@ pub(crate) struct System {
     courier: Arc<Courier>,
     /// For a guest, and for a voter that admits guests.
     gate: Option<Arc<Gate>>,
-    voters: Option<Arc<VotersWriter>>,
     /// Has a value after the lease table is loaded.
     arbiter: watch::Sender<Option<Arbiter>>,
     /// The file is closed when the node stops, also if handles of the node remain.
@@ -117,12 +118,15 @@ impl System {
     ) -> Result<Self, Error> {
         let (state_dir, run_dir) = (local.state_dir.clone(), local.run_dir.clone());
         let database = open(state_dir.clone()).await?;
-        let (dir, own) = (state_dir.clone(), configuration.voters.clone());
-        let (voters, configuration) = blocking(move || {
-            let file = dir.map(|dir| VotersFile::load(&dir, &mut configuration)).transpose()?;
-            Ok((file, configuration))
-        })
-        .await?;
+        let own = configuration.voters.clone();
+        if let Some((dir, database)) = state_dir.clone().zip(database.clone()) {
+            let group = group(&configuration.cluster, LEASES, "all").unwrap_or_default();
+            let lists =
+                move || Ok([VoterList::stored(&database.load(&group)?)?, voters::load(&dir)?]);
+            for list in blocking(lists).await?.into_iter().flatten() {
+                list.update(id, &mut configuration);
+            }
+        }
         if configuration.voters != own {
             info!("using the voters in the state directory: {:?}", configuration.voters);
         }
@@ -145,8 +149,6 @@ impl System {
         let in_use = handle.in_use();
         let mut system = Self::new(Endpoint::Embedded(handle), id, database, tcp);
         system.gate = gate;
-        system.views.on_start(&setup.configuration);
-        system.voters = voters.map(|file| Arc::new(VotersWriter::new(file, in_use.clone())));
         let shell = system.spawn_shell(shell, in_use);
         *lock(&system.shell) = Some((stop, shell));
         Ok(system)
@@ -154,7 +156,7 @@ impl System {
 
     /// Runs an embedded node as soon as it has its first claim.
     fn spawn_shell(&self, mut shell: Shell, in_use: watch::Receiver<InUse>) -> JoinHandle<()> {
-        let (views, voters) = (Arc::clone(&self.views), self.voters.clone());
+        let views = Arc::clone(&self.views);
         let mut arbiter = self.arbiter.subscribe();
         tokio::spawn(async move {
             // Fails if the start has failed. The shell then ends by itself.
@@ -166,7 +168,7 @@ impl System {
                 }
                 views.close();
             };
-            tokio::join!(run, follow_voters(in_use, voters));
+            tokio::join!(run, warn_of_timeout(in_use));
         })
     }
 
@@ -218,7 +220,6 @@ impl System {
             follower: tokio::spawn(follower),
             courier,
             gate: None,
-            voters: None,
             arbiter: watch::Sender::default(),
             endpoint,
             views,
@@ -253,17 +254,18 @@ async fn follow(id: u32, endpoint: Arc<Endpoint>, views: Arc<Publisher>, courier
     }
 }
 
-/// Stores each later version until the shell ends, also if no replica writes.
-async fn follow_voters(mut in_use: watch::Receiver<InUse>, voters: Option<Arc<VotersWriter>>) {
+/// A later version of the voters brings the timeout of the cluster, which no log stores.
+async fn warn_of_timeout(mut in_use: watch::Receiver<InUse>) {
+    let own = in_use.borrow().failure_timeout().map(|it| it.as_millis());
     while in_use.changed().await.is_ok() {
-        // The next write of a replica repeats the attempt, and reports the failure.
-        let _ = store_voters(voters.clone()).await;
+        let running = in_use.borrow().embedded().map(|it| it.failure_timeout);
+        if let Some(timeout) = running.filter(|it| Some(it.as_millis()) != own) {
+            warn!(
+                "using the failure_timeout of the cluster, {timeout:?}. Set it in the program, or \
+                 this node is refused at its next start"
+            );
+        }
     }
-}
-
-async fn store_voters(voters: Option<Arc<VotersWriter>>) -> Result<(), Error> {
-    let Some(voters) = voters else { return Ok(()) };
-    blocking(move || voters.sync()).await
 }
 
 async fn open(dir: Option<PathBuf>) -> Result<Option<Arc<Database>>, Error> {
@@ -408,8 +410,7 @@ impl Host for System {
     }
 
     fn storage(&self, group: &str) -> Option<Arc<dyn Storage>> {
-        let (database, voters) = (self.weak_database.clone()?, self.voters.clone());
-        Some(Arc::new(Tables { database, voters, group: group.into() }))
+        Some(Arc::new(Tables { database: self.weak_database.clone()?, group: group.into() }))
     }
 
     fn stored_groups(&self) -> Task<'_, Result<Vec<String>, Error>> {
@@ -431,14 +432,13 @@ impl Host for System {
         Box::pin(self.endpoint.configuration())
     }
 
-    fn reconfigure(&self, proposal: Proposal) -> Task<'_, Result<(), Error>> {
+    fn reconfigure(&self, configuration: Configuration) -> Task<'_, Result<(), Error>> {
         Box::pin(async move {
             let Endpoint::Embedded(node) = &*self.endpoint else {
                 return Err(Error::Invalid(NOT_EMBEDDED.to_owned()));
             };
-            node.set_candidate(&proposal.configuration)
-                .map_err(|why| Error::Invalid(why.to_string()))?;
-            let reload = proto::Reload { force: proposal.force, ..proto::Reload::default() };
+            node.set_candidate(&configuration).map_err(|why| Error::Invalid(why.to_string()))?;
+            let reload = proto::Reload { force: true, ..proto::Reload::default() };
             match self.endpoint.request(request::What::Reload(reload)).await {
                 Ok(_) => Ok(()),
                 Err(Failure::Refused(why)) if why.reason() == proto::Reason::TryAgain => {
@@ -450,15 +450,14 @@ impl Host for System {
         })
     }
 
-    fn store_voters(&self) -> Task<'_, Result<(), Error>> {
-        Box::pin(store_voters(self.voters.clone()))
+    fn has_files(&self) -> Task<'_, bool> {
+        let database = lock(&self.database).clone();
+        let check = blocking(move || Ok(database.is_none_or(|it| it.has_files())));
+        Box::pin(async { check.await.unwrap_or(true) })
     }
 
     fn claim(&self, claim: Claim) {
-        let is_first = self.arbiter.send_replace(Some(claim.arbiter())).is_none();
-        if let Some(voters) = self.voters.as_ref().filter(|_| is_first) {
-            voters.file.report_if_missing(&claim.seats);
-        }
+        self.arbiter.send_replace(Some(claim.arbiter()));
     }
 
     fn stop(&self) -> Task<'_, ()> {
@@ -482,34 +481,24 @@ impl Host for System {
 #[derive(Clone)]
 struct Tables {
     database: Weak<Database>,
-    voters: Option<Arc<VotersWriter>>,
     group: Arc<str>,
 }
 
 impl Storage for Tables {
     fn load(&self) -> Task<'static, Result<Stored, Error>> {
-        let Self { database, group, .. } = self.clone();
+        let Self { database, group } = self.clone();
         Box::pin(blocking(move || database.upgrade().ok_or(Error::Stopped)?.load(&group)))
     }
 
     fn stage(&self, snapshot: Snapshot) -> Task<'static, Result<Snapshot, Error>> {
-        let Self { database, group, .. } = self.clone();
+        let Self { database, group } = self.clone();
         Box::pin(blocking(move || {
             database.upgrade().ok_or(Error::Stopped)?.stage(&group, snapshot)
         }))
     }
 
-    fn set_aside(&self) -> Task<'static, Result<PathBuf, Error>> {
-        let Self { database, group, .. } = self.clone();
-        Box::pin(blocking(move || database.upgrade().ok_or(Error::Stopped)?.set_aside(&group)))
-    }
-
     fn write(&self, write: Write) -> Task<'static, Result<(), Error>> {
-        let Self { database, voters, group } = self.clone();
-        Box::pin(blocking(move || {
-            let database = database.upgrade().ok_or(Error::Stopped)?;
-            voters.as_deref().map_or(Ok(()), VotersWriter::sync)?;
-            database.write(&group, write)
-        }))
+        let Self { database, group } = self.clone();
+        Box::pin(blocking(move || database.upgrade().ok_or(Error::Stopped)?.write(&group, write)))
     }
 }

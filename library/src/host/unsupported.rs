@@ -1,7 +1,8 @@
 //! The module `system` where the kernel is not Linux: no real node can start.
 
+use std::collections::BTreeMap;
 use std::convert::Infallible;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -11,7 +12,7 @@ use super::Host;
 use super::local::Local;
 use crate::Error;
 use crate::configuration::Configuration;
-use crate::replication::Seeds;
+use crate::replication::{Seeds, Stored};
 
 pub(crate) struct System(Infallible);
 
@@ -47,6 +48,14 @@ impl System {
 }
 
 pub(crate) async fn blocking<T>(_: impl FnOnce() -> Result<T, Error>) -> Result<T, Error> {
+    Err(unsupported())
+}
+
+pub(crate) fn read_state_dir(_: &Path) -> Result<BTreeMap<String, Stored>, Error> {
+    Err(unsupported())
+}
+
+pub(crate) fn write_state_dir(_: &Path, _: Seeds, _: bool) -> Result<(), Error> {
     Err(unsupported())
 }
 

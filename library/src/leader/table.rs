@@ -11,8 +11,8 @@
 //!
 //! # Lost state
 //!
-//! After a loss, the table may lack a lease that is still running. With a disk that needs the
-//! consent of the application, and in memory it does not. No lease from before a loss is renewed
+//! After a loss, the table may lack a lease that is still running. With a disk that needs a
+//! recovery, and in memory it does not. No lease from before a loss is renewed
 //! after it. So candidates wait for their own lease duration, also if the name is free. This is why
 //! all candidates for a name must use the same duration. The first start looks like such a loss.
 //!
@@ -29,8 +29,10 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use crate::replica::decode;
+use crate::replication::Stored;
 use crate::replication::wire::Ballot;
-use crate::{Holder, Machine};
+use crate::{Error, Holder, Machine};
 
 /// A record is a lease under its text, padded beyond the limit for applications.
 const RECORD_WIDTH: usize = super::MAX_NAME + 1;
@@ -38,7 +40,7 @@ const RECORD_WIDTH: usize = super::MAX_NAME + 1;
 fn padded(record: &str) -> String {
     // The last release takes every record of exactly this width for the name of a group.
     let width = if record.contains('/') { RECORD_WIDTH } else { RECORD_WIDTH + 1 };
-    "/".repeat(width - record.len()) + record
+    "/".repeat(width.saturating_sub(record.len()).max(1)) + record
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -201,6 +203,11 @@ impl Table {
         self.leases.contains_key(&padded(record))
     }
 
+    /// Of two records, the one with the lower token was added first.
+    pub(crate) fn record_token(&self, record: &str) -> Option<u64> {
+        self.leases.get(&padded(record)).map(|lease| lease.token)
+    }
+
     pub(crate) fn add_record(&self, record: &str, node: u32) -> Command {
         let name = padded(record);
         let seen = Version { loss: self.loss, lease: None };
@@ -216,7 +223,24 @@ impl Table {
         self.last_token
     }
 
-    /// The table of a cluster that starts from a backup with these groups.
+    /// The stored table after the entries up to index `last`.
+    pub(crate) fn replay(stored: &Stored, last: u64) -> Result<Self, Error> {
+        let (mut table, base): (Self, _) = match &stored.snapshot {
+            Some(snapshot) => (decode("a snapshot", &snapshot.state)?, snapshot.position.index),
+            None => (Self::default(), 0),
+        };
+        for (_, entry) in (base + 1..=last).zip(&stored.entries) {
+            if entry.after_loss {
+                table.after_loss(entry.epoch);
+            }
+            if let Some(command) = entry.request.as_ref().and_then(|it| it.command.as_ref()) {
+                table.apply(decode("a command", command)?);
+            }
+        }
+        Ok(table)
+    }
+
+    /// The table of a recovered cluster with these groups.
     pub(crate) fn restored(last_token: u64, groups: &[String]) -> Self {
         let mut table = Self::default();
         for group in groups {

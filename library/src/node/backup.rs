@@ -14,7 +14,7 @@ use crate::{Error, catalog};
 const ATTEMPTS: usize = 3;
 
 impl Node {
-    /// Writes a backup of all maps and machines, for [`Builder::restore`](crate::Builder::restore).
+    /// Writes a backup of all maps and machines, for [`recover`](crate::recover).
     /// It has their state at one moment, with every write that had returned before this call. The
     /// backup is not encrypted. `output` is flushed, but a file must still be synced.
     ///
@@ -34,7 +34,7 @@ impl Node {
     }
 
     /// Like [`Node::backup`], without the maps and machines that have these names. They need not be
-    /// open. In a restored cluster, they wait for `accept_loss` before they start empty.
+    /// open. In a restored cluster, they wait for [`Node::forget`] before they start empty.
     ///
     /// # Errors
     /// As [`Node::backup`].
@@ -74,6 +74,7 @@ impl Node {
     async fn capture(&self, groups: &BTreeSet<String>, names: &[&str]) -> Result<Backup, Error> {
         let (Registry { host, overview, .. }, table) = (&self.0.registry, self.0.leases.table());
         let mut header = Header { wall: micros(host.wall()), ..Header::default() };
+        header.cluster = self.cluster_id().map_or(0, |id| id.0);
         let (mut running, mut sources) = (overview.sources.running(), Vec::new());
         for (group, section) in groups.iter().filter_map(|it| Some((it, section(it)?))) {
             if names.contains(&section.name.as_str()) {

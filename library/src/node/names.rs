@@ -28,8 +28,7 @@ pub(super) async fn record(table: Replica<Table>, overview: Arc<Overview>) {
         ready.retain(|_, summary| summary.is_ready);
         let leases = ready.remove(own);
         let open: Vec<String> = ready.into_keys().collect();
-        let has_had_loss = leases.as_ref().map(|it| it.has_had_loss);
-        overview.catalog.on_records(table.read_local(Table::records), has_had_loss);
+        overview.catalog.on_records(table.read_local(Table::records), leases.is_some());
         let correction = leases.and_then(|leases| {
             let seat = leases.seats.get(&table.node).copied().filter(|_| is_durable);
             overview.catalog.correction(table.node, seat, &open)
@@ -127,7 +126,7 @@ impl Node {
             }
             let missing = groups.iter().map(|it| retirement(it)).find(|it| !records.contains(it));
             let Some(record) = missing else {
-                registry.overview.catalog.on_records(table.read_local(Table::records), None);
+                registry.overview.catalog.on_records(table.read_local(Table::records), false);
                 return Ok(());
             };
             table.submit(table.read_local(|it| it.add_record(&record, table.node))).await?;

@@ -16,7 +16,7 @@ use crate::backup::capture::{Capture, Order};
 use crate::host::{Host, Task, compute};
 use crate::large::freed_in_background;
 use crate::replication::wire::Snapshot;
-use crate::replication::{Core, Job, Product, State};
+use crate::replication::{Core, Input, Job, Product, State};
 use crate::{Error, Wait, lock};
 
 /// An event for [`Background::handle`].
@@ -74,13 +74,11 @@ impl<M: Machine> Background<M> {
     ) -> Result<(), Error> {
         match step {
             Step::Job(product) => {
-                if let Some(snapshot) = core.on_job(product?)? {
-                    self.staging = self.storage.as_ref().map(|it| it.stage(snapshot));
-                }
+                core.handle(Input::Finished(product?));
                 // The job may have replaced the state.
                 self.shared.changed.notify_waiters();
             }
-            Step::Staged(snapshot) => core.on_staged(snapshot?),
+            Step::Staged(snapshot) => core.handle(Input::Staged(snapshot?)),
             Step::Order(Order::Probe(reply)) => {
                 let waiting = lock(&self.shared.status).waiting;
                 // Fails if the backup was cancelled.
@@ -88,7 +86,7 @@ impl<M: Machine> Background<M> {
             }
             Step::Order(Order::Capture(capture)) => {
                 let id = self.host.random()?;
-                core.send_marker(id, capture.hold_millis);
+                core.handle(Input::Marker(id, capture.hold_millis));
                 self.captures.insert(id, capture);
             }
             Step::Backlog => {}
@@ -96,13 +94,20 @@ impl<M: Machine> Background<M> {
         Ok(())
     }
 
-    /// Starts the next job. Call it after each flush.
-    pub(super) fn start(&mut self, core: &mut Core<Arc<Shared<M>>>) {
+    /// Passes on that the state has shrunk, and drops the backups whose marker is late. Call it
+    /// after each flush.
+    pub(super) fn update(&mut self, core: &mut Core<Arc<Shared<M>>>) {
         if self.shared.has_shrunk.swap(false, Ordering::Relaxed) {
-            core.request_snapshot();
+            core.handle(Input::Shrunk);
         }
         self.captures.retain(|_, it| self.host.now() <= it.deadline && !it.reply.is_closed());
-        let Some(job) = core.next_job() else { return };
+    }
+
+    pub(super) fn stage(&mut self, snapshot: Snapshot) {
+        self.staging = self.storage.as_ref().map(|it| it.stage(snapshot));
+    }
+
+    pub(super) fn start(&mut self, job: Job) {
         let (host, shared) = (Arc::clone(&self.host), Arc::clone(&self.shared));
         let Job::Hold(id, time) = job else {
             let work = |state: &mut Arc<Shared<M>>| job.run(state);

@@ -2,7 +2,6 @@
 //! callers. It decides nothing. All events that are ready are handled together, so that one write
 //! and one acknowledgement cover many commands.
 
-mod consent;
 mod monitor;
 
 use std::collections::BTreeMap;
@@ -17,7 +16,6 @@ use tokio::time::sleep_until;
 use tracing::{error, info, warn};
 use witness::watch;
 
-use self::consent::Consent;
 use self::monitor::Monitor;
 use super::background::Background;
 use super::mesh::Mesh;
@@ -28,7 +26,7 @@ use crate::founding::Founder;
 use crate::host::{Event, Link, Task, compute};
 use crate::overview::Summary;
 use crate::replication::wire::{Claim, Position, Seats};
-use crate::replication::{Action, Core, FirstStart, Outcome, Output, Rule};
+use crate::replication::{Action, Core, FirstStart, Input, Notice, Outcome, Output, Rule, Setup};
 use crate::witness::Risks;
 use crate::{Error, Member, Risk, View, Views, Wait, lock};
 
@@ -60,7 +58,6 @@ pub(super) enum Request<R> {
     Submit(Option<Bytes>, Caller<R>),
     /// An entry without a command.
     Store(Caller<R>),
-    AcceptLoss(Caller<R>),
 }
 
 pub(super) struct Driver<M: Machine> {
@@ -80,7 +77,6 @@ pub(super) struct Driver<M: Machine> {
     outside: Option<(Wait, String)>,
     storage: Option<Arc<Retrying>>,
     background: Background<M>,
-    is_damaged: bool,
     write: Option<Task<'static, Result<(), Error>>>,
     /// The part of a state transfer that is on its way, and its donor.
     collection: Option<Task<'static, (u32, io::Result<Bytes>)>>,
@@ -94,7 +90,6 @@ pub(super) struct Driver<M: Machine> {
     claim: Option<Claim>,
     witness_changes: Option<watch::Receiver<()>>,
     witness_risks: Risks,
-    consent: Consent<M::Reply>,
     opened_at: Duration,
     /// Start of the last write to the disk.
     written_at: Duration,
@@ -109,25 +104,21 @@ impl<M: Machine> Driver<M> {
         requests: mpsc::Receiver<Request<M::Reply>>,
     ) -> Result<Self, Error> {
         let host = &place.host;
-        let mut core = Core::new(place.node, Arc::clone(&shared), host.random()?, host.limits());
-        core.enable_direct();
-        core.set_listening(place.overview.founding.listens_until);
-        if shared.hooks.is_some() {
-            core.tolerate_loss();
-        }
-        if let Some(witness) = &place.witness {
-            core.set_witness(witness.address);
-        }
-        let (storage, mut is_damaged) = (Retrying::new(host, &place.group), false);
-        if let Some(storage) = &storage {
+        let setup = Setup {
+            node: place.node,
+            seed: host.random()?,
+            limits: host.limits(),
+            is_lease_table: shared.hooks.is_some(),
+            witness: place.witness.as_ref().map_or(0, |witness| witness.address),
+            listens_until: place.overview.founding.listens_until,
+        };
+        let (storage, state) = (Retrying::new(host, &place.group), Arc::clone(&shared));
+        let core = if let Some(storage) = &storage {
             let stored = storage.load().await?;
-            is_damaged = stored.is_damaged;
-            core = compute(&**host, move || core.load(stored).map(|()| core)).await?;
-        }
-        if shared.hooks.is_none() {
-            core.use_external_jobs();
-            core.set_recorded(false);
-        }
+            compute(&**host, move || Core::open(setup, state, Some(stored))).await?
+        } else {
+            Core::open(setup, state, None)?
+        };
         let mut driver = Self {
             background: Background::new(&place, &shared, storage.clone()),
             shared,
@@ -142,7 +133,6 @@ impl<M: Machine> Driver<M> {
             relay: Relay::new(&place, Replica::<M>::check_command),
             outside: None,
             storage,
-            is_damaged,
             write: None,
             collection: None,
             cannot_deposit: false,
@@ -153,7 +143,6 @@ impl<M: Machine> Driver<M> {
             claim: None,
             witness_changes: place.witness.as_ref().map(|it| it.session.subscribe()),
             witness_risks: Risks::default(),
-            consent: Consent::default(),
             opened_at: host.now(),
             written_at: Duration::ZERO,
             confirm_until: None,
@@ -205,25 +194,25 @@ impl<M: Machine> Driver<M> {
                 }
                 () = self.relay.ready() => {}
             }
-            self.core.set_time(host.now(), host.wall());
+            self.core.handle(Input::Time(host.now(), host.wall()));
             if self.core.is_empty() {
-                self.core.set_first_start(self.first_start());
+                self.core.handle(Input::FirstStart(self.first_start()));
             }
             if !self.core.is_recorded() || self.core.is_empty() {
-                self.core.set_recorded(self.place.overview.catalog.is_recorded(&self.place.group));
+                self.core.handle(Input::Recorded(self.is_recorded()));
             }
             if let Some(step) = step {
                 self.background.handle(step, &mut self.core)?;
             }
             if let Some((donor, part)) = part {
-                self.on_collected(donor, part)?;
+                self.on_collected(donor, part);
             }
             for _ in 0..BATCH {
                 let ready = || self.link.as_mut()?.events.try_recv().ok();
                 let Some(event) = event.take().or_else(ready) else { break };
-                self.on_event(event)?;
+                self.on_event(event);
             }
-            self.mesh.receive(&mut self.core)?;
+            self.mesh.receive(&mut self.core);
             for _ in 0..BATCH.min(MAX_PENDING - self.callers.len()) {
                 let ready = || self.requests.try_recv().ok();
                 let Some(request) = request.take().or_else(ready) else { break };
@@ -240,18 +229,16 @@ impl<M: Machine> Driver<M> {
     fn on_written(&mut self) {
         let time = self.place.host.now().saturating_sub(self.written_at);
         self.shared.listing.instruments.syncs.record(time);
-        self.core.on_written();
+        self.core.handle(Input::Written);
     }
 
     fn on_view(&mut self, view: View) {
-        self.core.set_roster(view.roster(self.place.node));
-        let is_proof = self.place.host.views().proves_removals(&view.voter_ids());
-        self.core.keep_seats(self.place.witness.is_some() && !is_proof);
-        let lost =
-            self.view.iter().flat_map(|old| &old.members).filter(|it| !view.members.contains(it));
-        self.place.overview.presence.on_departure(lost.map(|it| it.id), self.place.host.now());
+        self.core.handle(Input::Roster(view.roster(self.place.node)));
         self.view = Some(view);
-        self.set_running();
+    }
+
+    fn is_recorded(&self) -> bool {
+        self.place.overview.catalog.is_recorded(&self.place.group)
     }
 
     /// Keeps the replica in its group, except while its disk fails.
@@ -269,12 +256,12 @@ impl<M: Machine> Driver<M> {
 
     fn first_start(&self) -> Option<FirstStart> {
         let Place { overview, group, host, .. } = &self.place;
+        let is_complete = |view: &View| view.voters.iter().all(|it| view.members.contains(it));
         let founder = Founder {
             group,
             is_lease_table: self.shared.hooks.is_some(),
             is_durable: self.storage.is_some(),
-            is_damaged: self.is_damaged,
-            has_daemons: host.has_daemons(),
+            lacks_daemons: host.has_daemons() && !self.view.as_ref().is_some_and(is_complete),
         };
         overview.founding.first_start(&founder, &overview.catalog)
     }
@@ -286,20 +273,18 @@ impl<M: Machine> Driver<M> {
             && self.place.host.now() >= self.opened_at + NEW_NAME_DELAY
     }
 
-    fn on_event(&mut self, event: Event) -> Result<(), Error> {
+    fn on_event(&mut self, event: Event) {
         match event {
             Event::Members(members) => {
-                self.withdraw_consent();
                 self.outside = None;
                 self.members.clone_from(&members);
-                self.core.set_members(members);
+                self.core.handle(Input::Members(members));
             }
-            Event::Interrupted => self.core.on_ring_change(),
+            Event::Interrupted => self.core.handle(Input::RingChange),
             Event::Reconfigured => self.renew_ticket(),
-            Event::Message { from, payload } => self.core.on_message(from, payload)?,
+            Event::Message { from, payload } => self.core.handle(Input::Message(from, payload)),
             Event::Closed(wait, why) => self.close_link(wait, why),
         }
-        Ok(())
     }
 
     /// Replaces the keys of the direct connections. A host that is locked out has the old ones.
@@ -313,12 +298,12 @@ impl<M: Machine> Driver<M> {
         }
     }
 
-    fn on_collected(&mut self, donor: u32, part: io::Result<Bytes>) -> Result<(), Error> {
+    fn on_collected(&mut self, donor: u32, part: io::Result<Bytes>) {
         if let Err(why) = &part {
             let group = &self.place.group;
             warn!(group, "cannot fetch the state from node {donor}, using the ring: {why}");
         }
-        self.core.on_collected(part.ok())
+        self.core.handle(Input::Collected(part.ok()));
     }
 
     fn on_request(&mut self, request: Request<M::Reply>) {
@@ -328,7 +313,6 @@ impl<M: Machine> Driver<M> {
                 self.callers.insert(self.core.submit(command), caller);
             }
             Request::Store(caller) => drop(self.callers.insert(self.core.submit(None), caller)),
-            Request::AcceptLoss(caller) => self.on_consent(caller),
         }
     }
 
@@ -336,61 +320,72 @@ impl<M: Machine> Driver<M> {
         (self.link, self.outside) = (None, Some((wait, why)));
         // The replica would miss a new configuration.
         self.mesh.forget_ticket();
-        self.withdraw_consent();
-        self.core.disconnect();
+        self.core.handle(Input::Left);
     }
 
     fn flush(&mut self) -> Result<(), Error> {
         self.relay.receive(&mut self.core);
-        let Place { witness, group, host, .. } = &self.place;
-        let voters = witness.as_ref().map(|_| host.views().voters()).unwrap_or_default();
+        let Place { witness, host, .. } = &self.place;
         if let Some(witness) = witness {
-            self.witness_risks = witness.read(group, &voters, &mut self.core);
+            self.witness_risks = witness.read(&self.place, &mut self.core);
         }
         let is_closed = |id| self.callers.get(&id).is_none_or(Caller::is_closed);
         self.core.flush(|id| is_closed(id) && !self.relay.awaits(id))?;
         if let Some(witness) = witness {
-            witness.write(group, &voters, &mut self.core);
+            witness.write(&self.place, &mut self.core);
         }
-        self.background.start(&mut self.core);
-        let now = host.now();
-        if now >= self.written_at + COMMIT_DELAY {
-            self.core.store_commit();
+        self.background.update(&mut self.core);
+        if host.now() >= self.written_at + COMMIT_DELAY {
+            self.core.handle(Input::Idle);
         }
-        if let Some(storage) = &self.storage
-            && let Some(write) = self.core.next_write()
-        {
-            self.written_at = now;
-            self.write = Some(storage.write(write, self.core.take_set_aside()));
-        }
-        while let Some(output) = self.core.next_output() {
-            match output {
-                Output::Send(message) => self.send(message),
-                Output::Direct(action) => {
-                    if let Some(message) = self.mesh.execute(action, &mut self.core) {
-                        self.send(message);
-                    }
-                }
-                Output::Deposit(part) => {
-                    let Place { host, group, .. } = &self.place;
-                    let ticket = host.deposit(group, part.to, &part.content);
-                    if !std::mem::replace(&mut self.cannot_deposit, ticket.is_err())
-                        && let Err(why) = &ticket
-                    {
-                        warn!(group, "cannot open the transfer port, using the ring: {why}");
-                    }
-                    self.core.route(ticket.map(|it| part.announcement(it)).unwrap_or(part.content));
-                }
-                Output::Collect(donor, ticket) => {
-                    let part = self.place.host.collect(ticket);
-                    self.collection = Some(Box::pin(async move { (donor, part.await) }));
-                }
-                Output::Done(id, outcome) => self.reply(id, outcome),
-            }
+        while let Some(output) = self.core.poll() {
+            self.execute(output);
         }
         self.publish();
         let health = || relay::health(self.view.as_ref()?, &self.shared.listing);
         self.relay.flush(&mut self.core, self.place.host.now(), health)
+    }
+
+    fn execute(&mut self, output: Output<M::Reply>) {
+        let Place { host, group, .. } = &self.place;
+        match output {
+            Output::Send(message) => self.send(message),
+            Output::Direct(action) => {
+                if let Some(message) = self.mesh.execute(action, &mut self.core) {
+                    self.send(message);
+                }
+            }
+            Output::Deposit(part) => {
+                let ticket = host.deposit(group, part.to, &part.content);
+                if !std::mem::replace(&mut self.cannot_deposit, ticket.is_err())
+                    && let Err(why) = &ticket
+                {
+                    warn!(group, "cannot open the transfer port, using the ring: {why}");
+                }
+                let message = ticket.map(|it| part.announcement(it)).unwrap_or(part.content);
+                self.core.handle(Input::Deposited(message));
+            }
+            Output::Collect(donor, ticket) => {
+                let part = host.collect(ticket);
+                self.collection = Some(Box::pin(async move { (donor, part.await) }));
+            }
+            Output::Write(write) => {
+                self.written_at = host.now();
+                self.write = self.storage.as_ref().map(|storage| storage.write(*write));
+            }
+            Output::Job(job) => self.background.start(*job),
+            Output::Stage(snapshot) => self.background.stage(*snapshot),
+            Output::Done(id, outcome) => self.reply(id, outcome),
+            Output::Notice(Notice::BeganEmpty) if self.is_recorded() => {
+                warn!(group, "no voter has kept this state in its memory: it begins empty");
+            }
+            Output::Notice(Notice::BeganEmpty) => {}
+            Output::Notice(Notice::Forgotten(node)) => error!(
+                group,
+                "the state_dir lacks writes that this node has acknowledged to node {node}: it is \
+                 an old copy, or the disk ignores fsync. Fetching them from the others"
+            ),
+        }
     }
 
     fn send(&mut self, message: Bytes) {
@@ -423,14 +418,13 @@ impl<M: Machine> Driver<M> {
     fn publish(&mut self) {
         let waiting = self.outside.as_ref().map(|(wait, _)| *wait).or_else(|| self.core.wait());
         let waiting = if self.is_new_name(waiting) { Some(Wait::NewName) } else { waiting };
-        self.update_consent(waiting);
         if let Some(hooks) = &self.shared.hooks {
             (hooks.on_applied)(&mut lock(&self.shared.machine), self.place.host.now());
         }
         let risk = self.risk();
         let is_unconfirmed = self.awaits_witness(waiting.is_none());
         let waiting = waiting.or(is_unconfirmed.then_some(Wait::CatchUp));
-        // A stall is only reported. It must not prolong a consent, or delay a change of the voters.
+        // A stall is only reported. It must not delay a change of the voters.
         let obstacle = waiting;
         let waiting = waiting.or(self.core.is_stalled().then_some(Wait::Majority));
         let (unresponsive, differing) = (self.core.unresponsive(), self.core.differing());
@@ -484,8 +478,7 @@ impl<M: Machine> Driver<M> {
         let summary = Summary {
             is_ready: waiting.is_none(),
             is_new: waiting == Some(Wait::NewName),
-            has_had_loss: core.has_had_loss(),
-            has_had_consent: core.has_had_consent(),
+            identity: core.identity().filter(|_| self.shared.hooks.is_some()),
             // Only the seats of the lease table are used.
             seats: if self.shared.hooks.is_some() { core.seats().clone() } else { Seats::new() },
             seating: core.seating(),
@@ -509,8 +502,8 @@ impl<M: Machine> Driver<M> {
                 group,
                 node,
                 "the state on node {node} differs from that of other replicas: correct the \
-                 program. Then keep a node whose state is right, stop all other named ones, and \
-                 move their state_dir aside"
+                 program. Then start the nodes with a wrong state empty. If they are a majority, \
+                 stop all, and recover from the state_dir of another one"
             );
         }
         // The session logs the failures of the witness.

@@ -165,8 +165,9 @@ impl<M: Machine> Follower<M> {
         let (group, history) = (self.place.group.clone(), self.history.clone());
         let voters = host.views().voters().into_iter().collect();
         let unsettled = self.calls.unsettled();
-        let hello =
-            Hello { group, applied: self.applied, history, voters, unsettled, id: self.place.node };
+        let cluster = self.place.overview.identity().map_or(0, |it| it.id);
+        let (applied, id) = (self.applied, self.place.node);
+        let hello = Hello { group, applied, history, voters, unsettled, id, cluster };
         outbox.push(checksum::encode(&hello).into());
         let start = host.now() + MAX_DELAY.min(DELAY_STEP * self.failures);
         let mut pipe = std::pin::pin!(async {

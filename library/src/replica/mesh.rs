@@ -12,11 +12,10 @@ use tokio::time::{Instant, Sleep, sleep, sleep_until};
 use tracing::{debug, info, warn};
 
 use super::Place;
-use crate::Error;
 use crate::host::Host;
 use crate::host::pipe::{Ends, Incoming, Outbox, Signal, queue};
 use crate::replication::wire::Ticket;
-use crate::replication::{Action, Core, State, announcement};
+use crate::replication::{Action, Core, Input, State, announcement};
 
 /// Number of frames that wait for the replica. Further ones wait in the sockets.
 const QUEUE: usize = 256;
@@ -92,7 +91,7 @@ impl Mesh {
     }
 
     /// Passes the signals that have arrived to the replica, and sends the frames that are due.
-    pub(super) fn receive<S: State>(&mut self, core: &mut Core<S>) -> Result<(), Error> {
+    pub(super) fn receive<S: State>(&mut self, core: &mut Core<S>) {
         for _ in 0..=QUEUE {
             let next = self.first.take().or_else(|| self.signals.try_recv().ok());
             let Some((number, signal)) = next else { break };
@@ -103,13 +102,13 @@ impl Mesh {
             match signal {
                 Signal::Opened(outbox) => {
                     (peer.outbox, peer.deferred) = (Some(outbox), Vec::new());
-                    core.on_connected(node);
+                    core.handle(Input::Connected(node));
                 }
-                Signal::Frame(frame) => core.on_frame(node, frame)?,
-                Signal::Progress => core.on_progress(node),
+                Signal::Frame(frame) => core.handle(Input::Frame(node, frame)),
+                Signal::Progress => core.handle(Input::Progress(node)),
                 Signal::Closed => {
                     peer.outbox = None;
-                    core.on_disconnected(node);
+                    core.handle(Input::Disconnected(node));
                 }
             }
         }
@@ -118,7 +117,6 @@ impl Mesh {
                 self.send(node, None, core);
             }
         }
-        Ok(())
     }
 
     /// Executes a request of the replica. Returns a message for the ring.
@@ -149,7 +147,7 @@ impl Mesh {
                 group = self.group,
                 node, "node {node} reads too slowly: it will have to catch up"
             );
-            core.on_overflow(node);
+            core.handle(Input::Overflow(node));
         }
     }
 

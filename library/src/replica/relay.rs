@@ -2,6 +2,7 @@
 //! committed entries. The replica never waits for a guest.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -13,9 +14,10 @@ use crate::guest::wire::{
 };
 use crate::guest::{Event, QUEUE};
 use crate::host::pipe::Outbox;
+use crate::overview::Overview;
 use crate::planted::{Bug, planted};
 use crate::replication::wire::{Ballot, Position};
-use crate::replication::{Core, Outcome, State};
+use crate::replication::{Core, Input, Outcome, State};
 use crate::status::listing::Listing;
 use crate::{Condition, Error, Member, View, Wait, checksum};
 
@@ -58,6 +60,8 @@ impl Stage {
 struct Guest {
     outbox: Outbox,
     stage: Stage,
+    /// Whether its lease table is from another cluster.
+    is_foreign: bool,
     /// The last entry that was sent.
     cursor: Position,
     /// The guest is not ready in this epoch, and so makes no call.
@@ -76,6 +80,8 @@ struct Guest {
 pub(super) struct Relay {
     events: mpsc::Receiver<Event>,
     check: Check,
+    /// For the id of the cluster; `None` in memory, where each full restart draws another one.
+    overview: Option<Arc<Overview>>,
     /// An event that [`Relay::ready`] has taken from the queue.
     first: Option<Event>,
     guests: BTreeMap<u64, Guest>,
@@ -91,7 +97,8 @@ impl Relay {
     pub(super) fn new(place: &Place, check: Check) -> Self {
         let events = place.overview.relays.register(&place.group);
         let (first, guests, owners, snapshot, health, heartbeat_at) = Default::default();
-        Self { events, check, first, guests, owners, snapshot, health, heartbeat_at }
+        let overview = place.host.storage(&place.group).map(|_| Arc::clone(&place.overview));
+        Self { events, check, overview, first, guests, owners, snapshot, health, heartbeat_at }
     }
 
     /// Waits until [`Relay::receive`] has work. Cancel safe.
@@ -117,8 +124,12 @@ impl Relay {
         let has_room = |it: &Guest| it.calls.len().max(it.results.len()) <= 4 * MAX_CALLS;
         self.guests.retain(|_, it| !it.outbox.is_closed() && has_room(it));
         for (number, guest) in &mut self.guests {
+            if let (Stage::New(hello), Some(overview)) = (&guest.stage, &self.overview) {
+                let own = overview.identity().map_or(0, |it| it.id);
+                guest.is_foreign = ![0, own].contains(&hello.cluster);
+            }
             if let Some(epoch) = guest.unsettled {
-                core.end_epoch(epoch);
+                core.handle(Input::EndEpoch(epoch));
             }
             if matches!(guest.stage, Stage::New(_)) && core.wait().is_none() && guest.is_own(core) {
                 let id = core.read();
@@ -214,10 +225,8 @@ impl Relay {
             }
         }
         let stages = || self.guests.values().map(|guest| &guest.stage);
-        if !stages().any(|it| matches!(it, Stage::NeedsSnapshot)) {
-            core.cancel_snapshot_for_guests();
-        }
-        core.pin_log(stages().any(Stage::needs_log));
+        let need_snapshot = stages().any(|it| matches!(it, Stage::NeedsSnapshot));
+        core.handle(Input::Guests { need_snapshot, need_log: stages().any(Stage::needs_log) });
         let is_loading = stages().any(|it| matches!(it, Stage::Loading(_)));
         self.snapshot.take_if(|_| !is_loading);
         Ok(())
@@ -235,13 +244,24 @@ impl Guest {
         let unsettled = hello.unsettled.filter(|_| !planted(Bug::GuestKeepsEpoch));
         let (cursor, stage) = (hello.applied, Stage::New(hello));
         let (calls, results, sent, received, shown) = Default::default();
-        Self { outbox, stage, cursor, unsettled, calls, results, sent, received, shown }
+        Self {
+            outbox,
+            stage,
+            is_foreign: false,
+            cursor,
+            unsettled,
+            calls,
+            results,
+            sent,
+            received,
+            shown,
+        }
     }
 
     /// Whether the guest belongs to the cluster of this replica.
     fn is_own<S: State>(&self, core: &Core<S>) -> bool {
         let Stage::New(hello) = &self.stage else { return true };
-        core.is_cluster_of(hello.history.as_ref(), &hello.voters)
+        core.is_cluster_of(hello.history.as_ref(), &hello.voters) && !self.is_foreign
     }
 
     fn next_update<S: State>(

@@ -7,7 +7,6 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use tokio::time::sleep_until;
-use tracing::warn;
 use witness::watch;
 
 use crate::host::{Host, Storage, Task};
@@ -26,7 +25,6 @@ type Failure = Mutex<Option<String>>;
 pub(super) struct Retrying {
     storage: Arc<dyn Storage>,
     host: Arc<dyn Host>,
-    group: String,
     write_failure: Failure,
     stage_failure: Failure,
     is_closed: watch::Sender<bool>,
@@ -37,7 +35,6 @@ impl Retrying {
         Some(Arc::new(Self {
             storage: host.storage(group)?,
             host: Arc::clone(host),
-            group: group.to_owned(),
             write_failure: Failure::default(),
             stage_failure: Failure::default(),
             is_closed: watch::Sender::new(false),
@@ -48,24 +45,10 @@ impl Retrying {
         self.storage.load()
     }
 
-    /// With `sets_aside`, the stored state is copied first.
-    pub(super) fn write(
-        self: &Arc<Self>,
-        mut write: Write,
-        sets_aside: bool,
-    ) -> Task<'static, Result<(), Error>> {
+    pub(super) fn write(self: &Arc<Self>, mut write: Write) -> Task<'static, Result<(), Error>> {
         let this = Arc::clone(self);
         Box::pin(async move {
             let Self { storage, write_failure, .. } = &*this;
-            if sets_aside {
-                let path = this.repeat(write_failure, || storage.set_aside()).await?;
-                warn!(
-                    group = this.group,
-                    "the cluster has accepted a loss, and may lack writes that this node has. Its \
-                     state is kept in {}: remove that when you no longer need it",
-                    path.display()
-                );
-            }
             if let Some(snapshot) = write.snapshot.take() {
                 let staged = this.repeat(write_failure, || storage.stage(snapshot.clone()));
                 write.snapshot = Some(staged.await?);

@@ -27,12 +27,11 @@
 //! writes fail. The peer must have found itself in the record, so both reach the same store. A new
 //! witness, another address, other voters and a forced epoch take the same path.
 //!
-//! **Both replicas have a disk.** Replicas in memory force an epoch without a consent, and rely on
+//! **Both replicas have a disk.** Replicas in memory force an epoch after a loss, and rely on
 //! the absent ones having no majority. That does not stop a replica with a grant.
 //!
-//! **A consent** overwrites the record, too. The identity of a copy contains the lineage, so that
-//! grant is useless to a replica that restarts before it has stored the loss. A consent waits for a
-//! running peer that has not reported, and is not needed beside a peer that offers its state.
+//! **The record belongs to one cluster** (`witness::ownership`). Another one gets no grant, and
+//! overwrites nothing.
 //!
 //! **A removed voter** may still have a seat in its own log. The remaining nodes evict it from the
 //! record (`witness::eviction`).
@@ -71,12 +70,16 @@ struct Wanted {
     checks: u32,
 }
 
-/// An attempt to continue alone. It outlasts ballots.
+/// The state of the witness, as the node passes it to a replica.
 #[derive(Clone, Copy, Debug)]
-struct Attempt {
-    term: u64,
-    /// Differs from that of the log after a consent.
-    lineage: u64,
+pub(crate) struct Reading<'a> {
+    pub(crate) topic: &'a str,
+    pub(crate) arbiter: &'a Arbiter,
+    pub(crate) is_failing: bool,
+    /// Whether the record belongs to another cluster.
+    pub(crate) is_foreign: bool,
+    /// The time before this replica competes with a peer that is not a member.
+    pub(crate) delay: Duration,
 }
 
 /// The state of a replica whose node has a witness.
@@ -93,7 +96,8 @@ pub(super) struct Witnessed {
     /// The claim that the arbiter has, and its standing.
     claimed: Option<Wanted>,
     standing: Option<Standing>,
-    attempt: Option<Attempt>,
+    /// The term of the attempt to continue alone. It outlasts ballots.
+    attempt: Option<u64>,
     /// An acknowledgement that the peer has not matched, and its time.
     lag: Option<(u64, Duration)>,
     timeouts: u32,
@@ -113,18 +117,19 @@ pub(super) const fn copy(id: u64, memory: u64, lineage: u64) -> u64 {
 
 impl<S: State> Core<S> {
     /// Gives this replica a witness. `address` is not 0.
-    pub(crate) const fn set_witness(&mut self, address: u64) {
+    pub(super) const fn set_witness(&mut self, address: u64) {
         self.witness.address = address;
     }
 
-    /// Takes the standing of the claim. Call it before [`Core::flush`].
-    pub(crate) fn read_witness(&mut self, topic: &str, arbiter: &Arbiter, is_failing: bool) {
+    /// Takes the standing of the claim.
+    pub(super) fn read_witness(&mut self, reading: Reading<'_>) {
+        let Reading { topic, arbiter, is_failing, is_foreign, delay } = reading;
         let own = &mut self.witness;
-        (own.memory, own.is_failing) = (arbiter.memory().id, is_failing);
+        (own.memory, own.is_failing, own.delay) = (arbiter.memory().id, is_failing, delay);
         own.standing = own.claimed.as_ref().and_then(|Wanted { claim, .. }| {
             let standing = arbiter.standing(topic, claim)?;
             let is_lost = *standing == Standing::Granted && arbiter.is_missing(topic);
-            Some(if is_lost && claim.copies.len() > 1 {
+            Some(if is_foreign || (is_lost && claim.copies.len() > 1) {
                 Standing::Missing
             } else {
                 standing.clone()
@@ -132,13 +137,8 @@ impl<S: State> Core<S> {
         });
     }
 
-    /// Sets the time before this replica competes with a peer that is not a member.
-    pub(crate) const fn delay_claims(&mut self, delay: Duration) {
-        self.witness.delay = delay;
-    }
-
     /// Sets whether this replica may add its topic to the record.
-    pub(crate) const fn set_room(&mut self, has_room: bool) {
+    pub(super) const fn set_room(&mut self, has_room: bool) {
         self.witness.lacks_room = !has_room;
     }
 
@@ -173,10 +173,10 @@ impl<S: State> Core<S> {
 
     fn wanted(&self) -> Option<Wanted> {
         let own = &self.witness;
-        if let Some(Attempt { term, lineage }) = own.attempt {
+        if let Some(term) = own.attempt {
+            let lineage = self.latest_voters().lineage;
             let copies = [(self.node, copy(self.meta.id, own.memory, lineage))].into();
-            let overwrites = self.accepts_loss && lineage != self.latest_voters().lineage;
-            return Some(Wanted { claim: Claim { term, copies }, overwrites, ..Wanted::default() });
+            return Some(Wanted { claim: Claim { term, copies }, ..Wanted::default() });
         }
         let (epoch, peer) = self.pair()?;
         let Voters { current, lineage, witness, .. } = &epoch.voters;
@@ -238,8 +238,8 @@ impl<S: State> Core<S> {
         self.witness.address != 0
             && voters.witness == self.witness.address
             && voters.depends_on(self.node, self.meta.id)
-            && self.roster.is_admitted
-            && !self.was_disconnected
+            && self.group.roster.is_admitted
+            && !self.group.was_disconnected
     }
 
     /// Whether this replica commits without its peer.
@@ -256,8 +256,8 @@ impl<S: State> Core<S> {
         let (term, voters) = (self.meta.promised.number, self.latest_voters().clone());
         let waited = self.now.saturating_sub(since);
         let is_gone = |(node, id): (&u32, &u64)| {
-            !self.members.contains(node)
-                || self.reports.get(*node).is_some_and(|it| it.log.id != *id)
+            !self.group.members.contains(node)
+                || self.ballots.reports.get(*node).is_some_and(|it| it.log.id != *id)
         };
         let lacks_peer = voters.current.iter().any(is_gone);
         let is_needed = lacks_peer || self.witness.has_given_up || waited >= self.peer_timeout();
@@ -265,62 +265,28 @@ impl<S: State> Core<S> {
         let withholds = lacks_peer && waited < GRANT_TIMEOUT;
         let is_in_turn = waited >= self.witness.delay;
         if is_needed && is_in_turn {
-            self.witness.attempt.get_or_insert(Attempt { term, lineage: voters.lineage });
+            self.witness.attempt.get_or_insert(term);
         }
-        if self.has_peer_with_state() {
-            self.withdraw_overwrite();
+        if self.witness.attempt.is_none() {
+            return withholds;
         }
-        let Some(Attempt { lineage, .. }) = self.witness.attempt else { return withholds };
         match self.standing() {
             Standing::Pending if !planted(Bug::AloneWithoutGrant) => withholds,
-            Standing::Pending | Standing::Granted => self.start_alone(lineage, waited),
-            Standing::Outdated(_) | Standing::Superseded | Standing::Missing => {
-                if self.accepts_loss && !self.awaits_survivor() && !self.has_peer_with_state() {
-                    self.witness.attempt = Some(Attempt { term, lineage: self.nonce() });
-                }
-                false
+            Standing::Pending | Standing::Granted => {
+                self.start_alone(voters.lineage, waited);
+                true
             }
+            Standing::Outdated(_) | Standing::Superseded | Standing::Missing => false,
         }
     }
 
-    /// Gives up the new lineage of a consent, unless its epoch is about to start. The other voter
-    /// may return while the witness is out of reach, and the consent must then wait for its state.
-    pub(super) fn withdraw_overwrite(&mut self) {
-        let lineage = self.latest_voters().lineage;
-        let is_starting = self.witness.started == self.meta.promised;
-        if let Some(attempt) = self.witness.attempt.as_mut().filter(|_| !is_starting) {
-            attempt.lineage = lineage;
-        }
-    }
-
-    /// Whether another voter offers its state in this election. An overwritten record could win the
-    /// race against that state.
-    fn has_peer_with_state(&self) -> bool {
-        self.reports.about(self.node).any(|(node, report)| {
-            node != self.node
-                && self.roster.voters.contains(&node)
-                && report.has_state()
-                && !self.reports.must_abstain(node)
-        })
-    }
-
-    fn start_alone(&mut self, lineage: u64, waited: Duration) -> bool {
-        // The grant is void if another replica has accepted the loss of this one.
-        let own = self.latest_voters();
-        let is_later = |it: &Voters| it.consented_at > own.consented_at && it.replaces(own);
-        if lineage == own.lineage && self.any_report(|it| is_later(&it.log.voters)) {
-            return false;
-        }
-        let has_reports = self.members.iter().all(|node| self.reports.has_replied(*node));
+    fn start_alone(&mut self, lineage: u64, waited: Duration) {
+        let has_reports =
+            self.group.members.iter().all(|node| self.ballots.reports.has_replied(*node));
         if (has_reports || waited >= PEER_TIMEOUT) && self.witness.started != self.meta.promised {
             self.witness.started = self.meta.promised;
-            self.send(Body::Alone(Alone {
-                log: self.promise(),
-                lineage,
-                wall: self.wall_micros(),
-            }));
+            self.send(Body::Alone(Alone { log: self.promise(), lineage }));
         }
-        true
     }
 
     /// Lets the next election claim the record at once.
@@ -364,8 +330,8 @@ impl<S: State> Core<S> {
         let shared = self.followed().filter(|it| it.alone.is_none() && self.may_claim());
         let commit = shared.map_or(u64::MAX, |epoch| epoch.commit);
         self.witness.lag.take_if(|(index, _)| *index <= commit);
-        if self.acknowledged > commit {
-            self.witness.lag.get_or_insert((self.acknowledged, self.now));
+        if self.vote.acknowledged > commit {
+            self.witness.lag.get_or_insert((self.vote.acknowledged, self.now));
         }
         let reads = self.unconfirmed_since().filter(|_| commit != u64::MAX);
         let mut waits = self.witness.lag.map(|(_, since)| since).into_iter().chain(reads);
@@ -418,7 +384,7 @@ impl<S: State> Core<S> {
     pub(super) fn witness_obstacle(&self, obstacle: Wait) -> Option<Wait> {
         let peer = self.peer().filter(|_| self.may_claim())?;
         // A list of the program that lacks the peer makes this node a majority by itself.
-        let is_unlisted = self.keeps_seats && !self.roster.lists(peer);
+        let is_unlisted = !self.group.roster.lists(peer);
         match (self.standing(), obstacle) {
             (Standing::Outdated(_) | Standing::Superseded, Wait::Majority) => Some(Wait::Outdated),
             (Standing::Outdated(_) | Standing::Superseded, Wait::StateLost) if is_unlisted => {

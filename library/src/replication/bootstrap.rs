@@ -34,26 +34,23 @@ pub(super) struct Bootstrap {
     pub(super) has_daemons: bool,
     /// Whether the lease table may lack the record of this group.
     pub(super) is_unrecorded: bool,
+    /// Whether the state machine can continue after a loss, if it has no disk.
+    pub(super) tolerates_loss: bool,
 }
 
 impl<S: State> Core<S> {
     /// Allows a first start, or forbids it.
-    pub(crate) fn set_first_start(&mut self, first_start: Option<FirstStart>) {
+    pub(super) fn set_first_start(&mut self, first_start: Option<FirstStart>) {
         let was_founder = self.is_founder();
         self.bootstrap.first_start = first_start;
-        self.must_report |= was_founder != self.is_founder();
+        self.ballots.must_report |= was_founder != self.is_founder();
     }
 
-    /// Sets the time before which the requests of an empty replica do not count their timeout.
-    pub(crate) const fn set_listening(&mut self, until: Duration) {
-        self.bootstrap.listens_until = until;
-    }
-
-    pub(crate) const fn set_daemons(&mut self, has_daemons: bool) {
+    pub(super) const fn set_daemons(&mut self, has_daemons: bool) {
         self.bootstrap.has_daemons = has_daemons;
     }
 
-    pub(crate) const fn set_recorded(&mut self, is_recorded: bool) {
+    pub(super) const fn set_recorded(&mut self, is_recorded: bool) {
         self.bootstrap.is_unrecorded = !is_recorded;
     }
 

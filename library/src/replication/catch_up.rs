@@ -18,6 +18,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
+use super::durability::KEEP_LOG;
 use super::log::Log;
 use super::wire::{
     Ballot, Body, Chunk, Entries, Entry, Envelope, Fetch, Parcel, Position, Snapshot, Ticket,
@@ -44,6 +45,31 @@ pub(super) struct CatchUp {
     recent: VecDeque<Entry>,
     recent_bytes: usize,
     pub(super) deadline: Duration,
+}
+
+/// Both sides of the transfers of one replica.
+#[derive(Clone, Debug)]
+pub(super) struct Transfer {
+    pub(super) download: Download,
+    pub(super) offer: Option<Offer>,
+    /// The time of the last request, while the log is kept for it.
+    pub(super) served_at: Option<Duration>,
+    pub(super) waiting: Waiting,
+}
+
+impl Transfer {
+    pub(super) fn new(limits: Limits) -> Self {
+        let download = Download::new(limits);
+        Self { download, offer: None, served_at: None, waiting: Waiting::new() }
+    }
+
+    /// Frees the offer if no replica has asked for a part for some time.
+    pub(super) fn expire(&mut self, now: Duration) {
+        let Self { offer, served_at, .. } = self;
+        if served_at.take_if(|at| now > *at + KEEP_LOG).is_some() {
+            *offer = None;
+        }
+    }
 }
 
 /// The progress that outlasts an epoch.
@@ -127,7 +153,7 @@ impl<S: State> Core<S> {
         let has_connection = self.followed_sequencer().is_some();
         let (Role::Behind(progress), Some(epoch)) = (&mut self.role, &self.epoch) else { return };
         let Download { transfer, chunks, size, timeout, collecting, unreachable } =
-            &mut self.download;
+            &mut self.transfer.download;
         // A part of the last epoch still occupies the link, or is about to fail.
         collecting.take_if(|donor| *donor != epoch.donor);
         if collecting.is_some() {
@@ -149,13 +175,13 @@ impl<S: State> Core<S> {
             && self.followed_sequencer().is_some()
             && let Role::Behind(progress) = &mut self.role
         {
-            progress.deadline = self.now + self.download.timeout;
+            progress.deadline = self.now + self.transfer.download.timeout;
         }
     }
 
     /// A donor that hangs sends no promise, so the next epoch has another one.
     pub(super) fn on_fetch_timeout(&mut self) {
-        self.download.timeout = MAX_FETCH_TIMEOUT.min(2 * self.download.timeout);
+        self.transfer.download.timeout = MAX_FETCH_TIMEOUT.min(2 * self.transfer.download.timeout);
         match self.followed_sequencer() {
             // The next ballot must not wait behind the backlog of this one.
             Some(node) => self.reset_connection(node),
@@ -167,19 +193,19 @@ impl<S: State> Core<S> {
     pub(super) fn on_parcel(&mut self, donor: u32, ticket: Ticket) {
         let Role::Behind(progress) = &mut self.role else { return };
         // The host has its own timeout, which knows whether bytes arrive.
-        (progress.deadline, self.download.collecting) = (Duration::MAX, Some(donor));
+        (progress.deadline, self.transfer.download.collecting) = (Duration::MAX, Some(donor));
         self.outputs.push_back(Output::Collect(donor, ticket));
     }
 
     /// Handles the result of an [`Output::Collect`]; `None` if it has failed.
-    pub(crate) fn on_collected(&mut self, part: Option<Bytes>) -> Result<(), Error> {
-        let Some(donor) = self.download.collecting.take() else { return Ok(()) };
+    pub(super) fn on_collected(&mut self, part: Option<Bytes>) -> Result<(), Error> {
+        let Some(donor) = self.transfer.download.collecting.take() else { return Ok(()) };
         match part.and_then(checksum::decode) {
             Some(Envelope { epoch, .. }) if epoch != self.meta.promised => self.fetch(),
             Some(Envelope { body: Some(Body::Entries(reply)), .. }) => self.on_entries(reply)?,
             Some(Envelope { body: Some(Body::Chunk(chunk)), .. }) => self.on_chunk(&chunk)?,
             Some(_) | None => {
-                self.download.unreachable = Some(donor);
+                self.transfer.download.unreachable = Some(donor);
                 self.fetch();
             }
         }
@@ -198,7 +224,7 @@ impl<S: State> Core<S> {
 
     /// Replies to a request, as the donor.
     pub(super) fn serve(&mut self, to: u32, fetch: Fetch) -> Result<(), Error> {
-        self.served_at = Some(self.now);
+        self.transfer.served_at = Some(self.now);
         let part = usize::try_from(fetch.size).unwrap_or(usize::MAX).clamp(1, self.limits.chunk);
         if self.log.contains(fetch.after) {
             let mut size = 0;
@@ -217,8 +243,8 @@ impl<S: State> Core<S> {
             let restarts = fetch.transfer != offer.transfer && offer.receivers.contains(&to);
             self.log.contains(offer.position) && (!restarts || checksum::is_intact(&offer.encoded))
         };
-        let Some(mut offer) = self.offer.take().filter(is_usable) else {
-            self.waiting.insert(to, (fetch, self.meta.promised, self.now));
+        let Some(mut offer) = self.transfer.offer.take().filter(is_usable) else {
+            self.transfer.waiting.insert(to, (fetch, self.meta.promised, self.now));
             return self.serve_waiting();
         };
         offer.receivers.insert(to);
@@ -228,7 +254,7 @@ impl<S: State> Core<S> {
         let end = encoded.len().min(start + part);
         let (data, is_last) = (encoded.slice(start..end), end == encoded.len());
         self.send_part(to, Body::Chunk(Chunk { to, transfer, data, is_last }), fetch.direct);
-        self.offer = Some(offer);
+        self.transfer.offer = Some(offer);
         Ok(())
     }
 
@@ -236,12 +262,12 @@ impl<S: State> Core<S> {
     /// After a timeout, the receiver would make a second donor encode its state, too.
     pub(super) fn serve_waiting(&mut self) -> Result<(), Error> {
         self.forget_old_requests();
-        if !self.waiting.is_empty() && !self.is_busy() {
+        if !self.transfer.waiting.is_empty() && !self.is_busy() {
             return self.start_job(Job::Offer(self.empty_snapshot()));
         }
-        for (to, (_, _, since)) in self.waiting.clone() {
+        for (to, (_, _, since)) in self.transfer.waiting.clone() {
             if self.now >= since + MIN_FETCH_TIMEOUT / 2 {
-                self.waiting.remove(&to);
+                self.transfer.waiting.remove(&to);
                 self.send_part(to, Body::Chunk(Chunk { to, ..Chunk::default() }), false);
             }
         }
@@ -250,15 +276,16 @@ impl<S: State> Core<S> {
 
     fn forget_old_requests(&mut self) {
         let current = self.followed().map(|epoch| epoch.ballot);
-        self.waiting.retain(|_, (_, epoch, _)| Some(*epoch) == current);
+        self.transfer.waiting.retain(|_, (_, epoch, _)| Some(*epoch) == current);
     }
 
     pub(super) fn on_offer(&mut self, position: Position, encoded: Bytes) -> Result<(), Error> {
         let transfer = self.nonce();
-        self.offer = Some(Offer { position, transfer, encoded, receivers: BTreeSet::new() });
-        self.served_at = Some(self.now);
+        self.transfer.offer =
+            Some(Offer { position, transfer, encoded, receivers: BTreeSet::new() });
+        self.transfer.served_at = Some(self.now);
         self.forget_old_requests();
-        for (to, (fetch, ..)) in std::mem::take(&mut self.waiting) {
+        for (to, (fetch, ..)) in std::mem::take(&mut self.transfer.waiting) {
             self.serve(to, Fetch { transfer, offset: 0, ..fetch })?;
         }
         Ok(())
@@ -270,7 +297,7 @@ impl<S: State> Core<S> {
             cursor = Position { epoch: entry.epoch, index: cursor.index + 1 };
             // Equal entries stay, and so do those after them: they may be committed.
             if !self.log.contains(cursor) {
-                self.erase_after(cursor.index - 1);
+                self.log.truncate(cursor.index - 1);
                 self.log.push(entry);
             }
         }
@@ -284,7 +311,7 @@ impl<S: State> Core<S> {
 
     pub(super) fn on_chunk(&mut self, chunk: &Chunk) -> Result<(), Error> {
         let Role::Behind(progress) = &mut self.role else { return Ok(()) };
-        let download = &mut self.download;
+        let download = &mut self.transfer.download;
         if std::mem::replace(&mut download.transfer, chunk.transfer) != chunk.transfer {
             download.chunks = checksum::Parts::default();
         }
@@ -305,7 +332,7 @@ impl<S: State> Core<S> {
             let abandoned = self.requests.abandon_sent().into_iter();
             self.outputs.extend(abandoned.map(|id| Output::Done(id, Outcome::Unknown)));
             self.requests.resend_before(snapshot.position.epoch);
-            self.unsaved = self.is_durable.then_some(snapshot);
+            self.disk.unsaved = self.disk.is_durable.then_some(snapshot);
         }
         self.continue_catch_up();
         Ok(())
@@ -316,8 +343,8 @@ impl<S: State> Core<S> {
         self.start_job(Job::Restore(snapshot.state.clone()))?;
         self.log = Log::after(snapshot);
         self.applied = snapshot.position;
-        self.compaction.restart(snapshot.position.index, snapshot.state.len());
-        self.offer = None;
+        self.disk.compaction.restart(snapshot.position.index, snapshot.state.len());
+        self.transfer.offer = None;
         Ok(())
     }
 
@@ -328,7 +355,7 @@ impl<S: State> Core<S> {
         let missing = usize::try_from(missing).unwrap_or(usize::MAX);
         let Some(known) = progress.recent.len().checked_sub(missing) else { return self.fetch() };
         let (index, rest) = (progress.cursor.index, progress.recent.split_off(known));
-        self.erase_after(index);
+        self.log.truncate(index);
         rest.into_iter().for_each(|entry| self.log.push(entry));
         self.follow();
     }

@@ -79,7 +79,7 @@ impl<S: State> Core<S> {
 
     /// Evaluates the last comparison, and starts the next one when it is due.
     pub(super) fn compare(&mut self) {
-        let (it, members) = (&mut self.comparison, &self.members);
+        let (it, members) = (&mut self.comparison, &self.group.members);
         it.differing.retain(|node| members.contains(node));
         let is_complete =
             it.digests.len() >= members.len() || self.now >= it.since + DIGEST_TIMEOUT;

@@ -14,7 +14,7 @@
 //! # The ring as the fallback
 //!
 //! A direct election only continues a history that a majority of the voters has. First starts,
-//! losses, rival histories, strangers and the grant of a witness are decided on the ring. Only
+//! losses, other histories, strangers and the grant of a witness are decided on the ring. Only
 //! members of the group are connected, so the ring also decides which nodes take part.
 //! An unlisted member keeps all on the ring until it has reported that the cluster refuses it.
 //!
@@ -92,7 +92,7 @@ pub(super) struct Direct {
 
 impl<S: State> Core<S> {
     /// Lets this replica use direct connections. The caller must execute each [`Action`].
-    pub(crate) const fn enable_direct(&mut self) {
+    pub(super) const fn enable_direct(&mut self) {
         self.direct.is_enabled = true;
     }
 
@@ -107,16 +107,16 @@ impl<S: State> Core<S> {
 
     /// The ring or the group has changed, or a message was delivered in a transitional
     /// configuration.
-    pub(crate) fn on_ring_change(&mut self) {
+    pub(super) fn on_ring_change(&mut self) {
         // Messages on the ring may be lost.
         self.direct.is_falling_back = false;
         self.direct.admission_until = Some(self.now + ADMISSION_TIMEOUT);
         self.announce_again();
         self.drop_peers();
         let lacks_donor = matches!(self.role, Role::Behind(_))
-            && self.epoch.as_ref().is_some_and(|epoch| !self.members.contains(&epoch.donor));
+            && self.epoch.as_ref().is_some_and(|epoch| !self.group.members.contains(&epoch.donor));
         if self.sequencer().is_some() && !lacks_donor {
-            self.reports.retain(&self.members);
+            self.ballots.reports.retain(&self.group.members);
         } else {
             self.interrupt();
         }
@@ -140,19 +140,19 @@ impl<S: State> Core<S> {
     /// Whether the next `Prepare` on the ring should spare a direct epoch. One of two voters is
     /// needed in each epoch.
     pub(super) fn is_tentative(&self) -> bool {
-        self.may_connect() && self.roster.voters.len() > 2
+        self.may_connect() && self.group.roster.voters.len() > 2
     }
 
     pub(super) fn on_ring_prepare(&mut self, from: u32, ballot: Ballot, is_tentative: bool) {
         self.direct.is_falling_back &= from != self.node || is_tentative;
         // A direct epoch would not reply, and this node would lose the reason for its exclusion.
         if is_tentative && self.is_shut_out() {
-            self.must_report = true;
+            self.ballots.must_report = true;
             return;
         }
         let is_new = ballot > self.meta.promised;
         if self.sequencer().is_some() && (is_tentative || !is_new) {
-            self.last_prepared = self.last_prepared.max(ballot.number);
+            self.ballots.last_prepared = self.ballots.last_prepared.max(ballot.number);
             if !is_tentative {
                 self.fall_back();
             }
@@ -187,7 +187,7 @@ impl<S: State> Core<S> {
     }
 
     /// Sends a message with the promised ballot on the path of that ballot.
-    pub(crate) fn route(&mut self, message: Bytes) {
+    pub(super) fn route(&mut self, message: Bytes) {
         match self.sequencer() {
             None => self.outputs.push_back(Output::Send(message)),
             Some(node) if node == self.node => self.order(node, Kind::of(&message), message),
@@ -204,7 +204,7 @@ impl<S: State> Core<S> {
             }
             None => self.send(ack),
         }
-        self.acknowledged = index;
+        self.vote.acknowledged = index;
     }
 
     fn order(&mut self, from: u32, kind: Kind, message: Bytes) {
@@ -234,7 +234,7 @@ impl<S: State> Core<S> {
     }
 
     /// Handles the next frame of the connection with a node.
-    pub(crate) fn on_frame(&mut self, from: u32, frame: Bytes) -> Result<(), Error> {
+    pub(super) fn on_frame(&mut self, from: u32, frame: Bytes) -> Result<(), Error> {
         let Some(connection) = self.direct.peers.connections.get_mut(&from) else { return Ok(()) };
         connection.on_frame(self.now);
         let is_receiver = connection.is_receiver;
@@ -292,7 +292,7 @@ impl<S: State> Core<S> {
 
     /// Requests the next epoch on the same path, if this replica is still in that of `ballot`. A
     /// sequencer need not follow its epoch. The caller repeats the call until the epoch has ended.
-    pub(crate) fn end_epoch(&mut self, ballot: Ballot) {
+    pub(super) fn end_epoch(&mut self, ballot: Ballot) {
         let is_current = self.epoch.as_ref().is_some_and(|epoch| epoch.ballot == ballot);
         if !is_current || self.direct.is_falling_back || self.now < self.direct.may_end_at {
             return;
@@ -314,10 +314,6 @@ impl<S: State> Core<S> {
         if !self.direct.is_enabled {
             return;
         }
-        // The handover must not prolong a consent that this epoch has used.
-        if self.now < self.direct.handover_until && self.obstacle_to_readiness().is_none() {
-            self.accepts_loss = false;
-        }
         self.drop_peers();
         self.connect_peers();
         self.probe_peers();
@@ -325,7 +321,7 @@ impl<S: State> Core<S> {
             self.fall_back();
         }
         let may_order = self.direct.backoff.has_passed(self.now)
-            && self.roster.voters.contains(&self.node)
+            && self.group.roster.voters.contains(&self.node)
             && !self.direct.peers.connections.is_empty();
         if may_order && self.should_order() {
             self.prepare_direct();
@@ -349,7 +345,8 @@ impl<S: State> Core<S> {
             return false;
         }
         self.direct.election_since = None;
-        is_direct || self.direct.peers.tickets.keys().any(|it| !self.reports.has_replied(*it))
+        is_direct
+            || self.direct.peers.tickets.keys().any(|it| !self.ballots.reports.has_replied(*it))
     }
 
     /// Whether a majority agrees on the history, and some of it are still storing their promises.
@@ -362,14 +359,19 @@ impl<S: State> Core<S> {
                 || self.direct.peers.connections.get(&node).is_some_and(Connection::responds)
         };
         let takes_part = |node: &u32| self.is_undisputed(*node) && responds(*node);
-        is_majority(&self.roster.voters, takes_part)
-            && self.roster.voters.iter().any(|it| takes_part(it) && self.awaits(election, *it))
+        is_majority(&self.group.roster.voters, takes_part)
+            && self
+                .group
+                .roster
+                .voters
+                .iter()
+                .any(|it| takes_part(it) && self.awaits(election, *it))
     }
 
     fn has_admission_timed_out(&mut self) -> bool {
         self.direct.admission_until.take_if(|until| *until <= self.now).is_some()
             && self.sequencer() == Some(self.node)
-            && self.direct.peers.receivers().count() + 1 < self.listed_count()
+            && self.direct.peers.receivers().count() + 1 < self.group.listed_count()
     }
 
     fn should_order(&self) -> bool {
@@ -389,10 +391,11 @@ impl<S: State> Core<S> {
         let follows = |node: &u32| epoch.acknowledged(*node) > 0;
         // The acknowledgement of a lower voter may be on its way. Both would propose a ballot.
         let is_early = self.now < self.direct.handover_until;
-        let may_order = |node: &&u32| follows(node) || (is_early && self.members.contains(node));
+        let may_order =
+            |node: &&u32| follows(node) || (is_early && self.group.members.contains(node));
         self.reaches_all()
-            && self.roster.voters.iter().find(may_order) == Some(&self.node)
-            && is_majority(&self.roster.voters, follows)
+            && self.group.roster.voters.iter().find(may_order) == Some(&self.node)
+            && is_majority(&self.group.roster.voters, follows)
             && self.obstacle_to_readiness().is_none()
     }
 
@@ -418,7 +421,7 @@ impl<S: State> Core<S> {
         } else {
             let is_shared = self.epoch.as_ref().is_some_and(|epoch| epoch.alone.is_none());
             let has_ticket = |node: &u32| self.direct.peers.tickets.contains_key(node);
-            let is_announced = self.listed_members().iter().all(has_ticket);
+            let is_announced = self.group.listed().iter().all(has_ticket);
             obstacle.or((is_shared && is_announced && self.may_connect()).then_some(Wait::CatchUp))
         }
     }
@@ -429,7 +432,9 @@ impl<S: State> Core<S> {
     pub(super) fn apply_early(&mut self) -> Result<(), Error> {
         let epoch = self.followed().filter(|_| self.followed_sequencer().is_some());
         let Some(epoch) = epoch else { return Ok(()) };
-        self.apply(epoch.commit_with(self.node, Ack { id: self.meta.id, index: self.acknowledged }))
+        self.apply(
+            epoch.commit_with(self.node, Ack { id: self.meta.id, index: self.vote.acknowledged }),
+        )
     }
 
     /// The sequencer, if that is another node.

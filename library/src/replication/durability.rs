@@ -8,6 +8,7 @@
 
 use std::time::Duration;
 
+use super::log::Log;
 use super::wire::{Ballot, Entry, Meta, Position, Snapshot};
 use super::{Core, Job, Role, State};
 use crate::Error;
@@ -46,7 +47,7 @@ pub(crate) struct Write {
     pub(crate) entries: Vec<Entry>,
 }
 
-/// The first write of each group, for a cluster that starts from a backup.
+/// The first write of each group, for a cluster that is recovered.
 pub(crate) type Seeds = Vec<(String, Write)>;
 
 /// The statements that a write makes true.
@@ -57,11 +58,72 @@ pub(super) struct Receipt {
     pub(super) last: Option<Position>,
 }
 
-/// The commit index on the disk. It tells a restarted replica which entries it has applied.
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct StoredCommit {
-    index: u64,
-    is_due: bool,
+/// The writes of one replica: those that are due, in progress and complete.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Disk {
+    pub(super) is_durable: bool,
+    /// The snapshot for the next write.
+    pub(super) unsaved: Option<Snapshot>,
+    /// The commit index on the disk. It tells a restarted replica which entries it has applied.
+    committed: u64,
+    is_commit_due: bool,
+    pub(super) writing: Option<Receipt>,
+    pub(super) written: Receipt,
+    pub(super) compaction: Compaction,
+}
+
+impl Disk {
+    /// Requests a write if the commit index has risen since the last one. Otherwise it is stored
+    /// only with the next entry.
+    pub(super) const fn store_commit(&mut self, applied: u64) {
+        self.is_commit_due = self.committed < applied;
+    }
+
+    /// Returns the next write, unless one is in progress.
+    fn next_write(&mut self, log: &mut Log, meta: Meta, receipt: Receipt) -> Option<Write> {
+        let Self { is_durable, unsaved, writing, written, compaction, .. } = self;
+        let is_needed = log.has_changed()
+            || unsaved.is_some()
+            || self.is_commit_due
+            || written.promised != meta.promised;
+        if !*is_durable || writing.is_some() || !is_needed {
+            return None;
+        }
+        *writing = Some(receipt);
+        let snapshot = unsaved.take();
+        compaction.is_writing = snapshot.is_some();
+        let covered = snapshot.as_ref().map_or(0, |snapshot| snapshot.position.index);
+        let from = log.take_changes().max(covered + 1);
+        let entries = log.entries_after(from - 1).cloned().collect();
+        (self.committed, self.is_commit_due) = (meta.committed, false);
+        Some(Write { meta, snapshot, from, entries })
+    }
+
+    pub(super) fn on_written(&mut self) {
+        let Self { writing, written, compaction, .. } = self;
+        *written = writing.take().unwrap_or(*written);
+        compaction.is_writing = false;
+    }
+
+    /// Returns the snapshot if it is staged first. That needs the previous one on the disk, because
+    /// the log no longer has its entries.
+    fn on_saved(&mut self, snapshot: Snapshot, may_stage: bool) -> Option<Snapshot> {
+        let Self { unsaved, compaction: it, .. } = self;
+        if !may_stage || it.is_staging || it.is_writing || unsaved.is_some() {
+            *unsaved = Some(snapshot);
+            return None;
+        }
+        (it.is_staging, it.needs_staged) = (true, true);
+        Some(snapshot)
+    }
+
+    pub(super) fn on_staged(&mut self, snapshot: Snapshot) {
+        let Self { unsaved, compaction, .. } = self;
+        compaction.is_staging = false;
+        if compaction.needs_staged {
+            *unsaved = Some(snapshot);
+        }
+    }
 }
 
 #[derive(Clone, Debug, Default)]
@@ -89,15 +151,15 @@ impl Compaction {
 
 impl<S: State> Core<S> {
     /// Restores the state from stable storage.
-    pub(crate) fn load(&mut self, stored: Stored) -> Result<(), Error> {
-        self.is_durable = true;
+    pub(super) fn load(&mut self, stored: Stored) -> Result<(), Error> {
+        self.disk.is_durable = true;
         self.meta = stored.meta.unwrap_or(self.meta);
         if let Some(snapshot) = &stored.snapshot {
             self.install(snapshot)?;
         }
         stored.entries.into_iter().for_each(|entry| self.log.push(entry));
         self.log.take_changes();
-        self.commit.index = self.meta.committed;
+        self.disk.committed = self.meta.committed;
         self.apply(self.meta.committed)
     }
 
@@ -106,59 +168,32 @@ impl<S: State> Core<S> {
         Receipt { promised: self.meta.promised, last }
     }
 
-    /// Requests a write if the commit index has risen since the last one. Otherwise it is stored
-    /// only with the next entry.
-    pub(crate) const fn store_commit(&mut self) {
-        self.commit.is_due = self.commit.index < self.applied.index;
-    }
-
-    /// Returns the next write, unless one is in progress. The caller reports its completion with
-    /// [`Core::on_written`].
-    pub(crate) fn next_write(&mut self) -> Option<Write> {
-        let is_needed = self.log.has_changed()
-            || self.unsaved.is_some()
-            || self.commit.is_due
-            || self.written.promised != self.meta.promised;
-        if !self.is_durable || self.writing.is_some() || !is_needed {
-            return None;
-        }
-        self.writing = Some(self.receipt());
-        let snapshot = self.unsaved.take();
-        self.compaction.is_writing = snapshot.is_some();
-        let covered = snapshot.as_ref().map_or(0, |snapshot| snapshot.position.index);
-        let from = self.log.take_changes().max(covered + 1);
-        let entries = self.log.entries_after(from - 1).cloned().collect();
-        let meta = Meta { committed: self.applied.index, ..self.meta };
-        self.commit = StoredCommit { index: meta.committed, is_due: false };
-        Some(Write { meta, snapshot, from, entries })
-    }
-
-    pub(crate) fn on_written(&mut self) {
-        self.written = self.writing.take().unwrap_or(self.written);
-        self.compaction.is_writing = false;
+    pub(super) fn next_write(&mut self) -> Option<Write> {
+        let (meta, receipt) = (Meta { committed: self.applied.index, ..self.meta }, self.receipt());
+        self.disk.next_write(&mut self.log, meta, receipt)
     }
 
     /// The statements that this replica may send.
     pub(super) fn durable(&self) -> Receipt {
-        if self.is_durable { self.written } else { self.receipt() }
+        if self.disk.is_durable { self.disk.written } else { self.receipt() }
     }
 
     /// Shortens the log when it has grown by the size of a snapshot, so that snapshots take a
     /// constant share of the work.
     pub(super) fn compact(&mut self) -> Result<(), Error> {
-        let Compaction { snapshot_bytes, applied_bytes, obsolete, .. } = self.compaction;
+        let Compaction { snapshot_bytes, applied_bytes, obsolete, .. } = self.disk.compaction;
         self.log.trim_part(obsolete, TRIM_STEP);
         let growth = if self.limits.log == 0 { 1 } else { self.limits.log.max(snapshot_bytes) };
         let is_due = applied_bytes >= growth;
         let needs_turn = is_due
-            && self.is_durable
+            && self.disk.is_durable
             && self.jobs.are_external
             && applied_bytes / MAX_OVERDUE < growth;
         let has_turn = self.take_turn(needs_turn || self.jobs.share.needs_turn());
         self.start_share(has_turn)?;
         if !is_due || self.is_busy() || (needs_turn && !has_turn) {
             return Ok(());
-        } else if self.is_durable {
+        } else if self.disk.is_durable {
             return self.start_job(Job::Save(self.empty_snapshot()));
         }
         self.trim(0);
@@ -166,38 +201,24 @@ impl<S: State> Core<S> {
     }
 
     /// Makes the next compaction due.
-    pub(crate) fn request_snapshot(&mut self) {
-        let it = &mut self.compaction;
+    pub(super) fn request_snapshot(&mut self) {
+        let it = &mut self.disk.compaction;
         it.applied_bytes = it.applied_bytes.max(it.snapshot_bytes).max(self.limits.log);
     }
 
     fn trim(&mut self, snapshot_bytes: usize) {
-        let previous = self.compaction.index;
-        self.compaction.restart(self.applied.index, snapshot_bytes);
-        if self.served_at.is_none() || self.log.bytes() > MAX_KEPT_LOG {
-            self.compaction.obsolete = previous;
+        let previous = self.disk.compaction.index;
+        self.disk.compaction.restart(self.applied.index, snapshot_bytes);
+        if self.transfer.served_at.is_none() || self.log.bytes() > MAX_KEPT_LOG {
+            self.disk.compaction.obsolete = previous;
             self.log.trim_part(previous, TRIM_STEP);
         }
     }
 
-    /// Returns the snapshot if it is staged first. That needs the previous one on the disk, because
-    /// the log no longer has its entries.
+    /// Returns the snapshot if it is staged first.
     pub(super) fn on_saved(&mut self, snapshot: Snapshot) -> Option<Snapshot> {
         self.trim(snapshot.state.len());
-        let it = &mut self.compaction;
-        if !self.jobs.are_external || it.is_staging || it.is_writing || self.unsaved.is_some() {
-            self.unsaved = Some(snapshot);
-            return None;
-        }
-        (it.is_staging, it.needs_staged) = (true, true);
-        Some(snapshot)
-    }
-
-    pub(crate) fn on_staged(&mut self, snapshot: Snapshot) {
-        self.compaction.is_staging = false;
-        if self.compaction.needs_staged {
-            self.unsaved = Some(snapshot);
-        }
+        self.disk.on_saved(snapshot, self.jobs.are_external)
     }
 }
 

@@ -7,7 +7,7 @@ use super::epoch::{Epoch, Promises, is_majority};
 use super::reads::Barriers;
 use super::reports::Reports;
 use super::wire::{Alone, Ballot, Body, Entry, Force, Prepare, Promise, Report};
-use super::{Core, Output, Role, Rule, State, encode};
+use super::{Core, Notice, Output, Role, Rule, State, Vote, encode};
 use crate::Wait;
 use crate::planted::{Bug, planted};
 
@@ -25,6 +25,26 @@ const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
 /// voted for its node in the meantime.
 const UNKNOWN_LINEAGE: u64 = 1;
 
+/// The part of the elections that outlasts one of them.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Ballots {
+    /// The reports for the promised ballot, and whether that of this replica is due.
+    pub(super) reports: Reports,
+    pub(super) must_report: bool,
+    /// The time of the next `Prepare`, and the highest number that any has had.
+    pub(super) prepare_at: Duration,
+    pub(super) last_prepared: u64,
+}
+
+impl Ballots {
+    /// Returns a number above all known ones, which is at least `floor`.
+    fn next_number(&mut self, promised: Ballot, floor: u64, now: Duration) -> u64 {
+        self.last_prepared = promised.number.max(self.last_prepared).saturating_add(1).max(floor);
+        self.prepare_at = now + RETRY_INTERVAL;
+        self.last_prepared
+    }
+}
+
 /// Promises for the ballot that this replica has promised.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Election {
@@ -38,19 +58,21 @@ impl<S: State> Core<S> {
     /// Leaves the epoch. Messages after this point may not have reached all of its replicas.
     pub(super) fn interrupt(&mut self) {
         if matches!(self.role, Role::Behind(_)) {
-            self.download.on_interruption();
+            self.transfer.download.on_interruption();
         }
-        (self.role, self.epoch) = (Role::Idle, None);
+        if let Some(epoch) = self.epoch.take().filter(|_| self.disk.is_durable) {
+            self.evidence.keep(&epoch);
+        }
+        self.role = Role::Idle;
         // After a direct ballot, the next one on the connections has precedence.
-        let is_first = !self.leave_sequencer() && self.listed_members().first() == Some(&self.node);
-        self.prepare_at = self.now + if is_first { Duration::ZERO } else { PREPARE_DELAY };
+        let is_first = !self.leave_sequencer() && self.group.listed().first() == Some(&self.node);
+        self.ballots.prepare_at = self.now + if is_first { Duration::ZERO } else { PREPARE_DELAY };
     }
 
     /// Whether the members may suffice for an epoch, perhaps with the witness.
     pub(super) fn has_majority(&self) -> bool {
-        let is_present = |node: &u32| self.members.contains(node);
-        self.roster.is_admitted
-            && self.too_old.is_empty()
+        let is_present = |node: &u32| self.group.members.contains(node);
+        self.group.is_usable()
             && (self.counts_as_majority(is_present) || (is_present(&self.node) && self.may_claim()))
     }
 
@@ -69,26 +91,25 @@ impl<S: State> Core<S> {
     }
 
     pub(super) fn next_ballot(&mut self) -> Ballot {
-        let highest = self.meta.promised.number.max(self.last_prepared);
-        self.last_prepared = highest.saturating_add(1).max(self.wall_micros());
-        self.prepare_at = self.now + RETRY_INTERVAL;
-        Ballot { number: self.last_prepared, nonce: self.nonce() }
+        let floor = self.wall_micros();
+        let number = self.ballots.next_number(self.meta.promised, floor, self.now);
+        Ballot { number, nonce: self.nonce() }
     }
 
     pub(super) fn on_prepare(&mut self, ballot: Ballot) {
         if ballot <= self.meta.promised {
             // The other replicas may accept this ballot, so this one needs a higher one.
             if matches!(self.role, Role::Idle) {
-                self.prepare_at = self.now;
+                self.ballots.prepare_at = self.now;
             }
             return;
         }
         self.meta.promised = ballot;
-        (self.reports, self.must_report) = (Reports::default(), true);
+        (self.ballots.reports, self.ballots.must_report) = (Reports::default(), true);
         self.interrupt();
         if self.has_majority() {
             self.role = Role::Electing(Election { since: self.now, ..Election::default() });
-            self.prepare_at = self.now + RETRY_INTERVAL;
+            self.ballots.prepare_at = self.now + RETRY_INTERVAL;
         }
     }
 
@@ -96,33 +117,36 @@ impl<S: State> Core<S> {
     pub(super) fn name_silent_members(&mut self) {
         let Role::Electing(Election { since, .. }) = self.role else { return };
         if self.sequencer().is_none() && self.now >= since + REPORT_TIMEOUT {
-            let mut silent = self.listed_members();
-            silent.retain(|node| *node != self.node && !self.reports.has_replied(*node));
+            let mut silent = self.group.listed();
+            silent.retain(|node| *node != self.node && !self.ballots.reports.has_replied(*node));
             self.watchdog.set_unresponsive(silent);
         }
     }
 
     /// Sends a report, if one is due.
     pub(super) fn report(&mut self) {
-        if !std::mem::take(&mut self.must_report) || self.members.is_empty() {
+        if !std::mem::take(&mut self.ballots.must_report) || self.group.members.is_empty() {
             return;
         }
-        let report = self.roster.is_admitted.then(|| Report {
+        let report = self.group.roster.is_admitted.then(|| Report {
             log: self.promise(),
-            voters: self.roster.voters.clone(),
-            observers: self.roster.observers.clone(),
-            accepts_loss: self.accepts_loss,
+            voters: self.group.roster.voters.clone(),
+            observers: self.group.roster.observers.clone(),
             is_volatile: self.is_volatile(),
             is_founder: self.is_founder(),
+            acknowledged: self.evidence.acks().clone(),
         });
         self.send(Body::Report(report.unwrap_or_default()));
     }
 
     pub(super) fn on_report(&mut self, from: u32, report: Report) {
-        let was_admitted = self.reports.get(from).is_some();
-        self.reports.insert(from, report);
+        if self.has_forgotten(&report) && self.evidence.must_notify() {
+            self.outputs.push_back(Output::Notice(Notice::Forgotten(from)));
+        }
+        let was_admitted = self.ballots.reports.get(from).is_some();
+        self.ballots.reports.insert(from, report);
         // A node learns late that it is outside, and may have started this epoch before.
-        let has_left = was_admitted && self.reports.get(from).is_none();
+        let has_left = was_admitted && self.ballots.reports.get(from).is_none();
         let is_listed = || self.epoch.as_ref().is_some_and(|epoch| self.is_listed_in(epoch));
         if (matches!(self.role, Role::Unlisted) && is_listed())
             || (matches!(self.role, Role::Excluded) && has_left)
@@ -142,6 +166,9 @@ impl<S: State> Core<S> {
     pub(super) fn on_force(&mut self, force: &Force) {
         let Role::Electing(election) = &self.role else { return };
         if let Some((epoch, first)) = Epoch::force(self.meta.promised, &election.promises, force) {
+            if epoch.base.index == 0 {
+                self.outputs.push_back(Output::Notice(Notice::BeganEmpty));
+            }
             self.enter(epoch, first);
         }
     }
@@ -155,7 +182,7 @@ impl<S: State> Core<S> {
 
     /// Sends the messages that are due before an epoch has started.
     pub(super) fn elect(&mut self) {
-        if self.has_majority() && self.prepare_at <= self.now {
+        if self.has_majority() && self.ballots.prepare_at <= self.now {
             self.prepare();
         }
         let Role::Electing(Election { since, .. }) = self.role else { return };
@@ -178,7 +205,7 @@ impl<S: State> Core<S> {
     pub(super) fn promise(&self) -> Promise {
         let last = self.log.last();
         let voters = self.log.voters_at(last.index).clone();
-        let lineage = if self.was_disconnected { UNKNOWN_LINEAGE } else { self.meta.lineage };
+        let lineage = if self.group.was_disconnected { UNKNOWN_LINEAGE } else { self.meta.lineage };
         Promise { id: self.meta.id, last, voters, lineage }
     }
 
@@ -187,83 +214,89 @@ impl<S: State> Core<S> {
         if !is_stored && !planted(Bug::PromisesBeforeWrite) {
             return false;
         }
-        let Some(own) = self.reports.get(self.node) else { return false };
+        let Some(own) = self.ballots.reports.get(self.node) else { return false };
         let lineage = own.log.voters.lineage;
         let is_undisputed = self.have_strangers_replied()
-            && self.reports.is_majority(&own.voters, |it| it.log.voters.lineage == lineage);
+            && self.ballots.reports.is_majority(&own.voters, |it| it.log.voters.lineage == lineage);
         // The ring decides all other cases, because it reaches every member.
-        if self.sequencer().is_some() && (!is_undisputed || self.was_disconnected) {
+        if self.sequencer().is_some() && (!is_undisputed || self.group.was_disconnected) {
             return false;
         }
-        // A newer lineage promises first. Otherwise this one could start without seeing it.
+        // A newer lineage promises first, and so does a replica with entries that this disk has
+        // lost. Otherwise the epoch could start without them.
         let goes_first = |(node, other): (u32, &Report)| {
-            other.log.voters.lineage != lineage
+            (other.log.voters.lineage != lineage || self.has_forgotten(other))
                 && other.log.last > own.log.last
                 && self.awaits(election, node)
         };
         // This promise would mark a loss, so the others first try to start without it.
-        let holds_back = self.was_disconnected
+        let holds_back = self.group.was_disconnected
             && self.now < election.since + REPORT_TIMEOUT
-            && self.reports.about(self.node).any(|(node, other)| {
+            && self.ballots.reports.about(self.node).any(|(node, other)| {
                 other.log.lineage != UNKNOWN_LINEAGE && self.awaits(election, node)
             });
         let is_in_turn = (is_undisputed || self.has_all_reports(election))
-            && !self.reports.about(self.node).any(goes_first)
+            && !self.ballots.reports.about(self.node).any(goes_first)
             && !holds_back;
         (is_in_turn || planted(Bug::SeatsIgnoreConfiguration))
-            && !self.reports.must_abstain(self.node)
+            && !self.ballots.reports.must_abstain(self.node)
             && !self.lacks_cluster()
     }
 
     /// Whether a node has reported the lineage of this replica, and can promise in a direct ballot.
     pub(super) fn is_undisputed(&self, node: u32) -> bool {
         let lineage = self.latest_voters().lineage;
-        self.reports.get(node).is_some_and(|it| {
+        self.ballots.reports.get(node).is_some_and(|it| {
             it.has_state() && it.log.voters.lineage == lineage && it.log.lineage != UNKNOWN_LINEAGE
         })
     }
 
     /// Whether the promise of a node that has reported is still to come.
     pub(super) fn awaits(&self, election: &Election, node: u32) -> bool {
-        !election.promises.contains_key(&node) && !self.reports.must_abstain(node)
+        !election.promises.contains_key(&node) && !self.ballots.reports.must_abstain(node)
     }
 
     /// Whether the members that the configuration does not list have replied. They may be the
     /// cluster whose newer configuration this node is about to receive.
     fn have_strangers_replied(&self) -> bool {
-        let has_replied = |node: u32| self.reports.has_replied(node) || self.is_refused(node);
-        self.members.iter().all(|node| self.roster.lists(*node) || has_replied(*node))
+        let has_replied =
+            |node: u32| self.ballots.reports.has_replied(node) || self.is_refused(node);
+        self.group.members.iter().all(|node| self.group.roster.lists(*node) || has_replied(*node))
     }
 
     /// Whether a majority has reported, and all other members have reported or timed out.
     fn has_all_reports(&self, election: &Election) -> bool {
-        let has_reported = |node: &u32| self.reports.get(*node).is_some();
+        let has_reported = |node: &u32| self.ballots.reports.get(*node).is_some();
         let is_complete =
-            self.listed_members().iter().all(has_reported) && self.have_strangers_replied();
+            self.group.listed().iter().all(has_reported) && self.have_strangers_replied();
         self.counts_as_majority(has_reported)
             && (is_complete || self.now >= election.since + REPORT_TIMEOUT)
     }
 
     pub(super) fn any_report(&self, matches: impl Fn(&Report) -> bool) -> bool {
-        self.reports.about(self.node).any(|(_, report)| matches(report))
+        self.ballots.reports.about(self.node).any(|(_, report)| matches(report))
     }
 
     /// Whether only a first start is possible, in which this replica must not take part.
     fn lacks_cluster(&self) -> bool {
         let may_found = self.first_start().is_some() || planted(Bug::AlwaysFounds);
-        !may_found && !self.any_report(|it| it.has_state() || it.accepts_loss || it.is_founder)
+        !may_found && !self.any_report(|it| it.has_state() || it.is_founder)
     }
 
     /// Whether this replica may force a first start, without or with all voters.
     fn may_start(&self, election: &Election, is_complete: bool) -> bool {
-        let has_consent = self.accepts_loss || self.any_report(|report| report.accepts_loss);
         let is_restored = self.any_report(Report::has_state);
-        let is_enough = is_complete || self.accepts_loss;
-        let Some(first_start) = self.first_start() else {
-            return is_enough && (has_consent || is_restored || planted(Bug::AlwaysFounds));
-        };
+        if is_restored && !self.any_report(Report::has_whole_seed) {
+            return false;
+        }
         // The other voters may be about to open the name, and would then need no change of seats.
         let has_waited = self.now >= election.since + REPORT_TIMEOUT;
+        // The host of a daemon may never run the program, and the operator has asked for this.
+        let is_requested = self.bootstrap.has_daemons && (is_restored || self.is_founder());
+        let is_enough = is_complete || (is_requested && has_waited);
+        let Some(first_start) = self.first_start() else {
+            return is_enough && (is_restored || planted(Bug::AlwaysFounds));
+        };
         let is_new = first_start.rule == Rule::Majority && !is_restored && has_waited;
         first_start.at <= self.now && (is_enough || is_new)
     }
@@ -272,57 +305,47 @@ impl<S: State> Core<S> {
     /// allowed.
     fn force(&self, election: &Election) -> Option<Force> {
         let has_promised = |node: &u32| election.promises.contains_key(node);
-        let nodes = &self.roster.voters;
+        let nodes = &self.group.roster.voters;
         // A node with another list may be about to be refused, or this one may.
-        let agrees = |node: &u32| self.reports.get(*node).is_some_and(|it| it.voters == *nodes);
+        let agrees =
+            |node: &u32| self.ballots.reports.get(*node).is_some_and(|it| it.voters == *nodes);
         if !is_majority(nodes, has_promised)
             || !election.promises.keys().all(agrees)
-            || self.reports.about(self.node).any(|(node, _)| self.awaits(election, node))
+            || self.ballots.reports.about(self.node).any(|(node, _)| self.awaits(election, node))
         {
             return None;
         }
-        let consents = self.accepts_loss;
         let is_volatile = self.is_volatile() && !self.any_report(|report| !report.is_volatile);
         // An absent voter may have another list, or a longer lease than the others know of.
-        let is_complete = nodes.iter().chain(&self.listed_members()).all(has_promised)
+        let is_complete = nodes.iter().chain(&self.group.listed()).all(has_promised)
             || (is_volatile && self.bootstrap.has_daemons);
         let obstacle = self.obstacle(election);
-        let (is_allowed, consented) = if obstacle == Wait::FirstStart {
-            let is_consented = consents || self.any_report(|report| report.accepts_loss);
-            (self.may_start(election, is_complete), is_consented)
-        } else {
+        let is_restart = obstacle != Wait::FirstStart;
+        let is_allowed = if is_restart {
             // The absent nodes with a seat must be too few to continue by themselves.
             let is_alone =
                 election.promises.values().max_by_key(|it| it.last).is_some_and(|best| {
                     !best.voters.has_majority_without(has_promised)
                         || planted(Bug::SeatsIgnoreConfiguration)
                 });
-            let restarts = is_volatile && is_complete && is_alone;
-            (obstacle == Wait::StateLost && (consents || restarts), true)
+            obstacle == Wait::StateLost && is_volatile && is_complete && is_alone
+        } else {
+            self.may_start(election, is_complete)
         };
-        is_allowed.then(|| Force { nodes: nodes.clone(), consented, wall: self.wall_micros() })
+        is_allowed.then(|| Force { nodes: nodes.clone(), is_restart, wall: self.wall_micros() })
     }
 
     /// Why the election so far does not start an epoch.
     pub(super) fn obstacle(&self, election: &Election) -> Wait {
-        let with_state = || self.reports.about(self.node).filter(|(_, it)| it.has_state());
-        let abstains = |node: u32| self.reports.must_abstain(node);
+        let with_state = || self.ballots.reports.about(self.node).filter(|(_, it)| it.has_state());
+        let abstains = |node: u32| self.ballots.reports.must_abstain(node);
         if !self.has_all_reports(election) {
             Wait::Majority
         } else if with_state().all(|(node, it)| it.log.voters.is_restored() && !abstains(node)) {
-            // Without a consent, a first start waits for all voters anyway.
-            let has_consent = self.accepts_loss || self.any_report(|report| report.accepts_loss);
-            if (has_consent || self.lacks_cluster()) && self.awaits_survivor() {
-                Wait::Majority
-            } else if self.lacks_cluster() {
-                Wait::NoCluster
-            } else {
-                Wait::FirstStart
-            }
+            if self.lacks_cluster() { Wait::NoCluster } else { Wait::FirstStart }
         } else if abstains(self.node) || with_state().all(|(node, _)| abstains(node)) {
             Wait::OtherHistory
-        } else if self.reports.about(self.node).any(|(node, _)| self.awaits(election, node))
-            || self.awaits_survivor()
+        } else if self.ballots.reports.about(self.node).any(|(node, _)| self.awaits(election, node))
         {
             Wait::Majority
         } else {
@@ -330,13 +353,13 @@ impl<S: State> Core<S> {
         }
     }
 
-    /// Whether the epoch would replace a state that no consent has given up. After a restart, the
+    /// Whether the epoch would replace the state of another history. After a restart, the
     /// first commands may be committed and not yet applied.
     fn is_foreign(&self, epoch: &Epoch) -> bool {
         let has_state =
             self.applied.index > 0 || self.log.entries_after(0).any(|it| it.request.is_some());
         let own = self.log.voters_at(self.applied.index.max(1));
-        has_state && !epoch.voters.has_same_history(own) && !epoch.voters.replaces(own)
+        has_state && !epoch.voters.has_same_history(own)
     }
 
     fn enter(&mut self, epoch: Epoch, first: Entry) {
@@ -346,13 +369,13 @@ impl<S: State> Core<S> {
         self.reset_lag();
         self.on_epoch();
         self.barriers = Barriers::default();
-        (self.epoch, self.acknowledged, self.requested_seat) = (Some(epoch), 0, false);
+        (self.epoch, self.vote) = (Some(epoch), Vote::default());
         if !is_listed {
             self.role = Role::Unlisted;
         } else if is_foreign && !self.is_volatile() {
             self.role = Role::Excluded;
         } else if base.index >= self.applied.index && self.log.contains(base) {
-            self.erase_after(base.index);
+            self.log.truncate(base.index);
             self.log.push(first);
             self.follow();
         } else {
@@ -367,8 +390,8 @@ impl<S: State> Core<S> {
     pub(super) fn follow(&mut self) {
         self.role = Role::Following;
         self.meta.lineage = self.epoch.as_ref().map_or(0, |epoch| epoch.voters.lineage);
-        self.download = Download::new(self.limits);
-        self.was_disconnected = false;
+        self.transfer.download = Download::new(self.limits);
+        self.group.was_disconnected = false;
     }
 }
 

@@ -33,7 +33,7 @@ fn majority_index(seats: &Seats, reached: &impl Fn(u32) -> Option<Ack>) -> u64 {
 impl Voters {
     /// The first epoch. Release 0.4 has not stored its number, and after a loss not its nonce. The
     /// epoch of that loss then stands for it.
-    pub(super) const fn first_epoch(&self) -> Ballot {
+    pub(crate) const fn first_epoch(&self) -> Ballot {
         match (self.founded.nonce, self.origin) {
             (0, 0) => Ballot { number: 0, nonce: self.lineage },
             (0, nonce) => Ballot { number: 0, nonce },
@@ -41,21 +41,18 @@ impl Voters {
         }
     }
 
-    /// Whether the state is from a backup, and has had no first start.
+    /// Whether the state is recovered, and has had no first start.
     pub(super) fn is_restored(&self) -> bool {
         self.current.is_empty() && self.origin != 0
     }
 
-    pub(super) fn has_same_history(&self, other: &Self) -> bool {
-        let (own, others) = (self.first_epoch().nonce, other.first_epoch().nonce);
-        self.origin == other.origin && (own == others || self.lineage == other.lineage)
-    }
-
-    /// Whether a consent in this history has given up the other one.
-    pub(super) fn replaces(&self, other: &Self) -> bool {
-        let (own, first) = (self.first_epoch(), other.first_epoch());
-        let is_own_past = own.nonce == first.nonce && other.consented_at <= self.consented_at;
-        self.origin == 0 && (is_own_past || first.number <= self.consented_at)
+    /// Whether both logs go back to one first start. After a loss, release 0.4 has left no proof.
+    pub(super) const fn has_same_history(&self, other: &Self) -> bool {
+        let (own, others) = (self.first_epoch(), other.first_epoch());
+        let is_old = own.number == 0 && others.number == 0;
+        own.nonce == others.nonce
+            || self.lineage == other.lineage
+            || (is_old && (self.origin == 0 || other.origin == 0))
     }
 
     /// Whether the nodes with a seat have a majority without those that are `is_present`.
@@ -145,11 +142,11 @@ impl Epoch {
         node: u32,
         message: Alone,
     ) -> (Self, Entry) {
-        let Alone { log: Promise { last, mut voters, .. }, lineage, wall } = message;
+        let Alone { log: Promise { last, mut voters, .. }, lineage } = message;
         let is_consented = lineage != voters.lineage;
         if is_consented {
             let founded = voters.first_epoch();
-            voters = Voters { lineage, origin: 0, founded, consented_at: wall, ..voters };
+            voters = Voters { lineage, origin: 0, founded, ..voters };
         }
         let after_loss = is_consented || joins_lineages(promises, &voters);
         let (epoch, entry) = Self::begin(ballot, node, last, voters);
@@ -168,18 +165,17 @@ impl Epoch {
             let previous = || best.voters.current.get(node).copied();
             promises.get(node).map(|promise| promise.id).or_else(previous).unwrap_or(0)
         };
-        let now = force.wall;
-        let first = Ballot { number: now, ..ballot };
+        let first = Ballot { number: force.wall, ..ballot };
         let origin = if best.voters.is_restored() { best.voters.origin } else { ballot.nonce };
         let voters = Voters {
             current: force.nodes.iter().map(|node| (*node, id(node))).collect(),
             next: Seats::new(),
             lineage: ballot.nonce,
-            origin: if force.consented { 0 } else { origin },
+            origin: if force.is_restart { 0 } else { origin },
             founded: if best.last.index == 0 { first } else { best.voters.first_epoch() },
-            consented_at: if force.consented { now } else { 0 },
             witness: 0,
             unseated: Vec::new(),
+            predecessor: best.voters.predecessor,
         };
         let (epoch, entry) = Self::begin(ballot, donor, best.last, voters);
         Some((epoch, Entry { after_loss: true, ..entry }))
@@ -316,6 +312,13 @@ impl Epoch {
         self.acks.get(&node).is_some_and(|ack| self.voters.current.get(&node) == Some(&ack.id))
     }
 
+    /// The last committed entry that each replica has acknowledged.
+    pub(super) fn committed_acks(&self) -> impl Iterator<Item = (u32, Ack)> {
+        self.acks
+            .iter()
+            .map(|(node, ack)| (*node, Ack { index: ack.index.min(self.commit), ..*ack }))
+    }
+
     /// The highest index that the replica on a node has acknowledged.
     pub(super) fn acknowledged(&self, node: u32) -> u64 {
         self.acks.get(&node).map_or(0, |ack| ack.index)
@@ -328,14 +331,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_history_of_release_0_4_differs_from_one_that_a_later_consent_has_founded() {
-        let old = Voters { lineage: 7, ..Voters::default() };
-        let founded = Ballot { number: 100, nonce: 8 };
-        let new = Voters { lineage: 9, founded, consented_at: 100, ..Voters::default() };
-        assert!(!old.has_same_history(&new) && !old.replaces(&new));
-        // Release 0.4 drops the fields that it does not know, and forces an epoch after each loss.
-        let copy = Voters { lineage: 9, ..Voters::default() };
-        assert!(copy.has_same_history(&new) && copy.replaces(&old));
+    fn a_history_is_known_by_its_first_start_also_after_a_loss() {
+        let after_loss = Voters { origin: 0, lineage: 9, ..history(7) };
+        assert!(
+            after_loss.has_same_history(&history(7)) && !after_loss.has_same_history(&history(8))
+        );
+        // Release 0.4 stores no first start, and forces an epoch after each loss.
+        let old = |lineage, origin| Voters { lineage, origin, ..Voters::default() };
+        assert!(old(7, 7).has_same_history(&old(9, 0)) && !old(7, 7).has_same_history(&old(8, 8)));
+        assert!(!old(9, 0).has_same_history(&history(8)));
     }
 
     #[test]
@@ -354,16 +358,9 @@ mod tests {
     }
 
     #[test]
-    fn a_consent_covers_its_own_past_although_the_clock_was_set_back() {
-        let consented = |consented_at, first| Voters { origin: 0, consented_at, ..history(first) };
-        let others = [history(7), consented(6, 7), history(8)];
-        assert_eq!(others.map(|other| consented(5, 7).replaces(&other)), [true, false, false]);
-    }
-
-    #[test]
     fn a_first_start_has_the_time_of_the_clock_and_a_loss_keeps_it() {
         let founded = |promise, wall| {
-            let force = Force { nodes: vec![1], consented: true, wall };
+            let force = Force { nodes: vec![1], is_restart: true, wall };
             Epoch::force(ballot(90), &[(1, promise)].into(), &force).unwrap().0.voters.founded
         };
         assert_eq!(founded(Promise::default(), 50), Ballot { number: 50, nonce: 90 });

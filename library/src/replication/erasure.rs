@@ -1,18 +1,44 @@
-//! Keeps the log of the cluster from erasing acknowledged writes in silence. There is no I/O.
+//! Finds disks that have returned to an earlier state. There is no I/O.
 //!
-//! Each epoch normally continues a log with all committed entries. There are two exceptions:
+//! Each epoch continues a log with all committed entries, unless a voter has started from an old
+//! copy of its disk. The other replicas then have the proof:
 //!
-//! | cause | the replica that has the missing entries |
+//! | they meet | result |
 //! |---|---|
-//! | a consent to a loss | sets its state aside, and continues |
-//! | a voter has started from an old copy of its disk | stops, and keeps its state |
+//! | before the next epoch | they report its acknowledgement. It logs that, and promises last |
+//! | after an epoch without their entries | they stop, and keep their state |
 //!
 //! A donor whose log lacks the applied position of a replica sends a snapshot. That lists the ends
 //! of the last epochs, so the replica can tell a log that was shortened from one that differs.
 
-use super::wire::{Entry, Position, Snapshot};
+use std::collections::BTreeMap;
+
+use super::epoch::Epoch;
+use super::wire::{Ack, Position, Report, Snapshot};
 use super::{Core, State};
 use crate::Error;
+
+/// The acknowledgements of committed entries that this replica has seen since its start.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Evidence {
+    acks: BTreeMap<u32, Ack>,
+    has_notified: bool,
+}
+
+impl Evidence {
+    pub(super) fn keep(&mut self, epoch: &Epoch) {
+        self.acks.extend(epoch.committed_acks().filter(|(_, ack)| ack.index > 0));
+    }
+
+    pub(super) const fn acks(&self) -> &BTreeMap<u32, Ack> {
+        &self.acks
+    }
+
+    /// Returns `true` once.
+    pub(super) const fn must_notify(&mut self) -> bool {
+        !std::mem::replace(&mut self.has_notified, true)
+    }
+}
 
 impl Snapshot {
     /// Whether the log up to this snapshot has had an entry; `None` if its epoch is too old.
@@ -27,36 +53,17 @@ impl Snapshot {
 }
 
 impl<S: State> Core<S> {
-    /// Whether the stored state must be set aside before the write that was just taken.
-    pub(crate) fn take_set_aside(&mut self) -> bool {
-        std::mem::take(&mut self.must_set_aside)
-    }
-
-    /// Whether an epoch was forced since this replica has last followed one. Any of its entries may
-    /// then have been committed before.
-    fn is_after_loss(&self) -> bool {
-        self.epoch.as_ref().is_some_and(|epoch| epoch.voters.lineage != self.meta.lineage)
-    }
-
-    /// Removes the entries after `index`, which the log of the epoch lacks.
-    pub(super) fn erase_after(&mut self, index: u64) {
-        let is_command =
-            |entry: &Entry| entry.request.as_ref().is_some_and(|it| it.command.is_some());
-        self.must_set_aside |=
-            self.is_after_loss() && self.log.entries_after(index).any(is_command);
-        self.log.truncate(index);
+    /// Whether a report proves that this replica has had a committed entry that it lacks.
+    pub(super) fn has_forgotten(&self, report: &Report) -> bool {
+        let ack = report.acknowledged.get(&self.node);
+        ack.is_some_and(|ack| ack.id == self.meta.id && ack.index > self.log.last().index)
     }
 
     /// Fails unless this snapshot may replace the state and the log.
-    pub(super) fn check_replacement(&mut self, snapshot: &Snapshot) -> Result<(), Error> {
-        if !self.is_durable || self.is_empty() {
-            return Ok(());
-        } else if self.is_after_loss() {
-            self.must_set_aside |= snapshot.covers(self.log.last()) != Some(true);
-        } else if snapshot.covers(self.applied) == Some(false) {
-            return Err(Error::RolledBack);
-        }
-        Ok(())
+    pub(super) fn check_replacement(&self, snapshot: &Snapshot) -> Result<(), Error> {
+        let is_kept = self.disk.is_durable && self.applied.index > 0;
+        let erases = is_kept && snapshot.covers(self.applied) == Some(false);
+        if erases { Err(Error::RolledBack) } else { Ok(()) }
     }
 }
 

@@ -34,14 +34,13 @@ impl Share {
 impl<S: State> Core<S> {
     /// Whether this is the cluster of a guest that has followed `history`, and expects `voters`.
     ///
-    /// A guest leaves a history on disks only for a consent. Voters in memory begin a new one at
+    /// A guest never leaves a history on disks. Voters in memory begin a new one at
     /// each full restart, and a new guest has none. Most of the expected voters must then have or
     /// have had a seat, so that they are missing in any other cluster.
     pub(crate) fn is_cluster_of(&self, history: Option<&Voters>, voters: &[u32]) -> bool {
         let own = self.latest_voters();
-        let continues =
-            |it: &Voters| own.has_same_history(it) || (own.replaces(it) && !self.is_volatile());
-        if let Some(history) = history.filter(|_| self.is_durable) {
+        let continues = |it: &Voters| own.has_same_history(it);
+        if let Some(history) = history.filter(|_| self.disk.is_durable) {
             return continues(history);
         }
         // A forced epoch gives each absent node an empty seat, which proves nothing about it.
@@ -110,7 +109,7 @@ impl<S: State> Core<S> {
     }
 
     /// Notes that no guest waits for a snapshot. A running job keeps its turn.
-    pub(crate) fn cancel_snapshot_for_guests(&mut self) {
+    pub(super) fn cancel_snapshot_for_guests(&mut self) {
         if !matches!(self.jobs.share, Share::Encoding) {
             self.jobs.share = Share::Idle;
         }
@@ -127,7 +126,7 @@ impl<S: State> Core<S> {
     }
 
     /// Delays the compaction of the log, or a slow guest would need one snapshot after the other.
-    pub(crate) const fn pin_log(&mut self, is_pinned: bool) {
+    pub(super) const fn pin_log(&mut self, is_pinned: bool) {
         self.log.is_pinned = is_pinned;
     }
 }

@@ -85,24 +85,23 @@ pub(super) struct Jobs {
 }
 
 impl<S: State> Core<S> {
-    /// From now on, the caller takes the jobs from [`Core::next_job`].
-    pub(crate) fn use_external_jobs(&mut self) {
+    /// From now on, the caller runs the jobs.
+    pub(super) fn use_external_jobs(&mut self) {
         self.jobs.are_external = true;
         // The previous replica on this node may have ended during the pause for a marker.
         self.on_applied();
     }
 
-    /// Returns the next job, unless one is running. The caller reports its end with
-    /// [`Core::on_job`].
-    pub(crate) fn next_job(&mut self) -> Option<Job> {
+    /// Returns the next job, unless one is running.
+    pub(super) fn next_job(&mut self) -> Option<Job> {
         let is_idle = self.jobs.running_since.is_none();
         let job = self.jobs.next.take_if(|_| is_idle)?;
         self.jobs.running_since = Some(self.now);
         Some(job)
     }
 
-    /// Returns a snapshot that the caller must stage, and pass to [`Core::on_staged`].
-    pub(crate) fn on_job(&mut self, product: Product) -> Result<Option<Snapshot>, Error> {
+    /// Returns a snapshot that the caller must stage.
+    pub(super) fn on_job(&mut self, product: Product) -> Result<Option<Snapshot>, Error> {
         self.jobs.running_since = None;
         if matches!(self.jobs.share, Share::Encoding) {
             self.jobs.share = Share::Idle;
@@ -138,7 +137,7 @@ impl<S: State> Core<S> {
 
     /// Appends a marker to the log, unless the epoch ends first. Each replica that applies it has a
     /// [`Job::Hold`].
-    pub(crate) fn send_marker(&mut self, id: u64, hold_millis: u32) {
+    pub(super) fn send_marker(&mut self, id: u64, hold_millis: u32) {
         let marker = Request { id, hold_millis: Some(hold_millis), ..Request::default() };
         if self.followed().is_some() {
             self.send(Body::Requests(Requests { requests: vec![marker] }));

@@ -1,9 +1,9 @@
 //! The reports of one ballot, and the rules for which replica may promise. There is no I/O.
 //!
 //! An epoch starts with the first majority of the seats, and ignores later promises. That is safe
-//! within one history. But a node with a lost disk and an old list of voters can begin a second
-//! history, in which it is a majority by itself. So each replica first reports its log and its
-//! configuration to all others, and the replicas of a history that must not continue abstain.
+//! within one history. But an operator can found or recover a second one, and daemons do not keep
+//! [clusters](crate::identity) apart. So each replica first reports its log and its configuration
+//! to all others, and abstains beside another history, unless its own has the majority.
 //!
 //! These rules only withhold messages, and change no conclusion from a message.
 
@@ -18,12 +18,17 @@ impl Report {
         self.log.last.index > 0
     }
 
+    /// Whether the sender has the whole log of a recovery, and not only a part that it has fetched.
+    pub(super) const fn has_whole_seed(&self) -> bool {
+        self.has_state() && self.log.last.epoch.nonce == self.log.voters.origin
+    }
+
     /// Whether the configuration of the sender has this node.
     pub(super) fn lists(&self, node: u32) -> bool {
         self.voters.contains(&node) || self.observers.contains(&node)
     }
 
-    /// Volatile replicas consent to everything, so their consents do not tell them apart.
+    /// Volatile replicas begin again after each loss of all, which does not tell them apart.
     fn has_same_history(&self, other: &Self) -> bool {
         let (own, others) = (&self.log.voters, &other.log.voters);
         own.has_same_history(others)
@@ -74,11 +79,8 @@ impl Reports {
         is_majority(voters, |node| self.admitted.get(node).is_some_and(counts))
     }
 
-    /// Whether the replica on a node must not promise, because another history has precedence.
-    ///
-    /// The history of a majority of the voters has precedence over all others. Without one, a
-    /// history continues only if the replicas of the others consent, or if it is the result of a
-    /// later consent. The list of the other replica counts, because its own may be outdated.
+    /// Whether the replica on a node must not promise, because the voters have another history.
+    /// The list of the other replica counts, because its own may be outdated.
     pub(super) fn must_abstain(&self, node: u32) -> bool {
         let Some(own) = self.admitted.get(&node).filter(|own| own.has_state()) else {
             return false;
@@ -86,11 +88,7 @@ impl Reports {
         let has_precedence = |other: &Report| {
             let prevails =
                 |side: &Report| self.is_majority(&other.voters, |it| it.has_same_history(side));
-            let (older, newer) =
-                if own.log.last < other.log.last { (own, other) } else { (other, own) };
-            let is_replaced = newer.log.voters.replaces(&older.log.voters);
-            let gives_way = other.accepts_loss || other.is_volatile || is_replaced;
-            !prevails(own) && (prevails(other) || !gives_way)
+            !prevails(own) && (prevails(other) || !other.is_volatile)
         };
         let is_rival = |other: &&Report| other.has_state() && !other.has_same_history(own);
         let mut rivals = self.about(node).map(|(_, report)| report).filter(is_rival);

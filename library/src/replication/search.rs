@@ -37,6 +37,8 @@ struct Scope {
     tears: u8,
     /// Maximum number of faults of the witness; `None` without a witness.
     witness: Option<u8>,
+    /// Whether the operator may recover from one node. The old disks of the others can return.
+    recovers: bool,
     /// Whether each node reads after each step. A loss would make a read outdated.
     reads: bool,
     /// Whether the replicas have direct connections.
@@ -57,6 +59,7 @@ const THREE: Scope = Scope {
     disks: 0,
     tears: 0,
     witness: None,
+    recovers: false,
     reads: false,
     is_direct: false,
     tear_at: &[Tear::Promise, Tear::Force, Tear::Seat, Tear::Request, Tear::Ack],
@@ -94,6 +97,7 @@ impl Scope {
         for node in 1..=self.nodes {
             steps.push(Step::Disk(node, Fault::Wipe));
             steps.extend(self.is_durable.then_some(Step::Disk(node, Fault::Swap)));
+            steps.extend(self.recovers.then_some(Step::Recover(node)));
         }
         if self.witness.is_some() {
             steps.extend([Step::Arrive, Step::Empty]);
@@ -185,6 +189,13 @@ fn a_founder_without_its_disk_does_not_replace_the_cluster() {
 fn a_disk_that_returns_revives_no_history() {
     STANDBY.expect_violation(Bug::LeasesAlwaysConsent, "token");
     STANDBY.expect_safety();
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_recovery_raises_the_tokens_and_an_old_disk_revives_no_cluster() {
+    let scope = Scope { recovers: true, disks: 1, depth: 4, ..THREE };
+    scope.expect_safety();
 }
 
 #[test]
@@ -297,6 +308,12 @@ mod long {
     fn three_nodes_start_in_any_order() {
         Scope { voters: 0, depth: 4, ..ALL_FAULTS }.expect_safety();
         Scope { voters: 0, depth: 4, ..IN_MEMORY }.expect_safety();
+    }
+
+    #[test]
+    #[ignore = "slow"]
+    fn a_cluster_is_recovered_between_faults_and_changes() {
+        Scope { recovers: true, disks: 1, changes: 1, depth: 4, ..ALL_FAULTS }.expect_safety();
     }
 
     #[test]

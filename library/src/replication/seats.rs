@@ -7,28 +7,12 @@
 
 use std::collections::BTreeSet;
 
-use super::epoch::{Epoch, is_majority};
+use super::epoch::Epoch;
 use super::wire::{Ballot, Claim, Report, Seat, Seats, Voters};
-use super::{Core, Role, State};
+use super::{Core, Role, Roster, State};
 use crate::Wait;
+use crate::identity::Identity;
 use crate::planted::{Bug, planted};
-
-/// The nodes of the cluster, as this node sees them. Both lists ascend.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub(crate) struct Roster {
-    /// The configured nodes with a vote.
-    pub(crate) voters: Vec<u32>,
-    /// Members without a vote.
-    pub(crate) observers: Vec<u32>,
-    /// Whether this node is a member.
-    pub(crate) is_admitted: bool,
-}
-
-impl Roster {
-    pub(super) fn lists(&self, node: u32) -> bool {
-        self.voters.contains(&node) || self.observers.contains(&node)
-    }
-}
 
 /// The seats of a replica, for the decision whether the voters may change.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -42,49 +26,13 @@ pub(crate) enum Seating {
 }
 
 impl<S: State> Core<S> {
-    pub(crate) fn set_roster(&mut self, mut roster: Roster) {
+    pub(super) fn set_roster(&mut self, mut roster: Roster) {
         roster.is_admitted |= planted(Bug::RefusedNodesTakePart) && !roster.voters.is_empty();
-        if roster.is_admitted != self.roster.is_admitted {
+        if roster.is_admitted != self.group.roster.is_admitted {
             self.interrupt();
         }
-        self.must_report |= roster != self.roster;
-        self.roster = roster;
-    }
-
-    /// Sets whether the roster is too doubtful to take a seat from another node. With a witness,
-    /// one replica can do that alone, so no majority corrects an old list.
-    pub(crate) const fn keep_seats(&mut self, keeps: bool) {
-        self.keeps_seats = keeps;
-    }
-
-    /// Sets the members of the cluster, with or without a replica.
-    pub(crate) fn set_running(&mut self, nodes: Vec<u32>) {
-        if nodes.iter().any(|node| *node != self.node && !self.running.contains(node)) {
-            self.withdraw_overwrite();
-        }
-        self.running = nodes;
-    }
-
-    /// Sets the members that may be daemons without this program.
-    pub(crate) fn set_bare_daemons(&mut self, nodes: Vec<u32>) {
-        self.bare_daemons = nodes;
-    }
-
-    /// Whether the replica of a running voter has not reported. Its disk may have the last writes,
-    /// or the only state, which an accepted loss would discard. The reports cannot rule that out.
-    ///
-    /// A host may run the daemon and never this program, so it counts only if it has had a seat.
-    pub(super) fn awaits_survivor(&self) -> bool {
-        let is_silent =
-            |node: &&u32| self.roster.voters.contains(node) && !self.reports.has_replied(**node);
-        let has_had_seat = |node: &u32| {
-            self.any_report(|report| {
-                let Voters { current, next, .. } = &report.log.voters;
-                [current, next].iter().any(|seats| seats.get(node).is_some_and(|id| *id != 0))
-            })
-        };
-        let may_have_state = |node: &u32| !self.bare_daemons.contains(node) || has_had_seat(node);
-        self.is_durable && self.running.iter().filter(is_silent).any(may_have_state)
+        self.ballots.must_report |= roster != self.group.roster;
+        self.group.roster = roster;
     }
 
     pub(crate) fn seating(&self) -> Seating {
@@ -96,19 +44,8 @@ impl<S: State> Core<S> {
         }
     }
 
-    /// Whether `counts` holds for a majority of the voters. A voter that was just added is left out
-    /// while it is absent and has no seat, like a learner of Raft.
     pub(super) fn counts_as_majority(&self, counts: impl Fn(&u32) -> bool) -> bool {
-        let voters = &self.roster.voters;
-        if is_majority(voters, &counts) {
-            return true;
-        }
-        let Voters { current, next, .. } = self.latest_voters();
-        let (seated, learners): (Vec<u32>, Vec<u32>) =
-            voters.iter().partition(|node| current.contains_key(node));
-        matches!(learners[..], [node] if !self.members.contains(&node))
-            && (seated.len(), next.len()) == (current.len(), 0)
-            && is_majority(&seated, counts)
+        self.group.is_majority(|| self.latest_voters(), counts)
     }
 
     /// The replica id of each node with a seat.
@@ -116,39 +53,36 @@ impl<S: State> Core<S> {
         &self.latest_voters().current
     }
 
-    /// The members of the group that the configuration lists.
-    pub(super) fn listed_members(&self) -> Vec<u32> {
-        self.members.iter().copied().filter(|node| self.roster.lists(*node)).collect()
-    }
-
     pub(super) fn is_listed_in(&self, epoch: &Epoch) -> bool {
-        self.reports.admits(self.node, &epoch.voters.current) || planted(Bug::RefusedNodesTakePart)
+        self.ballots.reports.admits(self.node, &epoch.voters.current)
+            || planted(Bug::RefusedNodesTakePart)
     }
 
     /// Why this node is outside, if the reports of the others prove a reason. A view without this
     /// node proves nothing: views arrive apart from the events of the group, and a node with an old
     /// configuration is outside until it has received the current one.
     pub(super) fn exclusion(&self) -> Option<Wait> {
-        if self.roster.is_admitted && !matches!(self.role, Role::Unlisted) {
+        if self.group.roster.is_admitted && !matches!(self.role, Role::Unlisted) {
             return None;
         }
         let own = self.latest_voters();
         let is_rival = |report: &Report| {
             let others = &report.log.voters;
-            report.has_state() && !others.has_same_history(own) && !others.replaces(own)
+            report.has_state() && !others.has_same_history(own)
         };
-        let mut reports = self.members.iter().filter_map(|node| self.reports.get(*node));
+        let mut reports =
+            self.group.members.iter().filter_map(|node| self.ballots.reports.get(*node));
         if !self.is_empty() && reports.any(is_rival) {
             Some(Wait::OtherHistory)
         } else {
-            self.reports.refuse(self.node, &self.members).then_some(Wait::Refused)
+            self.ballots.reports.refuse(self.node, &self.group.members).then_some(Wait::Refused)
         }
     }
 
     /// Whether this node has the reason for its refusal, and no other replica lists it.
     pub(super) fn is_shut_out(&self) -> bool {
-        !self.roster.is_admitted
-            && self.reports.about(self.node).next().is_none()
+        !self.group.roster.is_admitted
+            && self.ballots.reports.about(self.node).next().is_none()
             && self.exclusion().is_some()
     }
 
@@ -168,10 +102,15 @@ impl<S: State> Core<S> {
         let Ballot { number, nonce } = voters.first_epoch();
         // The lease tables of one cluster of release 0.4 can differ in the nonce.
         let history = if voters.origin == 0 && number == 0 { 0 } else { nonce };
-        let (seats, consented_at) = (seats.into_iter().collect(), voters.consented_at);
+        let (seats, has_witness) = (seats.into_iter().collect(), voters.witness != 0);
         let ids = voters.current.values().chain(voters.next.values()).chain([&voters.lineage]);
         let ids = ids.copied().filter(|id| history == 0 && *id != 0).collect();
-        Claim { history, founded_at: number, seats, consented_at, ids }
+        Claim { history, seats, ids, predecessor: voters.predecessor, has_witness }
+    }
+
+    /// The cluster, if this is a lease table that has had its first start.
+    pub(crate) fn identity(&self) -> Option<Identity> {
+        Some(self.latest_voters()).filter(|it| !it.current.is_empty()).map(Identity::of)
     }
 
     /// Whether this replica has the only seat. After damage it has another id, and may have
@@ -183,7 +122,7 @@ impl<S: State> Core<S> {
 
     /// The change that makes the vote of this replica agree with the configuration of its node.
     pub(super) fn own_seat(&self, epoch: &Epoch) -> Option<Seat> {
-        let wanted = self.roster.voters.contains(&self.node).then_some(self.meta.id);
+        let wanted = self.group.roster.voters.contains(&self.node).then_some(self.meta.id);
         let differs = epoch.voters.current.get(&self.node).copied() != wanted;
         differs.then_some(Seat { node: self.node, id: wanted.unwrap_or(0) })
     }
@@ -191,9 +130,10 @@ impl<S: State> Core<S> {
     /// The change that takes the seat from a node that is no longer a voter. A node that reports as
     /// a member keeps it: it may have the later configuration, and would request the seat again.
     pub(super) fn obsolete_seat(&self, epoch: &Epoch) -> Option<Seat> {
-        let is_obsolete =
-            |node: &&u32| !self.roster.voters.contains(node) && self.reports.get(**node).is_none();
-        let node = epoch.voters.current.keys().find(is_obsolete).filter(|_| !self.keeps_seats);
+        let is_obsolete = |node: &&u32| {
+            !self.group.roster.voters.contains(node) && self.ballots.reports.get(**node).is_none()
+        };
+        let node = epoch.voters.current.keys().find(is_obsolete);
         node.map(|&node| Seat { node, id: 0 })
     }
 }
@@ -222,24 +162,6 @@ mod tests {
             let mut core = Replica::new(1, Text::default(), 0, Limits::default());
             core.load(Stored { meta, entries, ..Stored::default() }).unwrap();
             assert_eq!((core.claim().seats, core.is_only_voter()), (vec![1], is_only));
-        }
-    }
-
-    #[test]
-    fn a_daemon_without_the_program_delays_a_consent_only_if_it_has_had_a_seat() {
-        for (count, bare_daemons, waits) in
-            [(0, vec![], true), (0, vec![3], false), (1, vec![3], true)]
-        {
-            let mut replica = Replica::with_log(0, history(7));
-            (replica.is_durable, replica.running) = (true, vec![1, 2, 3]);
-            replica.set_bare_daemons(bare_daemons);
-            let peer = if count == 0 {
-                peers::empty_report()
-            } else {
-                peers::report(1, count, history(7))
-            };
-            replica.begin_election(&[(1, peer), (2, peers::empty_report())]);
-            assert_eq!(replica.awaits_survivor(), waits);
         }
     }
 
@@ -280,16 +202,14 @@ mod tests {
 
     #[test]
     fn a_node_outside_reports_another_history_only_if_that_would_replace_its_state() {
-        let consented = Voters { origin: 0, consented_at: 8, ..history(8) };
         for (own, count, voters, is_rival) in [
             (1, 1, history(8), true),
             (0, 1, history(8), false),
             (1, 0, history(8), false),
             (1, 1, history(7), false),
-            (1, 1, consented, false),
         ] {
             let mut replica = Replica::with_log(own, history(7));
-            replica.roster.is_admitted = false;
+            replica.group.roster.is_admitted = false;
             replica.on_report(1, peers::report(1, count, voters));
             assert_eq!(replica.exclusion(), is_rival.then_some(Wait::OtherHistory));
         }
@@ -314,7 +234,7 @@ mod tests {
         let mut replica = Replica::ready(1);
         let obsolete = |replica: &Replica| replica.obsolete_seat(replica.followed().unwrap());
         assert_eq!(obsolete(&replica), None);
-        replica.roster.voters = vec![2];
+        replica.group.roster.voters = vec![2];
         assert_eq!(obsolete(&replica), Some(Seat { node: 3, id: 0 }));
     }
 }

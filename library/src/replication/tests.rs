@@ -74,7 +74,8 @@ impl<const HAS_HASH: bool> Core<Text<HAS_HASH>> {
         replica.advance(Duration::from_secs(100));
         replica.set_roster(Roster { voters: vec![1, 2, 3], observers: vec![], is_admitted: true });
         replica.set_members(vec![1, 2, 3]);
-        (replica.meta.id, replica.meta.promised, replica.must_report) = (2, ballot(9), false);
+        (replica.meta.id, replica.meta.promised, replica.ballots.must_report) =
+            (2, ballot(9), false);
         if count > 0 {
             replica.meta.lineage = voters.lineage;
             replica.log.push(Entry { voters: Some(voters.into()), request: None, ..entry(1, 0) });
@@ -174,7 +175,6 @@ fn a_command_is_applied_when_a_majority_has_acknowledged_it_in_this_epoch() {
     assert_eq!(replica.applied().index, 0);
     replica.receive(1, ack(3));
     assert_eq!((replica.applied(), replica.state.0.len()), (position(10, 3), 1));
-    assert!(!replica.has_had_loss());
 }
 
 #[test]
@@ -217,12 +217,12 @@ fn a_command_that_an_epoch_inherits_has_an_unknown_outcome_only_after_a_loss() {
 #[test]
 fn a_new_replica_requests_its_seat_once_and_after_its_first_write() {
     let mut replica = Replica::with_log(1, history(7));
-    (replica.meta.id, replica.is_durable) = (22, true);
+    (replica.meta.id, replica.disk.is_durable) = (22, true);
     replica.start_epoch_of(&[1, 3].map(|node| (node, report(node, 1, history(7)))));
     replica.commit();
     assert_eq!(replica.sent_kinds(), "");
     replica.next_write().unwrap();
-    replica.on_written();
+    replica.disk.on_written();
     let flush = |replica: &mut Replica| {
         replica.flush(|_| false).unwrap();
         std::mem::take(&mut replica.outputs).len()
@@ -239,17 +239,6 @@ fn a_new_replica_requests_its_seat_once_and_after_its_first_write() {
     assert_eq!((replica.wait(), replica.seating()), (Some(Wait::CatchUp), Seating::Changing));
     replica.commit();
     assert_eq!((replica.wait(), replica.seating()), (None, Seating::Stable(vec![1, 2, 3])));
-}
-
-#[test]
-fn a_new_consent_is_reported_once_and_does_not_end_the_epoch() {
-    let mut replica = Replica::ready(1);
-    replica.sent();
-    for (accepts, sent) in [(false, ""), (true, "Report"), (true, ""), (false, "")] {
-        replica.accept_loss(accepts);
-        assert_eq!(replica.sent_kinds(), sent);
-        assert_eq!((replica.accepts_loss, replica.wait()), (accepts, None));
-    }
 }
 
 #[test]

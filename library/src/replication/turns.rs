@@ -40,7 +40,8 @@ impl<S: State> Core<S> {
             self.turns.has_requested = is_needed;
             self.send(Body::Turn(is_needed));
         }
-        let works = |node: &u32| self.members.contains(node) && !self.unresponsive().contains(node);
+        let works =
+            |node: &u32| self.group.members.contains(node) && !self.unresponsive().contains(node);
         self.turns.queue.iter().find(|node| **node == self.node || works(node)) == Some(&self.node)
     }
 }

@@ -43,22 +43,21 @@ pub(crate) struct Voters {
     /// Nonce of the last forced epoch.
     #[prost(fixed64, tag = "3")]
     pub(crate) lineage: u64,
-    /// Nonce of the first epoch; 0 after the application has accepted a loss.
+    /// Nonce of the first epoch; 0 after a loss in memory, or one that release 0.5 has accepted.
     #[prost(fixed64, tag = "4")]
     pub(crate) origin: u64,
-    /// Time and nonce of the first epoch, also after a loss. Old logs lack this field and the
-    /// next one.
+    /// Time and nonce of the first epoch, also after a loss. Logs of release 0.4 lack this field.
     #[prost(message, required, tag = "5")]
     pub(crate) founded: Ballot,
-    /// Time of the last accepted loss. It covers the histories that began until then.
-    #[prost(uint64, tag = "6")]
-    pub(crate) consented_at: u64,
     /// Identifies the witness that the two seats use, or is 0.
     #[prost(fixed64, tag = "7")]
     pub(crate) witness: u64,
     /// The nodes that have lost their seat since the last forced epoch, oldest first.
     #[prost(uint32, repeated, tag = "8")]
     pub(crate) unseated: Vec<u32>,
+    /// In the lease table: the id of the cluster from which this one was recovered, or 0.
+    #[prost(fixed64, tag = "9")]
+    pub(crate) predecessor: u64,
 }
 
 /// A request of an application.
@@ -272,12 +271,9 @@ pub(super) enum Purpose {
 pub(super) struct Alone {
     #[prost(message, required, tag = "1")]
     pub(super) log: Promise,
-    /// Differs from the lineage of the log if the application has accepted a loss.
+    /// Differs from the lineage of the log if a node of release 0.5 has accepted a loss.
     #[prost(fixed64, tag = "2")]
     pub(super) lineage: u64,
-    /// Unix time of the sender in microseconds.
-    #[prost(uint64, tag = "3")]
-    pub(super) wall: u64,
 }
 
 /// The witness of the sender. It is sent in each epoch, and after each change.
@@ -293,8 +289,8 @@ pub(super) struct Presence {
     pub(super) is_listed: bool,
 }
 
-/// The reply to each `Prepare`, before any promise. It is repeated when the configuration or the
-/// consent changes. A node that the cluster refuses sends an empty one.
+/// The reply to each `Prepare`, before any promise. It is repeated when the configuration
+/// changes. A node that the cluster refuses sends an empty one.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct Report {
     /// The promise that the sender would make.
@@ -306,14 +302,15 @@ pub(super) struct Report {
     /// The members without a vote.
     #[prost(uint32, repeated, tag = "3")]
     pub(super) observers: Vec<u32>,
-    #[prost(bool, tag = "4")]
-    pub(super) accepts_loss: bool,
-    /// Whether the sender continues after a loss without consent.
+    /// Whether the sender continues after a loss.
     #[prost(bool, tag = "5")]
     pub(super) is_volatile: bool,
     /// Whether the sender is empty, and its operator has asked it to found a cluster.
     #[prost(bool, tag = "6")]
     pub(super) is_founder: bool,
+    /// The last committed entry that the sender has seen each node acknowledge.
+    #[prost(btree_map = "uint32, message", tag = "7")]
+    pub(super) acknowledged: BTreeMap<u32, Ack>,
 }
 
 /// The sender will not acknowledge entries of earlier epochs.
@@ -336,9 +333,9 @@ pub(super) struct Force {
     /// The voting nodes of the cluster.
     #[prost(uint32, repeated, tag = "1")]
     pub(super) nodes: Vec<u32>,
-    /// Whether the application accepts a loss. Otherwise this is the first start.
+    /// Whether the epoch follows a loss. Otherwise this is the first start.
     #[prost(bool, tag = "2")]
-    pub(super) consented: bool,
+    pub(super) is_restart: bool,
     /// Unix time of the sender in microseconds. The number of the ballot is no substitute, because
     /// it keeps the time of a clock that was once ahead.
     #[prost(uint64, tag = "3")]
@@ -454,22 +451,20 @@ pub(super) struct Digest {
     pub(super) hash: StateHash,
 }
 
-/// The history of a lease table.
+/// The cluster of a node, as its lease table has it.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub(crate) struct Claim {
-    /// The nonce of the first epoch, and its Unix time in microseconds. Both are 0 for a cluster
-    /// that release 0.4 has founded.
+    /// The id of the cluster; 0 without one, and after a loss under release 0.4.
     #[prost(fixed64, tag = "1")]
     pub(crate) history: u64,
-    #[prost(uint64, tag = "2")]
-    pub(crate) founded_at: u64,
-    /// The nodes with a seat, ascending. An empty table has none.
+    /// The nodes with a seat, ascending. There are none before the first start.
     #[prost(uint32, repeated, tag = "3")]
     pub(crate) seats: Vec<u32>,
-    /// Unix time in microseconds of the last consent to a loss, or 0.
-    #[prost(uint64, tag = "4")]
-    pub(crate) consented_at: u64,
     /// If `history` is 0: the ids of the replicas with a seat, and that of the last loss.
     #[prost(fixed64, repeated, tag = "5")]
     pub(crate) ids: Vec<u64>,
+    #[prost(fixed64, tag = "6")]
+    pub(crate) predecessor: u64,
+    #[prost(bool, tag = "7")]
+    pub(crate) has_witness: bool,
 }

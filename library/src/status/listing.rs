@@ -65,16 +65,6 @@ impl Listing {
         rows.get(&self.name).map(|row| (row.replica.clone(), row.problems.clone()))
     }
 
-    /// Whether a voter runs without a lease table. Without its own table, this node cannot tell.
-    pub(crate) fn lacks_leases(&self, node: u32) -> bool {
-        let is_missing = |it: &Problem| it.node == node && it.condition == Condition::Missing;
-        self.overview
-            .rows
-            .borrow()
-            .get(LEASES)
-            .is_some_and(|row| row.problems.iter().any(is_missing))
-    }
-
     /// Shows that the replica has stopped. It no longer sees the other nodes.
     pub(crate) fn stop(&self, why: Error) {
         let Some((last, _)) = self.row() else { return };

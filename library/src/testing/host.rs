@@ -1,7 +1,6 @@
 //! The host of a simulated node: its view of the world from one start to the next crash.
 
 use std::io;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,7 +10,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use super::process::Process;
 use super::world::{Shared, connections};
-use crate::configuration::{InUse, Proposal};
+use crate::configuration::{Configuration, InUse};
 use crate::host::pipe::{Ends, Pipe};
 use crate::host::{Host, LINK_QUEUE, Link, Storage, Task};
 use crate::replication::wire::{Claim, Snapshot, Ticket};
@@ -169,25 +168,11 @@ impl Host for SimulatedHost {
         })
     }
 
-    fn reconfigure(&self, proposal: Proposal) -> Task<'_, Result<(), Error>> {
+    fn reconfigure(&self, configuration: Configuration) -> Task<'_, Result<(), Error>> {
         Box::pin(async move {
             self.check()?;
-            let result = self.shared.world().on_node(self.id, |node| node.propose(&proposal));
+            let result = self.shared.world().on_node(self.id, |node| node.propose(&configuration));
             result.await.unwrap_or(Err(Error::OutcomeUnknown))
-        })
-    }
-
-    /// Nothing is stored in the background: without this call, the voters wait for the next write.
-    fn store_voters(&self) -> Task<'_, Result<(), Error>> {
-        Box::pin(async {
-            self.check()?;
-            if self.shared.peek().has_unstored_text(self.id) {
-                let delay = self.shared.peek().faults(self.id).disk_delay;
-                sleep(delay).await;
-                self.check()?;
-                self.shared.peek().write(self.id)?;
-            }
-            Ok(())
         })
     }
 
@@ -236,17 +221,6 @@ impl Storage for Disk {
 
     fn stage(&self, snapshot: Snapshot) -> Task<'static, Result<Snapshot, Error>> {
         Box::pin(std::future::ready(Ok(snapshot)))
-    }
-
-    fn set_aside(&self) -> Task<'static, Result<PathBuf, Error>> {
-        let Self { host, group } = self.clone();
-        Box::pin(async move {
-            host.check()?;
-            let mut world = host.shared.peek();
-            let disk = world.write(host.id)?;
-            disk.set_aside.extend(disk.replicas.get(&group).map(|it| (group.clone(), it.clone())));
-            Ok("set-aside".into())
-        })
     }
 
     /// The data reaches the disk at some time during the write. One write in twenty is slow.

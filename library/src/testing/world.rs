@@ -20,9 +20,11 @@ pub(super) use self::member::Running;
 use super::Simulation;
 use super::process::Process;
 use super::register::Store;
-use crate::configuration::{Configuration, DEFAULT_FAILURE_TIMEOUT};
+use crate::configuration::DEFAULT_FAILURE_TIMEOUT;
+use crate::group::{LEASES, group};
 use crate::replication::Stored;
 use crate::view::Publisher;
+use crate::voter_list::VoterList;
 use crate::{Error, lock};
 
 pub(super) const CLUSTER: &str = "simulation";
@@ -73,10 +75,6 @@ pub(super) struct Disk {
     pub(super) is_damaged: bool,
     /// Whether the file `new-cluster` exists.
     pub(super) is_founder: bool,
-    /// The last state of each group that was set aside.
-    pub(super) set_aside: BTreeMap<String, Stored>,
-    /// The stored configuration, in place of `voters.json`.
-    pub(super) text: Option<Vec<u8>>,
     /// The content of `witness.json`.
     pub(super) witness: Option<Vec<u8>>,
 }
@@ -268,17 +266,11 @@ impl World {
         }
     }
 
-    /// Whether a running node has a disk that lacks the configuration in use.
-    pub(super) fn has_unstored_text(&mut self, id: u32) -> bool {
-        self.settings.is_durable && Some(self.running(id).text()) != self.disk(id).text
-    }
-
-    /// Completes a write of a running node. Each write stores the configuration in use.
+    /// Completes a write of a running node.
     pub(super) fn write(&mut self, id: u32) -> Result<&mut Disk, Error> {
         if self.faults(id).is_disk_full {
             return Err(Error::Io("cannot write: no space left on device".to_owned()));
         }
-        self.disk(id).text = Some(self.running(id).text());
         Ok(self.disk(id))
     }
 
@@ -352,9 +344,10 @@ impl World {
         // A later start has a higher epoch than all renewals of the earlier ones.
         let boot = (self.boots << 40) | (seed >> 32);
         let machine = self.machine(id);
-        let text = machine.disk.text.clone();
-        let text = text.unwrap_or_else(|| member::first_text(&machine.voters, timeout));
-        views.on_start(&Configuration::parse(&text).expect("the node is embedded"));
+        let table =
+            group(CLUSTER, LEASES, "all").ok().and_then(|it| machine.disk.replicas.get(&it));
+        let stored = table.and_then(|it| VoterList::stored(it).expect("the disk is intact"));
+        let text = member::first_text(machine.node, &machine.voters, stored, timeout);
         let (adapter, config) = member::config(machine.node, text, boot, seed, machine.ring);
         machine.running = Some(Running::new(adapter, config, now, process, views));
         self.on_node(id, |_| ());

@@ -1,4 +1,4 @@
-//! New clusters from a backup, and the recovery from the loss of a majority.
+//! New clusters from a backup.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use tokio::time::{Instant, sleep};
 
 use super::replicas::Sum;
 use super::returns::lead;
-use super::{Numbers, open, open_all, restart, value, when_shown};
+use super::{Numbers, open, open_all, restart, value};
 use crate::testing::{Cluster, Simulation};
 use crate::{Batch, Error, Wait};
 
@@ -138,7 +138,7 @@ fn a_backup_replaces_no_running_cluster_and_no_other_restored_state() {
 }
 
 #[test]
-fn a_closed_machine_fails_a_backup_unless_it_is_left_out_and_then_needs_consent() {
+fn a_closed_machine_fails_a_backup_unless_it_is_left_out_and_then_waits() {
     Simulation::new(1).durable().run(async |cluster| {
         let (node, _map) = (cluster.node(1), open(cluster, 1).await);
         let sum = async || cluster.node(1).replicate::<Sum>("sum").await.unwrap();
@@ -153,7 +153,7 @@ fn a_closed_machine_fails_a_backup_unless_it_is_left_out_and_then_needs_consent(
         cluster.restore(1, &bytes).await.unwrap();
         let omitted = sum().await;
         assert_eq!(omitted.submit(1).await, Err(Error::Unavailable(Wait::NoCluster)));
-        omitted.accept_loss().await.unwrap();
+        cluster.node(1).forget("sum").await.unwrap();
         assert_eq!(omitted.submit(1).await, Ok(1));
         cluster.restore(1, &complete).await.unwrap();
         assert_eq!(sum().await.submit(1).await, Ok(6));
@@ -161,16 +161,18 @@ fn a_closed_machine_fails_a_backup_unless_it_is_left_out_and_then_needs_consent(
 }
 
 #[test]
-fn a_backup_needs_a_majority_and_a_restore_needs_a_later_clock() {
+fn a_backup_needs_a_majority_and_tokens_rise_also_if_the_clock_is_behind_it() {
     Simulation::new(3).durable().run(async |cluster| {
         let _maps = open_all(cluster).await;
         let bytes = backup(cluster, 1).await;
+        let token = lead(cluster, 1).await.token();
         cluster.partition(&[1]);
         let refused = cluster.node(1).backup(Vec::new()).await;
         assert_eq!(refused, Err(Error::Unavailable(Wait::Majority)));
-        cluster.set_wall_clock(1, cluster.wall_clock(1) - DAY);
-        let why = cluster.restore(1, &bytes).await.unwrap_err().to_string();
-        assert!(why.ends_with("set the clock"), "{why}");
+        (1..=3).for_each(|id| cluster.set_wall_clock(id, cluster.wall_clock(id) - DAY));
+        cluster.heal();
+        restore(cluster, &bytes).await;
+        assert!(lead(cluster, 1).await.token() > token);
     });
 }
 
@@ -196,139 +198,6 @@ fn other_nodes_write_while_a_backup_is_encoded() {
     });
 }
 
-/// The steps of the guide. Node 1 is left of a cluster that had changed its voters.
-#[test]
-#[ignore = "slow"]
-fn a_survivor_continues_with_any_new_list_after_the_loss_of_a_majority() {
-    for voters in [&[1][..], &[1, 2, 3], &[1, 4, 5]] {
-        Simulation::new(1).durable().run(async |cluster| {
-            let _old = super::returns::grow(cluster).await;
-            let token = lead(cluster, 2).await.token();
-            [2, 3].into_iter().for_each(|id| cluster.wipe(id));
-            cluster.delete_voters(1);
-            let mut maps = Vec::new();
-            for &id in voters {
-                cluster.set_voters(id, voters);
-                cluster.join(id).await;
-                maps.push(open(cluster, id).await);
-            }
-            assert_eq!(maps[0].get(&1).await, Err(Error::Unavailable(Wait::StateLost)));
-            assert_eq!(cluster.node(1).status().waiting, Some(Wait::StateLost));
-            cluster.node(1).accept_loss().await.unwrap();
-            maps[0].accept_loss().await.unwrap();
-            for (&id, map) in voters.iter().zip(&maps) {
-                cluster.node(id).ready().await.unwrap();
-                assert_eq!(value(map, 1).await, Some(10));
-            }
-            assert!(lead(cluster, voters[voters.len() - 1]).await.token() > token);
-        });
-    }
-}
-
-/// The steps of the guide. Only node 2 has the last write, and it opens the map late.
-#[test]
-fn an_accepted_loss_keeps_the_writes_of_each_survivor() {
-    Simulation::new(5).durable().run(async |cluster| {
-        let mut maps = Vec::new();
-        for id in 1..=5 {
-            maps.push(open(cluster, id).await);
-        }
-        maps[0].put(1, 10).await.unwrap();
-        sleep(SECOND).await;
-        cluster.crash(1);
-        sleep(2 * SECOND).await;
-        maps[1].put(1, 11).await.unwrap();
-        sleep(SECOND).await;
-        (3..=5).for_each(|id| cluster.wipe(id));
-        (1..=2).for_each(|id| cluster.delete_voters(id));
-        cluster.join(2).await;
-        maps.clear();
-        for id in [1, 3, 4, 5] {
-            cluster.join(id).await;
-            maps.push(open(cluster, id).await);
-        }
-        sleep(4 * SECOND).await;
-        assert_eq!(maps[0].status().waiting, Some(Wait::Majority));
-        assert_eq!(maps[0].accept_loss().await, Err(Error::Unavailable(Wait::Majority)));
-        let late = open(cluster, 2).await;
-        sleep(SECOND).await;
-        for (id, map) in [(1, &maps[0]), (2, &late)] {
-            let waiting = [cluster.node(id).status().waiting, map.status().waiting];
-            assert_eq!(waiting, [Some(Wait::StateLost); 2]);
-        }
-        maps[0].accept_loss().await.unwrap();
-        cluster.node(1).accept_loss().await.unwrap();
-        for id in 1..=5 {
-            cluster.node(id).ready().await.unwrap();
-        }
-        assert_eq!(value(&maps[0], 1).await, Some(11));
-    });
-}
-
-/// Gives the consent on the first of these nodes, before node `last` has opened the map. That node
-/// has the only copy of the value 11.
-async fn consent_early(cluster: &Cluster, ids: &[u32], last: u32) {
-    let mut maps = Vec::new();
-    for &id in ids {
-        maps.push(open(cluster, id).await);
-    }
-    sleep(4 * SECOND).await;
-    assert_eq!(maps[0].status().waiting, Some(Wait::Majority));
-    assert_eq!(maps[0].accept_loss().await, Err(Error::Unavailable(Wait::Majority)));
-    for map in &maps {
-        assert_eq!(map.get(&1).await, Err(Error::Unavailable(Wait::Majority)));
-    }
-    let late = open(cluster, last).await;
-    when_shown(async || maps[0].accept_loss().await).await;
-    assert_eq!([value(&late, 1).await, value(&maps[0], 1).await], [Some(11); 2]);
-}
-
-#[test]
-fn an_accepted_loss_keeps_the_only_copy_on_a_running_voter() {
-    Simulation::new(3).durable().run(async |cluster| {
-        open_all(cluster).await[0].put(1, 11).await.unwrap();
-        sleep(SECOND).await;
-        (2..=3).for_each(|id| cluster.wipe(id));
-        for id in 1..=3 {
-            cluster.start(id).await;
-        }
-        when_shown(async || cluster.node(1).accept_loss().await).await;
-        cluster.node(2).ready().await.unwrap();
-        consent_early(cluster, &[2, 3], 1).await;
-    });
-}
-
-#[test]
-fn an_accepted_loss_keeps_a_restored_state() {
-    Simulation::new(3).durable().run(async |cluster| {
-        let [a, _b, _c] = open_all(cluster).await;
-        a.put(1, 11).await.unwrap();
-        restore(cluster, &backup(cluster, 1).await).await;
-        consent_early(cluster, &[1, 3], 2).await;
-    });
-}
-
-#[test]
-#[ignore = "slow"]
-fn an_accepted_loss_waits_for_a_voter_whose_seat_no_report_has() {
-    Simulation::new(3).durable().run(async |cluster| {
-        let [a, b, _c] = open_all(cluster).await;
-        b.put(1, 10).await.unwrap();
-        drop(a);
-        sleep(SECOND).await;
-        cluster.node(2).add_voter(4, "node4").await.unwrap();
-        (1..=4).for_each(|id| cluster.set_voters(id, &[1, 2, 3, 4]));
-        let added = restart(cluster, 4).await;
-        added.ready().await.unwrap();
-        added.put(1, 11).await.unwrap();
-        (2..=3).for_each(|id| cluster.wipe(id));
-        for id in 1..=4 {
-            cluster.join(id).await;
-        }
-        consent_early(cluster, &[1, 2, 3], 4).await;
-    });
-}
-
 #[test]
 #[ignore = "slow"]
 fn tokens_and_revisions_rise_between_restores_of_different_backups() {
@@ -344,21 +213,6 @@ fn tokens_and_revisions_rise_between_restores_of_different_backups() {
             assert!(new[0] > last[0] && new[1] > last[1], "{new:?} after {last:?}");
             last = new;
         }
-    });
-}
-
-#[test]
-fn the_restored_node_removes_a_voter_that_never_starts() {
-    Simulation::new(3).durable().run(async |cluster| {
-        let [a, _b, _c] = open_all(cluster).await;
-        a.put(1, 10).await.unwrap();
-        let bytes = backup(cluster, 1).await;
-        (1..=3).for_each(|id| cluster.wipe(id));
-        let node = cluster.restore(1, &bytes).await.unwrap();
-        let [_a, b] = [open(cluster, 1).await, restart(cluster, 2).await];
-        sleep(3 * SECOND).await;
-        node.remove_voter(3).await.unwrap();
-        assert_eq!(value(&b, 1).await, Some(10));
     });
 }
 

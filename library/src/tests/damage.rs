@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tokio::time::sleep;
 
-use super::{open, open_all, restart, value, when_shown};
+use super::{open, open_all, recover, restart, value};
 use crate::replica::hash;
 use crate::testing::{Cluster, Simulation};
 use crate::{Error, Machine, Map, Replica, Wait};
@@ -47,11 +47,15 @@ fn a_damaged_node_founds_nothing_and_does_not_block_a_new_map() {
             let map = restart(cluster, 1).await;
             let refused = map.put(1, 11).await;
             assert!(matches!(refused, Err(Error::Unavailable(Wait::NoCluster | Wait::StateLost))));
-            if cluster.node(1).accept_loss().await.is_err() {
+            // The remedies in the messages: the readable state continues, or there is none.
+            if cluster.recover(1).await.is_err() {
                 cluster.found(1);
-                cluster.node(1).leader("job").await.unwrap();
+                cluster.start(1).await;
             }
-            when_shown(async || map.accept_loss().await).await;
+            let (node, map) = (cluster.node(1), open(cluster, 1).await);
+            if map.get(&1).await.is_err() {
+                node.forget("numbers").await.unwrap();
+            }
             map.put(1, 12).await.unwrap();
         });
     }
@@ -170,7 +174,7 @@ async fn queue(cluster: &Cluster, id: u32) -> Replica<Queue> {
 
 #[test]
 fn replicas_that_differ_are_named_and_a_hash_map_alone_is_no_difference() {
-    Simulation::new(3).force_snapshots().run(async |cluster| {
+    Simulation::new(3).durable().force_snapshots().run(async |cluster| {
         let [a, _b, _c] =
             [queue(cluster, 1).await, queue(cluster, 2).await, queue(cluster, 3).await];
         let differing_after = async |step| {
@@ -187,18 +191,11 @@ fn replicas_that_differ_are_named_and_a_hash_map_alone_is_no_difference() {
         assert_eq!(differing_after(Step::List).await, [1, 2, 3]);
         // The remedy in the log.
         let kept = a.read_local(|it| it.order.clone());
-        (2..=3).for_each(|id| cluster.crash(id));
-        let mut rebuilt = Vec::new();
-        for id in 2..=3 {
-            cluster.start(id).await;
-            rebuilt.push(queue(cluster, id).await);
-        }
+        let _maps = recover(cluster, &[1, 2, 3]).await;
+        let rebuilt = [queue(cluster, 1).await, queue(cluster, 2).await, queue(cluster, 3).await];
+        assert_eq!(rebuilt[2].read(|it| it.order.clone()).await, Ok(kept));
         sleep(SETTLE).await;
-        assert_eq!(a.status().waiting, Some(Wait::StateLost));
-        a.accept_loss().await.unwrap();
-        assert_eq!(rebuilt[1].read(|it| it.order.clone()).await, Ok(kept));
-        sleep(SETTLE).await;
-        assert_eq!(a.status().differing, [0; 0]);
+        assert_eq!(rebuilt[0].status().differing, [0; 0]);
     });
 }
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 
-use super::{open_all, restart, value, when_shown};
+use super::{open_all, recover, restart, value};
 use crate::Error;
 use crate::testing::{Cluster, Simulation};
 
@@ -69,40 +69,31 @@ fn a_node_stops_if_its_peer_has_continued_alone_from_an_old_disk() {
 }
 
 #[test]
-fn a_node_that_returns_after_a_consent_sets_its_later_writes_aside() {
-    for (writes, simulation) in [
-        (1, Simulation::new(3)),
-        (2, Simulation::new(3)),
-        (2, Simulation::new(3).force_snapshots()),
-    ] {
+fn the_node_that_has_stopped_keeps_its_writes_by_a_recovery() {
+    Simulation::new(3).durable().run(async |cluster| {
+        roll_back(cluster).await;
+        let [b, _c] = [restart(cluster, 2).await, restart(cluster, 3).await];
+        b.put(1, 12).await.unwrap();
+        assert_eq!(restart(cluster, 1).await.ready().await, Err(Error::RolledBack));
+        assert_eq!(value(&recover(cluster, &[1, 2, 3]).await[2], 1).await, Some(11));
+    });
+}
+
+#[test]
+fn only_a_node_with_an_old_copy_logs_that_it_lacks_acknowledged_writes() {
+    for is_old in [false, true] {
         let log = crate::captured::warnings(|| {
-            simulation.durable().run(async |cluster| {
-                let [a, _b, c] = open_all(cluster).await;
-                a.put(1, 10).await.unwrap();
-                sleep(SECOND).await;
-                cluster.partition(&[3]);
-                for key in 1..=writes {
-                    a.put(key, 11).await.unwrap();
-                    sleep(SECOND).await;
+            Simulation::new(3).durable().run(async |cluster| {
+                let [a, _b, _c] = open_all(cluster).await;
+                let copy = cluster.copy_disk(3);
+                for number in 1..=5 {
+                    a.put(1, number).await.unwrap();
                 }
-                cluster.crash(1);
-                cluster.wipe(2);
-                cluster.heal();
-                let _b = restart(cluster, 2).await;
-                when_shown(async || c.accept_loss().await).await;
-                let a = restart(cluster, 1).await;
-                assert_eq!(value(&a, 1).await, Some(10));
                 sleep(SECOND).await;
-                assert_eq!([cluster.use_set_aside(1), cluster.use_set_aside(3)], [1, 0]);
-                // The copy becomes a cluster of its own.
-                cluster.partition(&[1]);
-                cluster.delete_voters(1);
-                cluster.set_voters(1, &[1]);
-                let copy = restart(cluster, 1).await;
-                when_shown(async || copy.accept_loss().await).await;
-                assert_eq!(value(&copy, 1).await, Some(11));
+                cluster.restore_disk(3, &if is_old { copy } else { cluster.copy_disk(3) });
+                assert_eq!(value(&restart(cluster, 3).await, 1).await, Some(5));
             });
         });
-        assert_eq!(log.matches("Its state is kept in set-aside").count(), 1, "{log}");
+        assert_eq!(log.contains("lacks writes that this node has acknowledged"), is_old, "{log}");
     }
 }

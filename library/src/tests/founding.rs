@@ -1,11 +1,11 @@
-//! A map that has had a state does not start empty again, and a consent covers only its own past.
+//! A cluster is founded once, and a map that has had a state does not start empty again.
 
 use std::time::Duration;
 
 use tokio::time::sleep;
 
 use super::returns::grow;
-use super::{Numbers, open, open_all, restart, value, when_shown};
+use super::{Numbers, open, open_all, restart, value};
 use crate::testing::{Cluster, Simulation};
 use crate::{Error, Wait};
 
@@ -16,27 +16,42 @@ async fn join(cluster: &Cluster, id: u32) -> Numbers {
     open(cluster, id).await
 }
 
-/// Requires that a map waits for its own consent, and then starts empty.
-async fn expect_consent(map: &Numbers) {
-    let waits = map.get(&1).await;
-    assert!(
-        matches!(waits, Err(Error::Unavailable(Wait::NoCluster | Wait::FirstStart))),
-        "{waits:?}"
-    );
-    map.accept_loss().await.unwrap();
+/// Requires that a map waits, and starts empty after the remedy in the message.
+async fn expect_wait(cluster: &Cluster, id: u32, map: &Numbers) {
+    assert_eq!(map.get(&1).await, Err(Error::Unavailable(Wait::NoCluster)));
+    cluster.node(id).forget("numbers").await.unwrap();
     assert_eq!(value(map, 1).await, None);
 }
 
-/// Founds a cluster of node 1, and lets it accept a loss.
-async fn start_by_consent(cluster: &Cluster) -> Numbers {
-    cluster.found(1);
-    restart(cluster, 1).await.put(1, 0).await.unwrap();
-    cluster.lose_votes(1);
-    let map = restart(cluster, 1).await;
-    sleep(SECOND).await;
-    map.accept_loss().await.unwrap();
-    cluster.node(1).accept_loss().await.unwrap();
-    map
+#[test]
+fn the_tool_founds_one_cluster_and_leaves_no_permission() {
+    Simulation::new(2).durable().run(async |cluster| {
+        (1..=2).for_each(|id| cluster.wipe(id));
+        let node = cluster.start(1).await;
+        assert_eq!(node.found().await, Err(Error::Unavailable(Wait::Majority)));
+        let second = cluster.start(2).await;
+        sleep(5 * SECOND).await;
+        assert_eq!((node.cluster_id(), node.status().waiting), (None, Some(Wait::NoCluster)));
+        let id = second.found().await.unwrap();
+        node.ready().await.unwrap();
+        assert_eq!(node.cluster_id(), Some(id));
+        assert!(matches!(node.found().await, Err(Error::Invalid(_))));
+    });
+}
+
+#[test]
+fn a_map_in_memory_that_begins_again_beside_its_record_is_logged() {
+    let log = crate::captured::warnings(|| {
+        Simulation::new(3).run(async |cluster| {
+            let [a, _b, _c] = open_all(cluster).await;
+            a.put(1, 10).await.unwrap();
+            let _others = [restart(cluster, 2).await, restart(cluster, 3).await];
+            assert_eq!(a.get(&1).await, Err(Error::Unavailable(Wait::StateLost)));
+            // The remedy in the message.
+            assert_eq!(value(&restart(cluster, 1).await, 1).await, None);
+        });
+    });
+    assert!(log.contains("no voter has kept this state in its memory"), "{log}");
 }
 
 #[test]
@@ -53,8 +68,6 @@ fn empty_directories_found_no_cluster() {
             assert_eq!(maps[0].put(1, 11).await, Err(Error::Unavailable(Wait::NoCluster)));
             assert_eq!(cluster.node(1).status().waiting, Some(Wait::NoCluster));
             let refusal = Err(Error::Unavailable(Wait::NoCluster));
-            assert_eq!(cluster.node(1).accept_loss().await, refusal);
-            assert_eq!(maps[0].accept_loss().await, refusal);
             assert_eq!(cluster.node(1).remove_voter(3).await, refusal);
             // The remedy in the message. The request is used only once.
             cluster.found(voters);
@@ -64,32 +77,6 @@ fn empty_directories_found_no_cluster() {
                 cluster.start(id).await;
             }
             assert_eq!(cluster.node(1).leader("job").await.map(drop), refusal);
-        });
-    }
-}
-
-#[test]
-#[ignore = "slow"]
-fn a_consent_does_not_cover_a_later_history() {
-    for second_has_consent in [false, true] {
-        Simulation::new(1).durable().run(async |cluster| {
-            start_by_consent(cluster).await.put(1, 10).await.unwrap();
-            let maps = grow(cluster).await;
-            cluster.wipe(1);
-            cluster.partition(&[1]);
-            let founder = if second_has_consent {
-                start_by_consent(cluster).await
-            } else {
-                cluster.found(1);
-                restart(cluster, 1).await
-            };
-            founder.put(1, 11).await.unwrap();
-            cluster.set_disk_delay(3, Duration::from_millis(150));
-            cluster.heal();
-            sleep(2 * SECOND).await;
-            assert_eq!(value(&maps[1], 1).await, Some(10));
-            assert_eq!(founder.get(&1).await, Err(Error::Unavailable(Wait::OtherHistory)));
-            assert_eq!(founder.get_local(&1).unwrap().value, 11);
         });
     }
 }
@@ -112,62 +99,6 @@ fn the_first_write_of_another_history_is_kept_after_a_restart() {
 }
 
 #[test]
-fn a_consent_for_the_leases_does_not_cover_a_map() {
-    Simulation::new(3).durable().run(async |cluster| {
-        open_all(cluster).await[0].put(1, 10).await.unwrap();
-        sleep(SECOND).await;
-        (2..=3).for_each(|id| cluster.wipe(id));
-        let [_a, b, _c] = [join(cluster, 1).await, join(cluster, 2).await, join(cluster, 3).await];
-        when_shown(async || cluster.node(1).accept_loss().await).await;
-        assert_eq!(b.get(&1).await, Err(Error::Unavailable(Wait::StateLost)));
-        // A new name needs no consent.
-        let mut new: Vec<Numbers> = Vec::new();
-        for id in 1..=3 {
-            new.push(cluster.node(id).map("new").await.unwrap());
-        }
-        new[0].put(1, 1).await.unwrap();
-    });
-}
-
-#[test]
-fn a_clock_that_was_once_ahead_does_not_extend_a_consent() {
-    Simulation::new(1).durable().run(async |cluster| {
-        let right = cluster.wall_clock(1);
-        cluster.set_wall_clock(1, right + 1_000_000 * SECOND);
-        let first = open(cluster, 1).await;
-        first.put(1, 10).await.unwrap();
-        cluster.set_wall_clock(1, right + 3 * SECOND);
-        let add = async |by, new| {
-            cluster.node(by).add_voter(new, &format!("node{new}")).await.unwrap();
-            cluster.set_voters(new, &Vec::from_iter(1..=new));
-            let map = join(cluster, new).await;
-            cluster.node(new).ready().await.unwrap();
-            map
-        };
-        let second = add(1, 2).await;
-        cluster.wipe(1);
-        cluster.set_voters(1, &[1, 2]);
-        let _first = join(cluster, 1).await;
-        sleep(4 * SECOND).await;
-        second.accept_loss().await.unwrap();
-        cluster.node(2).accept_loss().await.unwrap();
-        cluster.node(1).ready().await.unwrap();
-        let _third = add(1, 3).await;
-
-        cluster.wipe(1);
-        cluster.partition(&[1]);
-        cluster.set_voters(1, &[1]);
-        cluster.found(1);
-        let founder = restart(cluster, 1).await;
-        founder.put(1, 11).await.unwrap();
-        cluster.heal();
-        sleep(5 * SECOND).await;
-        assert_eq!(value(&second, 1).await, Some(10));
-        assert_eq!(founder.status().waiting, Some(Wait::OtherHistory));
-    });
-}
-
-#[test]
 fn a_node_is_not_ready_while_an_open_map_has_stopped() {
     Simulation::new(3).run(async |cluster| {
         let mut maps = Vec::new();
@@ -185,23 +116,13 @@ fn a_node_is_not_ready_while_an_open_map_has_stopped() {
 }
 
 #[test]
-fn a_damaged_node_does_not_trust_a_lease_table_after_a_loss() {
-    Simulation::new(1).durable().run(async |cluster| {
-        drop(start_by_consent(cluster).await);
-        cluster.mark_as_damaged(1);
-        let new = cluster.start(1).await.map("new").await.unwrap();
-        expect_consent(&new).await;
-    });
-}
-
-#[test]
 fn a_map_in_memory_does_not_start_again_on_nodes_that_only_join() {
     Simulation::new(3).run(async |cluster| {
         let [a, _b, _c] = open_all(cluster).await;
         a.put(1, 10).await.unwrap();
         let _others = [join(cluster, 2).await, join(cluster, 3).await];
         sleep(3 * SECOND).await;
-        expect_consent(&join(cluster, 1).await).await;
+        expect_wait(cluster, 2, &join(cluster, 1).await).await;
     });
 }
 
@@ -221,7 +142,7 @@ fn a_map_that_was_retired_while_the_voters_were_replaced_waits() {
             sleep(SECOND).await;
         }
         let maps = [open(cluster, 4).await, open(cluster, 5).await, open(cluster, 6).await];
-        expect_consent(&maps[0]).await;
+        expect_wait(cluster, 4, &maps[0]).await;
     });
 }
 

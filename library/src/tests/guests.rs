@@ -7,6 +7,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{Numbers, open, open_all, restart, value};
+use crate::leader::table::Table;
 use crate::replication::Limits;
 use crate::testing::{Cluster, Simulation};
 use crate::{Batch, Change, Condition, Error, Node, Risk, Safety, Wait};
@@ -96,7 +97,7 @@ fn guests_that_come_and_go_delay_no_write_and_leave_nothing() {
         let mut views = cluster.node(1).views();
         views.next().await;
         let tasks = || tokio::runtime::Handle::current().metrics().num_alive_tasks();
-        let leases = || cluster.node(1).status().replicas["leases"].applied;
+        let leases = || cluster.node(1).leases().table().read_local(Table::records);
         let before = (tasks(), leases());
         for id in GUEST..GUEST + 30 {
             let (guest, _map) = start(cluster, id).await;

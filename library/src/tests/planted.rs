@@ -2,7 +2,7 @@
 
 use std::panic::catch_unwind;
 
-use super::{consent, direct, reads, returns};
+use super::{admission, direct, reads, returns};
 use crate::planted::{Bug, PLANTED};
 
 #[test]
@@ -13,7 +13,7 @@ fn planted_bugs_are_found() {
             Bug::BallotOutlastsConnection,
             direct::no_write_is_lost_or_repeated_when_connections_are_reset,
         ),
-        (Bug::AlwaysFounds, consent::a_node_that_only_joins_founds_nothing),
+        (Bug::AlwaysFounds, admission::a_node_that_only_joins_founds_nothing),
         (Bug::InheritedReplyCounts, returns::a_request_from_before_a_loss_is_no_grant),
         (Bug::LeasesAlwaysConsent, returns::a_standby_with_its_own_disk_gives_no_second_leader),
         (Bug::LeasesAlwaysConsent, returns::two_processes_under_one_id_give_no_second_leader),

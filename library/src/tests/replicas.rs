@@ -62,22 +62,7 @@ fn empty_replicas_do_not_replace_the_only_copy() {
         cluster.heal();
         assert_eq!(a.put(1, 12).await, Err(Error::Unavailable(Wait::StateLost)));
         assert_eq!(c.get_local(&1).unwrap().value, 10);
-        a.accept_loss().await.unwrap();
-        assert_eq!(value(&b, 1).await, Some(10));
-    });
-}
-
-#[test]
-fn a_consent_is_used_once() {
-    Simulation::new(3).run(async |cluster| {
-        let [a, _b] = [open(cluster, 1).await, open(cluster, 2).await];
-        a.put(1, 9).await.unwrap();
-        let _b = restart(cluster, 2).await;
-        assert_eq!(a.get(&1).await, Err(Error::Unavailable(Wait::StateLost)));
-        a.accept_loss().await.unwrap();
-        a.put(1, 10).await.unwrap();
-        let _b = restart(cluster, 2).await;
-        assert_eq!(a.get(&1).await, Err(Error::Unavailable(Wait::StateLost)));
+        assert_eq!(b.get_local(&1), None);
     });
 }
 
@@ -88,17 +73,17 @@ fn a_removed_voter_keeps_its_state_when_the_others_start_empty() {
         a.put(1, 10).await.unwrap();
         c.put(2, 20).await.unwrap();
         c.put(3, 30).await.unwrap();
+        // A write returns before the third disk has it.
+        sleep(Duration::from_secs(1)).await;
         (1..=3).for_each(|id| if id == 3 { cluster.crash(id) } else { cluster.wipe(id) });
         cluster.found(1);
+        (1..=2).for_each(|id| cluster.set_voters(id, &[1, 2]));
         let [a, _b] = [restart(cluster, 1).await, restart(cluster, 2).await];
-        sleep(Duration::from_secs(1)).await;
-        cluster.node(1).remove_voter(3).await.unwrap();
         assert_eq!(value(&a, 1).await, None);
         cluster.node(1).add_voter(3, "node3").await.unwrap();
         let c = restart(cluster, 3).await;
         assert_eq!(c.get(&1).await, Err(Error::Unavailable(Wait::OtherHistory)));
         assert_eq!(c.get_local(&1).unwrap().value, 10);
-        assert_eq!(c.accept_loss().await, Err(Error::Unavailable(Wait::OtherHistory)));
     });
 }
 
@@ -108,6 +93,8 @@ fn a_replica_that_hangs_is_named_and_delays_nobody() {
     for hung in 1..=3 {
         Simulation::new(3).durable().run(async |cluster| {
             let maps = open_all(cluster).await;
+            // A replica is ready before its disk has the first entry, and would restart empty.
+            sleep(Duration::from_secs(1)).await;
             let (writer, restarted) = (hung % 3 + 1, (hung + 1) % 3 + 1);
             let map = |id| &maps[usize::try_from(id).unwrap() - 1];
             cluster.hang(hung);

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{Numbers, open_all, restart, value, when_shown};
+use super::{Numbers, open_all, restart, value};
 use crate::testing::{Cluster, Simulation};
 use crate::{Error, Leader, Safety, Wait};
 
@@ -145,7 +145,7 @@ fn an_empty_founder_that_starts_first_does_not_exclude_the_others() {
 }
 
 #[test]
-fn two_histories_without_a_majority_both_wait() {
+fn a_minority_beside_another_cluster_waits_and_keeps_its_state() {
     Simulation::new(1).durable().run(async |cluster| {
         let maps = grow(cluster).await;
         cluster.crash(3);
@@ -156,15 +156,11 @@ fn two_histories_without_a_majority_both_wait() {
         founder.put(1, 11).await.unwrap();
         cluster.heal();
         sleep(2 * SECOND).await;
-        for map in [&founder, &maps[1]] {
-            assert_eq!(map.get(&1).await, Err(Error::Unavailable(Wait::OtherHistory)));
-        }
-        assert_eq!(maps[1].accept_loss().await, Err(Error::Unavailable(Wait::OtherHistory)));
+        assert_eq!(maps[1].get(&1).await, Err(Error::Unavailable(Wait::OtherHistory)));
         // The remedy in the message.
-        [1, 3].into_iter().for_each(|id| cluster.wipe(id));
-        let [founder, empty] = [restart(cluster, 1).await, restart(cluster, 3).await];
-        when_shown(async || maps[1].accept_loss().await).await;
-        assert_eq!([value(&founder, 1).await, value(&empty, 1).await], [Some(10); 2]);
+        cluster.wipe(1);
+        let [founder, _third] = [restart(cluster, 1).await, restart(cluster, 3).await];
+        assert_eq!(value(&founder, 1).await, Some(10));
     });
 }
 

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 
-use super::returns::{grow, lead, try_lead};
-use super::{Numbers, open_all, restart, value, when_shown};
+use super::returns::{grow, lead};
+use super::{Numbers, open_all, restart, value};
 use crate::testing::{Cluster, Simulation};
 use crate::{Error, Wait};
 
@@ -54,9 +54,8 @@ fn a_second_cluster_with_more_changes_does_not_shut_out_the_majority() {
             assert!(leader.is_valid());
             assert_eq!(value(&real[2], 1).await, Some(10));
             for (id, map) in second.iter().zip(&others) {
-                assert_eq!(map.status().waiting, Some(Wait::OtherHistory));
-                assert_eq!(cluster.node(*id).status().waiting, Some(Wait::OtherHistory));
-                assert_eq!(map.get_local(&1).unwrap().value, 11);
+                assert_ne!(cluster.node(*id).cluster_id(), cluster.node(2).cluster_id());
+                assert_eq!(value(map, 1).await, Some(11));
             }
             // The remedy in the message.
             second.iter().for_each(|id| cluster.wipe(*id));
@@ -92,19 +91,18 @@ fn the_rest_of_a_second_cluster_does_not_win_after_its_founder_has_returned() {
 }
 
 #[test]
-fn a_founder_whose_clock_is_behind_does_not_win() {
-    for (second, running) in [(&[1][..], &[2][..]), (&[1, 4], &[2, 3])] {
+fn the_clock_of_a_second_founder_decides_nothing() {
+    for is_behind in [false, true] {
         Simulation::new(3).durable().run(async |cluster| {
             let real = open_all(cluster).await;
             real[1].put(1, 10).await.unwrap();
-            (2..=3).filter(|id| !running.contains(id)).for_each(|id| cluster.crash(id));
-            let past = cluster.wall_clock(1) - 3600 * SECOND;
-            second.iter().for_each(|id| cluster.set_wall_clock(*id, past));
-            let others = secede(cluster, second).await;
+            let (now, hour) = (cluster.wall_clock(1), 3600 * SECOND);
+            cluster.set_wall_clock(1, if is_behind { now - hour } else { now + hour });
+            let others = secede(cluster, &[1]).await;
             cluster.heal();
             sleep(3 * SECOND).await;
             assert!(others[0].put(1, 12).await.is_err());
-            assert_eq!(real[1].get(&1).await.is_ok(), running.len() == 2);
+            assert_eq!(value(&real[1], 1).await, Some(10));
         });
     }
 }
@@ -120,11 +118,9 @@ fn the_majority_that_starts_after_a_second_cluster_continues() {
             cluster.heal();
             let two = restart(cluster, 2).await;
             sleep(2 * SECOND).await;
-            // With three voters, the second cluster has a majority without node 1.
-            assert_eq!(others[1].status().waiting.is_none(), second.len() == 3);
             let _three = restart(cluster, 3).await;
             assert_eq!(value(&two, 1).await, Some(10));
-            assert_eq!(others[1].get(&1).await, Err(Error::Unavailable(Wait::OtherHistory)));
+            assert_eq!(value(&others[1], 1).await, Some(11));
             assert_eq!(voters(cluster, 2).await, [1, 2, 3]);
         });
     }
@@ -169,22 +165,5 @@ fn an_old_host_does_not_stop_a_cluster_that_was_founded_again() {
         let old = restart(cluster, 3).await;
         assert_eq!(old.get(&1).await, Err(Error::Unavailable(Wait::OtherHistory)));
         assert_eq!((value(&new[0], 1).await, voters(cluster, 1).await), (Some(11), vec![1, 2]));
-    });
-}
-
-#[test]
-fn nodes_in_memory_that_restart_with_the_same_voters_admit_the_survivor() {
-    Simulation::new(1).run(async |cluster| {
-        drop(grow(cluster).await);
-        cluster.partition(&[3]);
-        (1..=2).for_each(|id| cluster.crash(id));
-        for id in 1..=2 {
-            cluster.set_voters(id, &[1, 2, 3]);
-            cluster.start(id).await;
-        }
-        when_shown(async || cluster.node(1).accept_loss().await).await;
-        lead(cluster, 1).await.resign().await;
-        cluster.heal();
-        assert!(try_lead(cluster, 3).await.is_some());
     });
 }

@@ -4,34 +4,25 @@ use std::time::Duration;
 
 use tokio::time::{sleep, timeout};
 
-use super::returns::{grow, lead, try_lead};
-use super::{Numbers, open, restart, value};
+use super::returns::{grow, lead};
+use super::{open, recover, restart, value};
 use crate::testing::{Cluster, Simulation};
 use crate::{Error, Wait};
 
 const SECOND: Duration = Duration::from_secs(1);
 
 #[test]
-fn two_voters_become_one_with_consent() {
-    for simulation in [Simulation::new(2), Simulation::new(2).durable()] {
-        simulation.run(async |cluster| {
-            let (node, [a, _b]) =
-                (cluster.node(1), [open(cluster, 1).await, open(cluster, 2).await]);
-            a.put(1, 10).await.unwrap();
-            let token = lead(cluster, 2).await.token();
-            cluster.crash(2);
-            sleep(SECOND).await;
-            assert_eq!(node.remove_voter(2).await, Err(Error::Unavailable(Wait::Majority)));
-            assert!(matches!(node.force_remove_voter(3).await, Err(Error::Invalid(_))));
-            for _ in 0..2 {
-                node.force_remove_voter(2).await.unwrap();
-            }
-            assert!(lead(cluster, 1).await.token() > token);
-            assert_eq!(a.get(&1).await, Err(Error::Unavailable(Wait::StateLost)));
-            a.accept_loss().await.unwrap();
-            assert_eq!(value(&a, 1).await, Some(10));
-        });
-    }
+fn two_voters_become_one_by_a_recovery() {
+    Simulation::new(2).durable().run(async |cluster| {
+        let (node, [a, _b]) = (cluster.node(1), [open(cluster, 1).await, open(cluster, 2).await]);
+        a.put(1, 10).await.unwrap();
+        let token = lead(cluster, 2).await.token();
+        cluster.crash(2);
+        sleep(SECOND).await;
+        assert_eq!(node.remove_voter(2).await, Err(Error::Unavailable(Wait::Majority)));
+        assert_eq!(value(&recover(cluster, &[1]).await[0], 1).await, Some(10));
+        assert!(lead(cluster, 1).await.token() > token);
+    });
 }
 
 #[test]
@@ -78,64 +69,23 @@ fn a_refused_change_names_its_remedy() {
 }
 
 #[test]
-fn a_change_succeeds_only_after_a_majority_has_written_to_its_disks() {
+fn a_change_takes_effect_only_after_a_majority_has_written_to_its_disks() {
     Simulation::new(3).durable().run(async |cluster| {
         let node = cluster.node(1);
-        node.ready().await.unwrap();
+        sleep(3 * SECOND).await;
         cluster.crash(3);
         sleep(SECOND).await;
-        let fill = async {
-            until_voters(cluster, 2).await;
-            cluster.set_disk_full(2, true);
-        };
-        let ((), result) = tokio::join!(fill, node.remove_voter(3));
-        assert_eq!(result, Err(Error::OutcomeUnknown));
-        assert_eq!(node.remove_voter(3).await, Err(Error::Unavailable(Wait::Majority)));
+        cluster.set_disk_full(2, true);
+        assert!(node.remove_voter(3).await.is_err());
+        assert_eq!(voters(cluster, 1).await, [1, 2, 3]);
         cluster.set_disk_full(2, false);
-        cluster.crash(2);
         cluster.start(2).await.ready().await.unwrap();
         node.remove_voter(3).await.unwrap();
     });
 }
 
-#[test]
-fn a_change_on_a_full_disk_reports_that_it_is_in_force() {
-    Simulation::new(1).durable().run(async |cluster| {
-        let node = cluster.node(1);
-        node.ready().await.unwrap();
-        sleep(SECOND).await;
-        // The disk fills up between the change and the end of the next write.
-        cluster.set_disk_delay(1, SECOND / 4);
-        let fill = async {
-            until_voters(cluster, 2).await;
-            cluster.set_disk_full(1, true);
-        };
-        let ((), result) = tokio::join!(fill, node.add_voter(2, "node2"));
-        let Err(Error::Io(why)) = result else { panic!("{result:?}") };
-        assert!(why.contains("is in force") && why.contains("no space left"), "{why}");
-        assert_eq!(voters(cluster, 1).await, [1, 2]);
-    });
-}
-
 async fn voters(cluster: &Cluster, id: u32) -> Vec<u32> {
     cluster.node(id).views().next().await.unwrap().voters.iter().map(|it| it.id).collect()
-}
-
-async fn until_voters(cluster: &Cluster, count: usize) {
-    let mut views = cluster.node(1).views();
-    while views.next().await.unwrap().voters.len() != count {}
-}
-
-/// Stalls the disks of these nodes when the first of them, or node 1, has `count` voters.
-async fn stall_at(cluster: &Cluster, count: usize, ids: &[u32]) {
-    // A majority then needs all of these nodes, so the change finds none of them in a write.
-    cluster.set_disk_delay(1, SECOND / 4);
-    let mut changes = tokio::task::JoinSet::new();
-    for mut views in ids.iter().chain(&[1]).map(|id| cluster.node(*id).views()) {
-        changes.spawn(async move { while views.next().await.unwrap().voters.len() != count {} });
-    }
-    changes.join_next().await;
-    ids.iter().for_each(|id| cluster.set_disk_delay(*id, 60 * SECOND));
 }
 
 /// Cuts the power of nodes 1 to `last`, and starts some of them with working disks.
@@ -152,126 +102,44 @@ async fn power_cycle(cluster: &Cluster, last: u32, ids: &[u32]) {
 
 #[test]
 #[ignore = "slow"]
-fn an_unconfirmed_addition_and_its_undo_do_not_revert_a_later_removal() {
-    for seed in 0..3 {
-        Simulation::new(3).seed(seed).durable().run(async |cluster| {
+fn all_voters_get_one_list_after_a_power_failure_during_a_change() {
+    for millis in [0, 3, 6, 10, 15, 25, 50] {
+        Simulation::new(5).durable().run(async |cluster| {
             let node = cluster.node(1);
             sleep(3 * SECOND).await;
-            tokio::select! {
-                biased;
-                () = stall_at(cluster, 4, &[2, 3]) => {}
-                result = node.add_voter(4, "node4") => panic!("{result:?}"),
+            cluster.crash(5);
+            sleep(SECOND).await;
+            let _ = timeout(Duration::from_millis(millis), node.remove_voter(5)).await;
+            power_cycle(cluster, 5, &[2, 3, 4]).await;
+            sleep(2 * SECOND).await;
+            let list = voters(cluster, 2).await;
+            // The caller may have had the only copy of the change.
+            cluster.start(1).await.ready().await.unwrap();
+            sleep(3 * SECOND).await;
+            for id in 1..=4 {
+                assert_eq!(voters(cluster, id).await, list, "{millis} ms");
             }
-            node.remove_voter(4).await.unwrap_err();
-            power_cycle(cluster, 3, &[2, 3]).await;
-            cluster.node(2).remove_voter(1).await.unwrap();
-            cluster.start(1).await;
-            assert!(try_lead(cluster, 1).await.is_none());
-            assert_eq!(voters(cluster, 2).await, [2, 3]);
-            lead(cluster, 2).await.resign().await;
         });
     }
 }
 
 #[test]
-#[ignore = "slow"]
-fn a_voter_with_an_unconfirmed_list_returns_after_that_is_deleted() {
-    Simulation::new(5).durable().run(async |cluster| {
-        let node = cluster.node(1);
-        node.ready().await.unwrap();
-        cluster.crash(5);
-        sleep(SECOND).await;
-        let ((), result) = tokio::join!(stall_at(cluster, 4, &[2, 3, 4]), node.remove_voter(5));
-        assert_eq!(result, Err(Error::OutcomeUnknown));
-        power_cycle(cluster, 5, &[2, 3, 5]).await;
-        assert_eq!(voters(cluster, 2).await, [1, 2, 3, 4, 5], "a stalled disk loses the list");
-        cluster.node(2).remove_voter(4).await.unwrap();
-        let node = cluster.start(1).await;
-        assert!(timeout(10 * SECOND, node.ready()).await.is_err());
-        assert_eq!(node.status().waiting, Some(Wait::Majority));
-        cluster.delete_voters(1);
-        cluster.start(1).await.ready().await.unwrap();
-        assert_eq!(voters(cluster, 1).await, [1, 2, 3, 5]);
+fn a_node_starts_alone_with_the_list_in_its_log() {
+    Simulation::new(1).durable().run(async |cluster| {
+        drop(grow(cluster).await);
+        power_cycle(cluster, 3, &[1]).await;
+        assert_eq!(voters(cluster, 1).await, [1, 2, 3]);
     });
 }
 
 #[test]
-fn absent_voters_are_removed_before_the_first_start() {
-    Simulation::new(5).durable().run(async |cluster| {
-        [4, 5].into_iter().for_each(|id| cluster.wipe(id));
-        for _ in 0..2 {
-            timeout(3 * SECOND, cluster.node(1).remove_voter(5)).await.unwrap().unwrap();
-        }
-        power_cycle(cluster, 3, &[1, 2, 3]).await;
-        let node = cluster.node(1);
-        assert_eq!(node.add_voter(6, "node6").await, Err(Error::Unavailable(Wait::FirstStart)));
-        node.remove_voter(4).await.unwrap();
-        node.ready().await.unwrap();
-        power_cycle(cluster, 3, &[2, 3]).await;
-        assert_eq!(voters(cluster, 2).await, [1, 2, 3]);
-        lead(cluster, 2).await.resign().await;
-    });
-}
-
-/// Stores the value 10 on all voters and stops them. Then a majority starts with empty disks, and
-/// removes the last voter.
-async fn remove_the_last_copy(cluster: &Cluster, count: u32) -> Vec<Numbers> {
-    let mut maps = Vec::new();
-    for id in 1..=count {
-        maps.push(open(cluster, id).await);
-    }
-    maps[0].put(1, 10).await.unwrap();
-    // The next write records that the first one is committed.
-    maps[0].put(2, 20).await.unwrap();
-    sleep(SECOND).await;
-    (1..=count).for_each(|id| cluster.crash(id));
-    maps.clear();
-    for id in 1..=count / 2 + 1 {
-        cluster.wipe(id);
-        maps.push(restart(cluster, id).await);
-    }
-    cluster.found(1);
-    sleep(3 * SECOND).await;
-    assert_eq!(cluster.node(1).status().waiting, Some(Wait::FirstStart));
-    cluster.node(1).remove_voter(count).await.unwrap();
-    maps
-}
-
-#[test]
-#[ignore = "slow"]
-fn a_voter_with_a_state_that_returns_before_the_first_start_voids_a_removal() {
-    Simulation::new(5).durable().run(async |cluster| {
-        let mut maps = remove_the_last_copy(cluster, 5).await;
-        maps.extend([restart(cluster, 5).await, restart(cluster, 4).await]);
-        sleep(3 * SECOND).await;
-        for map in &maps {
-            assert!(matches!(map.put(1, 11).await, Err(Error::Unavailable(_))));
-        }
-        assert_eq!(voters(cluster, 5).await, [1, 2, 3, 4, 5]);
-        // The remedy of the guide.
-        (1..=3).for_each(|id| cluster.delete_voters(id));
-        for id in 1..=3 {
-            maps.push(restart(cluster, id).await);
-        }
-        let map = maps.last().unwrap();
-        assert_eq!(map.get(&1).await, Err(Error::Unavailable(Wait::StateLost)));
-        map.accept_loss().await.unwrap();
-        assert_eq!(value(map, 1).await, Some(10));
-        assert_eq!(voters(cluster, 1).await, [1, 2, 3, 4, 5]);
-    });
-}
-
-#[test]
-fn a_removed_voter_that_returns_after_the_first_start_keeps_its_state_and_does_not_lead() {
+fn the_voters_do_not_change_before_the_first_start() {
     Simulation::new(3).durable().run(async |cluster| {
-        let maps = remove_the_last_copy(cluster, 3).await;
-        maps[0].put(1, 11).await.unwrap();
-        let leader = lead(cluster, 1).await;
-        let old = restart(cluster, 3).await;
-        assert!(try_lead(cluster, 3).await.is_none() && leader.is_valid());
-        assert!(matches!(old.put(1, 12).await, Err(Error::Unavailable(_))));
-        assert_eq!(old.get_local(&1).map(|it| it.value), Some(10));
-        assert_eq!(value(&maps[1], 1).await, Some(11));
+        cluster.wipe(3);
+        let (node, refusal) = (cluster.node(1), Err(Error::Unavailable(Wait::FirstStart)));
+        assert_eq!(node.remove_voter(3).await, refusal);
+        assert_eq!(node.add_voter(4, "node4").await, refusal);
+        assert_eq!(voters(cluster, 1).await, [1, 2, 3]);
     });
 }
 

@@ -1,6 +1,5 @@
 //! Two voters and a witness: each loss, and each order of return.
 
-mod consent;
 mod removal;
 
 use std::time::Duration;
@@ -9,7 +8,7 @@ use tokio::time::{Instant, sleep, timeout};
 use witness::rule::{Claim, Record};
 use witness::seal::{Key, seal};
 
-use super::{Numbers, open, restart, value};
+use super::{Numbers, open, recover, restart, value};
 use crate::testing::{Cluster, Simulation};
 use crate::witness::MAX_TOPICS;
 use crate::{Error, Leader, Risk, Safety, Status, Wait};
@@ -239,24 +238,25 @@ fn an_outdated_voter_waits_for_the_other_one() {
 }
 
 #[test]
-fn a_consent_replaces_the_record_and_the_state_of_the_other_voter() {
-    each_order(&durable(), async |cluster, a, b| {
-        alone(cluster, a, b).await;
-        let token = lead(cluster, a).await.token();
-        cluster.crash(a);
-        let map = restart(cluster, b).await;
-        until(cluster, b, &map, |it| it.ahead == Some(a)).await;
-        cluster.node(b).accept_loss().await.unwrap();
-        map.accept_loss().await.unwrap();
-        assert_eq!(value(&map, 1).await, Some(10));
-        assert!(lead(cluster, b).await.token() > token);
-        cluster.crash(b);
-        let other = restart(cluster, a).await;
-        until(cluster, a, &other, |it| it.ahead == Some(b)).await;
-        let _map = restart(cluster, b).await;
-        until_safe(cluster, a, &other).await;
-        assert_eq!(value(&other, 1).await, Some(10));
-    });
+fn a_recovered_cluster_takes_over_the_witness_and_shuts_out_the_old_voter() {
+    for has_successor in [false, true] {
+        each_order(&durable(), async |cluster, a, b| {
+            alone(cluster, a, b).await;
+            let token = lead(cluster, a).await.token();
+            cluster.crash(a);
+            let map = restart(cluster, b).await;
+            until(cluster, b, &map, |it| it.ahead == Some(a)).await;
+            // The remedy in the message.
+            let maps = recover(cluster, &[b, 3][..=usize::from(has_successor)]).await;
+            assert_eq!(value(&maps[0], 1).await, Some(10));
+            assert!(lead(cluster, b).await.token() > token);
+            let risk = (!has_successor).then_some(Risk::Unused);
+            until(cluster, b, &maps[0], |it| it.risk == risk).await;
+            cluster.partition(&[a]);
+            assert!(restart(cluster, a).await.put(1, 99).await.is_err());
+            assert!(timeout(3 * LEASE, lead(cluster, a)).await.is_err());
+        });
+    }
 }
 
 #[test]
@@ -311,7 +311,7 @@ fn a_voter_that_is_alone_needs_the_witness_no_more() {
 
 #[test]
 #[ignore = "slow"]
-fn an_emptied_witness_is_written_again_only_by_both_or_with_consent() {
+fn an_emptied_witness_is_written_again_only_by_both_or_after_a_recovery() {
     each_order(&durable(), async |cluster, a, b| {
         let [map, _other] = pair(cluster, a, b).await;
         cluster.empty_witness();
@@ -326,8 +326,7 @@ fn an_emptied_witness_is_written_again_only_by_both_or_with_consent() {
             let map = restart(cluster, id).await;
             assert_eq!(map.get(&1).await, Err(Error::Unavailable(Wait::Witness)));
             if id == a {
-                map.accept_loss().await.unwrap();
-                assert_eq!(value(&map, 1).await, Some(12));
+                assert_eq!(value(&recover(cluster, &[a]).await[0], 1).await, Some(12));
             }
             cluster.crash(id);
         }
@@ -368,14 +367,26 @@ fn a_witness_is_used_only_while_both_have_its_address() {
 }
 
 #[test]
-fn a_record_of_replicas_that_are_gone_is_replaced() {
-    Simulation::new(2).witness().run(async |cluster| {
+fn a_second_cluster_does_not_use_the_record_of_the_first() {
+    durable().run(async |cluster| {
         pair(cluster, 1, 2).await;
+        let (first, disk) = (cluster.node(1).cluster_id().unwrap(), cluster.copy_disk(1));
         (1..=2).for_each(|id| cluster.wipe(id));
         cluster.found(1);
-        cluster.start(1).await;
-        cluster.start(2).await;
-        assert_eq!(value(&alone(cluster, 2, 1).await, 1).await, Some(11));
+        let [map, _other] = [restart(cluster, 1).await, restart(cluster, 2).await];
+        until(cluster, 1, &map, |it| it.risk == Some(Risk::OtherCluster(first))).await;
+        map.put(1, 11).await.unwrap();
+        cluster.crash(2);
+        assert!(map.get(&1).await.is_err());
+        let second = cluster.copy_disk(1);
+        cluster.restore_disk(1, &disk);
+        assert_eq!(value(&restart(cluster, 1).await, 1).await, Some(10));
+        // The remedy in the message.
+        cluster.restore_disk(1, &second);
+        cluster.empty_witness();
+        (1..=2).for_each(|id| cluster.set_witness_address(id, Some(2)));
+        let [map, _other] = [restart(cluster, 1).await, restart(cluster, 2).await];
+        until_safe(cluster, 1, &map).await;
     });
 }
 
@@ -441,8 +452,8 @@ fn an_added_voter_and_an_empty_one_give_no_second_leader() {
 }
 
 #[test]
-fn a_removal_needs_consent_while_a_map_lists_the_other_voter() {
-    for (is_outdated, consents) in [(false, false), (false, true), (true, false)] {
+fn a_removal_fails_while_a_map_lists_the_other_voter() {
+    for is_outdated in [false, true] {
         durable().run(async |cluster| {
             let [map, other] = pair(cluster, 1, 2).await;
             drop(map);
@@ -453,16 +464,8 @@ fn a_removal_needs_consent_while_a_map_lists_the_other_voter() {
             drop(lead(cluster, 1).await);
             let (node, refusal) = (cluster.node(1), Err(Error::Unavailable(Wait::Majority)));
             assert_eq!(node.remove_voter(2).await, refusal);
-            if consents {
-                node.force_remove_voter(2).await.unwrap();
-            }
-            let map = open(cluster, 1).await;
-            if is_outdated {
-                assert_eq!(node.remove_voter(2).await, refusal);
-                map.accept_loss().await.unwrap();
-            }
-            node.remove_voter(2).await.unwrap();
-            assert_eq!(value(&map, 1).await, Some(10));
+            let _map = open(cluster, 1).await;
+            assert_eq!(node.remove_voter(2).await, if is_outdated { refusal } else { Ok(()) });
         });
     }
 }

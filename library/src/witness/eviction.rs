@@ -3,12 +3,8 @@
 //! The record should list only voters. Each node compares the two, so it continues after a
 //! restart. That also covers maps that are closed.
 //!
-//! A founder that has lost its disk can start a second cluster, whose list lacks the real voters.
-//! So a node is evicted only if it has lost a seat in this lease table, or if a program has
-//! accepted a loss of the table. That consent gives up all absent voters, known or not.
-//!
-//! A node that has lost `voters.json` has the list of its program, which may lack a voter, too. It
-//! takes no seat with that list, and evicts nobody unless the list matches the seats.
+//! The list of a program can lack a voter by mistake. So a node is evicted only if it has lost a
+//! seat in this lease table, or if this cluster was recovered, which gives up all earlier voters.
 //!
 //! A read does not prove that a node is out of the record, because a write that lists it may still
 //! be in transit. Only a later write makes that one fail. A replica that uses the witness writes
@@ -25,7 +21,6 @@ use super::{Access, is_group};
 use crate::Replica;
 use crate::leader::table::Table;
 use crate::overview::Overview;
-use crate::replication::Seating;
 use crate::view::Publisher;
 
 /// A topic that grants nothing. Its claim lists the voters, so that it changes with them.
@@ -79,12 +74,13 @@ impl Access {
         let removed_among = |nodes: &BTreeSet<u32>| {
             let Some(summary) = overview.get(&group) else { return BTreeSet::new() };
             let voters = table.host.views().voters();
-            let has_seats = summary.seating == Seating::Stable(voters.iter().copied().collect());
-            if !has_seats && !table.host.views().proves_removals(&voters) {
+            if voters.is_empty() || !self.is_own(summary.identity) {
                 return BTreeSet::new();
             }
+            let is_recovered = summary.identity.is_some_and(|it| it.predecessor != 0);
             let mut removed = nodes - &voters;
-            removed.retain(|node| summary.has_had_consent || summary.unseated.contains(node));
+            removed.retain(|node| !summary.seats.contains_key(node));
+            removed.retain(|node| is_recovered || summary.unseated.contains(node));
             removed
         };
         while table.check().is_ok() {

@@ -68,7 +68,7 @@ impl Witness {
         dir: Option<&Path>,
     ) -> Result<Client, Error> {
         let address = self.address()?;
-        // Voters in memory start again without a consent, also while another one continues alone.
+        // Voters in memory start again after a loss, also while another one continues alone.
         let lacks_dir = || Error::Invalid("a witness needs state_dir on all voters".to_owned());
         let file = dir.ok_or_else(lacks_dir)?.join(FILE);
         blocking(move || {

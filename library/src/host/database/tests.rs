@@ -324,19 +324,37 @@ fn a_failed_sync_of_the_directory_is_an_error() {
 }
 
 #[test]
-fn each_state_that_is_set_aside_stays_readable() {
-    let dir = tempfile::tempdir().unwrap();
-    let (database, meta) = (Database::open(dir.path()).unwrap(), Meta { id: 5, ..Meta::default() });
-    let mut copies = Vec::new();
-    for (group, index, number) in [("a", 2, 1), ("b", 2, 1), ("a", 7, 2)] {
+fn each_state_that_a_recovery_replaces_stays_readable() {
+    use super::offline::{read_state_dir, write_state_dir};
+    let (dir, meta) = (tempfile::tempdir().unwrap(), Meta { id: 5, ..Meta::default() });
+    let seeds = |group: &str, index| {
         let snapshot = snapshot(index, PART + 1);
-        let write = Write { meta, snapshot, from: index + 1, entries: entries(1, 2, 9) };
-        database.write(group, write).unwrap();
-        let path = database.set_aside(group).unwrap();
-        assert_eq!(path, dir.path().join(format!("set-aside-{number}")));
-        copies.push((path, group, database.load(group).unwrap()));
+        vec![(
+            group.to_owned(),
+            Write { meta, snapshot, from: index + 1, entries: entries(1, 2, 9) },
+        )]
+    };
+    write_state_dir(dir.path(), seeds("a", 2), false).unwrap();
+    assert!(matches!(write_state_dir(dir.path(), seeds("b", 2), false), Err(Error::Invalid(_))));
+    for (number, group) in [(1, "a"), (2, "b")] {
+        let before = read_state_dir(dir.path()).unwrap();
+        write_state_dir(dir.path(), seeds(group, 7), true).unwrap();
+        assert!(read_state_dir(&dir.path().join(format!("set-aside-{number}"))).unwrap() == before);
+        assert!(read_state_dir(dir.path()).unwrap().keys().eq([group]));
     }
-    for (path, group, stored) in copies {
-        assert!(Database::open(&path).unwrap().load(group).unwrap() == stored);
+}
+
+#[test]
+fn a_write_fails_after_a_file_has_lost_its_name() {
+    for name in [FILE, JOURNAL_FILE] {
+        let dir = tempfile::tempdir().unwrap();
+        let database = Database::open(dir.path()).unwrap();
+        let (meta, entries) = (Meta::default(), entries(1, 2, 9));
+        let write = Write { meta, snapshot: None, from: 1, entries };
+        database.write("a", write.clone()).unwrap();
+        std::fs::copy(dir.path().join(name), dir.path().join("copy")).unwrap();
+        std::fs::rename(dir.path().join("copy"), dir.path().join(name)).unwrap();
+        let why = database.write("a", write).unwrap_err().to_string();
+        assert!(why.contains("removed or replaced") && !database.has_files(), "{why}");
     }
 }

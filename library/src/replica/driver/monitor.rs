@@ -7,7 +7,7 @@ use std::time::Duration;
 use tracing::warn;
 
 use super::{Driver, LOG_DELAY, TICK};
-use crate::replication::Progress;
+use crate::replication::{Input, Progress};
 use crate::{Condition, Machine, Problem, ReplicaStatus, Status, Wait};
 
 /// The nodes with one kind of problem, and the time for the warning until it is logged.
@@ -58,10 +58,7 @@ impl<M: Machine> Driver<M> {
             self.warn_of_missing(now, &conditions);
             self.warn_of_refused(now);
         }
-        let is_needed = status.waiting.is_some() && self.storage.is_some();
-        self.set_running();
-        self.core.set_daemons(self.place.host.has_daemons());
-        self.core.set_bare_daemons(if is_needed { self.bare_daemons() } else { Vec::new() });
+        self.core.handle(Input::Daemons(self.place.host.has_daemons()));
         let replica = ReplicaStatus {
             status: status.clone(),
             applied: self.core.applied().index,
@@ -83,23 +80,6 @@ impl<M: Machine> Driver<M> {
             return Vec::new();
         }
         overview.catalog.missing_copies(self.core.seats(), |it| overview.get(it).is_some())
-    }
-
-    /// Tells the protocol for which nodes a consent must wait.
-    pub(super) fn set_running(&mut self) {
-        let mut nodes = self.place.overview.presence.recent(self.place.host.now());
-        nodes.extend(self.view.iter().flat_map(|view| &view.members).map(|it| it.id));
-        self.core.set_running(nodes);
-    }
-
-    /// The members that may be daemons without this program: they have no replica of the lease
-    /// table, and are not in the group of [`crate::presence`].
-    fn bare_daemons(&self) -> Vec<u32> {
-        let members = self.view.iter().flat_map(|view| &view.members).map(|it| it.id);
-        let mut nodes: Vec<u32> = members.filter(|it| !self.members.contains(it)).collect();
-        nodes.retain(|node| self.shared.listing.lacks_leases(*node));
-        nodes.retain(|node| self.place.overview.presence.lacks(*node, self.place.host.now()));
-        if nodes.is_empty() || self.place.host.has_daemons() { nodes } else { Vec::new() }
     }
 
     /// The problem of each node that has one. Later ones in this function replace earlier ones.

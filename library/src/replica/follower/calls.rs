@@ -71,13 +71,8 @@ impl<R> Queue<R> {
     pub(super) fn push(&mut self, request: Request<R>) {
         let (command, caller) = match request {
             Request::Submit(command, caller) => (command, caller),
-            // Only a change of the voters makes this request, and a guest refuses that earlier.
+            // Only a voter makes this request.
             Request::Store(_) => return,
-            Request::AcceptLoss(caller) => {
-                let refusal =
-                    Error::Invalid("a guest cannot accept a loss: use a voter".to_owned());
-                return drop(caller.send(Err(refusal)));
-            }
         };
         self.last_id += 1;
         let call = Call { id: self.last_id, command };

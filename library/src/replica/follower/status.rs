@@ -8,6 +8,7 @@ use tracing::{info, warn};
 
 use super::{Follower, TICK};
 use crate::guest::wire::{CONDITIONS, Health, RISKS};
+use crate::identity::Identity;
 use crate::overview::Summary;
 use crate::replica::driver::LOG_DELAY;
 use crate::replication::wire::Position;
@@ -77,7 +78,8 @@ impl<M: Machine> Follower<M> {
             snapshot_bytes: 0,
         };
         shared.listing.publish(replica, problems, Vec::new());
-        let summary = Summary { is_ready: waiting.is_none(), ..Summary::default() };
+        let identity = self.history.as_ref().filter(|_| shared.hooks.is_some()).map(Identity::of);
+        let summary = Summary { is_ready: waiting.is_none(), identity, ..Summary::default() };
         place.overview.publish(&place.group, summary);
         std::mem::replace(&mut *lock(&shared.status), status.clone()) != status
     }

@@ -1,6 +1,6 @@
 //! The part of the state for the witness that the exhaustive search compares.
 
-use super::{Attempt, Wanted, Witnessed};
+use super::{Wanted, Witnessed};
 use crate::replication::search::Digest;
 use crate::replication::wire::Ballot;
 
@@ -21,9 +21,6 @@ impl Witnessed {
             claimed
         {
             digest.add((overwrites, is_peer_listed, raises_generation));
-        }
-        if let Some(Attempt { term: _, lineage }) = attempt {
-            digest.add_number(*lineage);
         }
         if let Some(ballot) = lasting {
             let listed = presence.filter(|(it, _)| *it == ballot).map(|(_, it)| it.is_listed);

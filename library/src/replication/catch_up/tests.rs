@@ -136,7 +136,13 @@ fn reply(donor: &mut Replica, fetch: Fetch) -> Option<(Body, bool)> {
     let (content, is_direct) = match donor.next_output()? {
         Output::Send(content) => (content, false),
         Output::Deposit(part) => (part.content, true),
-        Output::Direct(_) | Output::Collect(..) | Output::Done(..) => panic!("no reply"),
+        Output::Direct(_)
+        | Output::Collect(..)
+        | Output::Done(..)
+        | Output::Notice(_)
+        | Output::Write(_)
+        | Output::Job(_)
+        | Output::Stage(_) => panic!("no reply"),
     };
     Some((Envelope::decode(content).unwrap().body.unwrap(), is_direct))
 }
@@ -170,7 +176,7 @@ fn receivers_share_an_offer_while_it_is_intact_and_the_log_continues_it() {
     let mut donor = Replica::ready(1);
     let first = chunk(&mut donor, 0, 0);
     assert_eq!(chunk(&mut donor, 0, 4), first);
-    let encoded = &mut donor.offer.as_mut().unwrap().encoded;
+    let encoded = &mut donor.transfer.offer.as_mut().unwrap().encoded;
     let second = encoded.slice(4..8);
     encoded.truncate(20);
     // The checksum is verified when a transfer begins again, and not for each chunk.
@@ -190,6 +196,6 @@ fn an_offer_is_dropped_some_time_after_the_last_request() {
     for (time, is_kept) in [(KEEP_LOG, true), (MILLISECOND, false)] {
         donor.advance(time);
         donor.sent();
-        assert_eq!(donor.offer.is_some(), is_kept);
+        assert_eq!(donor.transfer.offer.is_some(), is_kept);
     }
 }

@@ -48,9 +48,9 @@ fn a_comparison_needs_a_change_and_a_peer_and_is_rarer_for_a_large_state() {
     assert_eq!(replica.sent_kinds(), "Ack Compare Digest");
     replica.advance(RETRY_INTERVAL);
     assert_eq!(replica.sent_kinds(), "");
-    (replica.members, replica.state.0) = (vec![2], vec![0; 3 * COST_PER_SECOND]);
+    (replica.group.members, replica.state.0) = (vec![2], vec![0; 3 * COST_PER_SECOND]);
     assert_eq!(change(&mut replica), "Ack");
-    replica.members = vec![1, 2];
+    replica.group.members = vec![1, 2];
     assert_eq!(replica.sent_kinds(), "Compare Digest");
     replica.advance(INTERVAL + Duration::from_secs(3) + STAGGER - MILLISECOND);
     assert_eq!(change(&mut replica), "Ack");

@@ -169,7 +169,7 @@ impl<S: State> Core<S> {
 
     /// Handles the condition of a peer, which has promised `ballot`.
     pub(super) fn on_probe(&mut self, from: u32, ballot: Ballot, probe: &Probe) {
-        self.last_prepared = self.last_prepared.max(ballot.number);
+        self.ballots.last_prepared = self.ballots.last_prepared.max(ballot.number);
         let (sequencer, promised) = (self.sequencer(), self.meta.promised);
         // A peer with a lower ballot is about to receive this one.
         let has_left = ballot > promised || (ballot == promised && probe.sequencer != sequencer);
@@ -205,7 +205,7 @@ impl<S: State> Core<S> {
             let connection = self.direct.peers.connections.get(node);
             *node == self.node || connection.is_some_and(|it| self.now < it.votes_until)
         };
-        is_majority(&self.roster.voters, votes)
+        is_majority(&self.group.roster.voters, votes)
     }
 
     /// The round-trip time to the nearest majority of the voters.
@@ -214,9 +214,10 @@ impl<S: State> Core<S> {
             let own = (*node == self.node).then_some(Duration::ZERO);
             own.or_else(|| self.direct.peers.connections.get(node)?.round_trip())
         };
-        let mut times: Vec<Duration> = self.roster.voters.iter().filter_map(round_trip).collect();
+        let mut times: Vec<Duration> =
+            self.group.roster.voters.iter().filter_map(round_trip).collect();
         times.sort_unstable();
-        times.get(self.roster.voters.len() / 2).copied()
+        times.get(self.group.roster.voters.len() / 2).copied()
     }
 
     /// Whether this replica would be a much faster sequencer than that node.

@@ -119,16 +119,14 @@ impl<S: State> Core<S> {
     /// Whether the members are a majority of the voters, and nothing that the ring must judge.
     pub(super) fn may_connect(&self) -> bool {
         self.direct.is_enabled
-            && self.roster.is_admitted
-            && self.too_old.is_empty()
-            && (2..=MAX_MEMBERS).contains(&self.listed_count())
-            && self.members.iter().all(|node| self.roster.lists(*node) || self.is_refused(*node))
-            && is_majority(&self.roster.voters, |node| self.members.contains(node))
-    }
-
-    /// Number of the members that take part in a direct ballot.
-    pub(super) fn listed_count(&self) -> usize {
-        self.members.iter().filter(|node| self.roster.lists(**node)).count()
+            && self.group.is_usable()
+            && (2..=MAX_MEMBERS).contains(&self.group.listed_count())
+            && self
+                .group
+                .members
+                .iter()
+                .all(|node| self.group.roster.lists(*node) || self.is_refused(*node))
+            && is_majority(&self.group.roster.voters, |node| self.group.members.contains(node))
     }
 
     /// Whether a member has reported its refusal, in any ballot. It takes no part until it sends
@@ -150,7 +148,7 @@ impl<S: State> Core<S> {
     pub(super) fn reaches_all(&self) -> bool {
         let all = &self.direct.peers.connections;
         !all.is_empty()
-            && all.len() + 1 == self.listed_count()
+            && all.len() + 1 == self.group.listed_count()
             && all.values().all(Connection::responds)
     }
 
@@ -173,9 +171,10 @@ impl<S: State> Core<S> {
     /// Closes the connections that are no longer allowed.
     pub(super) fn drop_peers(&mut self) {
         let (may_connect, peers) = (self.may_connect(), &mut self.direct.peers);
-        peers.tickets.retain(|node, _| self.members.contains(node));
-        peers.refused.retain(|node| self.members.contains(node));
-        let is_allowed = |node: u32| peers.tickets.contains_key(&node) && self.roster.lists(node);
+        peers.tickets.retain(|node, _| self.group.members.contains(node));
+        peers.refused.retain(|node| self.group.members.contains(node));
+        let is_allowed =
+            |node: u32| peers.tickets.contains_key(&node) && self.group.roster.lists(node);
         let gone = peers.wanted.iter().filter(|it| !may_connect || !is_allowed(**it));
         for node in gone.copied().collect::<Vec<_>>() {
             self.reset_connection(node);
@@ -197,7 +196,7 @@ impl<S: State> Core<S> {
         }
         let Some(own) = tickets.get(&self.node) else { return };
         for (&node, ticket) in &*tickets {
-            if node != self.node && self.roster.lists(node) && wanted.insert(node) {
+            if node != self.node && self.group.roster.lists(node) && wanted.insert(node) {
                 let tickets = Box::new([own.clone(), ticket.clone()]);
                 self.outputs.push_back(Output::Direct(Action::Connect(node, tickets)));
             }
@@ -205,7 +204,7 @@ impl<S: State> Core<S> {
     }
 
     /// Closes a connection. The next [`Core::flush`] requests a new one.
-    pub(crate) fn reset_connection(&mut self, node: u32) {
+    pub(in crate::replication) fn reset_connection(&mut self, node: u32) {
         if self.direct.peers.wanted.remove(&node) {
             self.outputs.push_back(Output::Direct(Action::Disconnect(node)));
         }
@@ -214,13 +213,13 @@ impl<S: State> Core<S> {
 
     /// Closes a connection whose queue is full. The size of the queue limits the rate of these
     /// elections. With a backoff, the slow reader would return all replicas to the ring.
-    pub(crate) fn on_overflow(&mut self, node: u32) {
+    pub(in crate::replication) fn on_overflow(&mut self, node: u32) {
         self.reset_connection(node);
         self.reset_backoff();
     }
 
     /// A new connection with a node has replaced any earlier one.
-    pub(crate) fn on_connected(&mut self, node: u32) {
+    pub(in crate::replication) fn on_connected(&mut self, node: u32) {
         self.on_disconnected(node);
         if self.wants(node) {
             self.direct.peers.connections.entry(node).or_default().on_frame(self.now);
@@ -228,14 +227,14 @@ impl<S: State> Core<S> {
     }
 
     /// A part of a frame has arrived. On a slow link, a whole one takes longer than a timeout.
-    pub(crate) fn on_progress(&mut self, node: u32) {
+    pub(in crate::replication) fn on_progress(&mut self, node: u32) {
         if let Some(connection) = self.direct.peers.connections.get_mut(&node) {
             connection.on_frame(self.now);
         }
     }
 
     /// The connection with a node has ended. Its last frames may be lost, in both directions.
-    pub(crate) fn on_disconnected(&mut self, node: u32) {
+    pub(in crate::replication) fn on_disconnected(&mut self, node: u32) {
         if planted(Bug::BallotOutlastsConnection) && self.wants(node) {
             return;
         }

@@ -57,7 +57,8 @@ fn command() -> Body {
 fn only_the_lowest_voter_leaves_the_ring_and_only_with_all_members() {
     for (peers, first, leaves) in [(&[1, 3][..], 2, true), (&[1, 3], 1, false), (&[3], 2, false)] {
         let mut replica = connected(peers);
-        (replica.roster.voters, replica.roster.observers) = ((first..=3).collect(), vec![1]);
+        (replica.group.roster.voters, replica.group.roster.observers) =
+            ((first..=3).collect(), vec![1]);
         assert_eq!(replica.sent_kinds(), if leaves { "Moved" } else { "" });
         assert_eq!(replica.sequencer(), leaves.then_some(2));
     }
@@ -158,7 +159,7 @@ fn a_follower_takes_over_after_its_own_timeout_and_with_the_vote_of_a_peer() {
 fn a_group_of_more_than_16_replicas_stays_on_the_ring() {
     for (count, connects) in [(16, true), (17, false)] {
         let mut replica = connected(&[]);
-        replica.roster.observers = (4..=count).collect();
+        replica.group.roster.observers = (4..=count).collect();
         replica.set_members((1..=count).collect());
         assert_eq!(replica.may_connect(), connects);
     }
@@ -182,7 +183,7 @@ fn an_unlisted_member_keeps_all_on_the_ring_unless_it_reports_its_refusal() {
 #[test]
 fn a_refused_node_keeps_its_reason_after_a_tentative_prepare() {
     let mut replica = Replica::with_log(1, history(7));
-    replica.roster.is_admitted = false;
+    replica.group.roster.is_admitted = false;
     let without_it = |node| {
         let mut voters = history(7);
         voters.current.remove(&2);
@@ -213,7 +214,7 @@ fn woken_by(replica: &mut Replica, from: u32, body: Body) -> Vec<u32> {
 #[test]
 fn the_sequencer_wakes_only_the_followers_that_wait() {
     let mut replica = connected(&[1, 3]);
-    replica.is_durable = true;
+    replica.disk.is_durable = true;
     replica.prepare_direct();
     for node in [1, 3] {
         let log = super::super::wire::Promise { id: node.into(), ..replica.promise() };
@@ -268,7 +269,7 @@ fn a_follower_defers_only_the_acknowledgement_of_its_own_requests() {
         forward(&mut replica, from, body);
         replica.sent();
         let is_deferred = |it: &Output<_>| matches!(it, Output::Direct(Action::Defer(..)));
-        assert_eq!(replica.acknowledged, replica.log.last().index);
+        assert_eq!(replica.vote.acknowledged, replica.log.last().index);
         assert_eq!(replica.outputs.iter().any(is_deferred), from == 2);
     }
 }
@@ -316,7 +317,7 @@ fn a_sequencer_keeps_ordering_while_it_decodes_a_snapshot() {
     replica.start_job(super::super::Job::Restore(Bytes::new())).unwrap();
     replica.next_job().unwrap();
     assert_eq!(woken_by(&mut replica, 1, command()), [1, 3]);
-    assert_eq!((replica.acknowledged, replica.sequencer()), (4, Some(2)));
+    assert_eq!((replica.vote.acknowledged, replica.sequencer()), (4, Some(2)));
 }
 
 #[test]

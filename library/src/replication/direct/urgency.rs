@@ -86,8 +86,8 @@ impl<S: State> Core<S> {
         let request = |index| self.log.get(index)?.request.as_ref();
         let is_own = |index| request(index).is_some_and(|it| self.requests.is_own(it));
         self.followed().is_some_and(|it| it.has_stable_voters() && it.alone.is_none())
-            && index < self.acknowledged + LARGE_BATCH
-            && (self.acknowledged + 1..=index).all(is_own)
+            && index < self.vote.acknowledged + LARGE_BATCH
+            && (self.vote.acknowledged + 1..=index).all(is_own)
     }
 
     /// Whether a request of any node may wait until node `to` has this message of node `from`.

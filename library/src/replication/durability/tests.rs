@@ -8,7 +8,7 @@ fn next_snapshot(replica: &mut Replica) -> Option<u64> {
     replica.commit();
     replica.sent();
     let write = replica.next_write().unwrap();
-    replica.on_written();
+    replica.disk.on_written();
     assert_eq!(write.meta.committed, replica.applied.index);
     let index = write.snapshot?.position.index;
     assert_eq!((write.from, write.entries.len()), (index + 1, 0));
@@ -24,7 +24,8 @@ fn a_snapshot_is_due_when_the_log_has_grown_by_the_limit_and_by_the_last_snapsho
         (2 * size, 2 * size, vec![3, 6, 9]),
     ] {
         let mut replica = Replica::ready(1);
-        (replica.is_durable, replica.limits.log, replica.state.0) = (true, limit, vec![0; state]);
+        (replica.disk.is_durable, replica.limits.log, replica.state.0) =
+            (true, limit, vec![0; state]);
         let snapshots: Vec<_> = (0..7).filter_map(|_| next_snapshot(&mut replica)).collect();
         assert_eq!(snapshots, expected);
     }
@@ -33,11 +34,11 @@ fn a_snapshot_is_due_when_the_log_has_grown_by_the_limit_and_by_the_last_snapsho
 #[test]
 fn a_donor_keeps_its_log_up_to_a_bound() {
     let mut donor = Replica::ready(1);
-    (donor.limits.log, donor.served_at) = (0, Some(donor.now));
+    (donor.limits.log, donor.transfer.served_at) = (0, Some(donor.now));
     donor.compact().unwrap();
     donor.log.push(entry(10, (256 << 20) - donor.log.bytes() - entry(10, 0).size()));
     for is_kept in [true, false] {
-        donor.compaction.applied_bytes = 1;
+        donor.disk.compaction.applied_bytes = 1;
         donor.compact().unwrap();
         assert_eq!(donor.log.get(1).is_some(), is_kept);
         donor.log.push(entry(10, 0));
@@ -48,7 +49,7 @@ fn a_donor_keeps_its_log_up_to_a_bound() {
 fn a_long_log_is_freed_in_steps() {
     let (mut replica, large) = (Replica::ready(1), entry(10, super::TRIM_STEP));
     (0..3).for_each(|_| replica.log.push(large.clone()));
-    replica.compaction.index = replica.log.last().index;
+    replica.disk.compaction.index = replica.log.last().index;
     replica.trim(0);
     for left in [2, 1, 0] {
         assert_eq!(replica.log.bytes(), left * large.size());

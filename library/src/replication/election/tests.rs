@@ -79,7 +79,7 @@ fn a_volatile_replica_that_was_disconnected_lets_the_others_promise_first() {
         (false, 7, 7, Duration::ZERO),
     ] {
         let mut replica = Replica::with_log(2, history(7));
-        (replica.tolerates_loss, replica.meta.lineage) = (is_volatile, own);
+        (replica.bootstrap.tolerates_loss, replica.meta.lineage) = (is_volatile, own);
         replica.disconnect();
         replica.set_members(vec![1, 2, 3]);
         let mut other = peer(1);
@@ -102,19 +102,18 @@ fn a_replica_does_not_promise_against_another_history_or_without_a_cluster() {
 
 type Setup = fn(&mut Replica);
 
-/// Lets the peers report and promise. If the replica forces an epoch, returns whether it claims a
-/// consent.
+/// Lets the peers report and promise. If the replica forces an epoch, returns whether that
+/// follows a loss.
 fn forced(mut replica: Replica, setup: Setup, peers: &[(u32, Report)]) -> Option<bool> {
     replica.set_members((1..=1 + u32::try_from(peers.len()).unwrap()).collect());
     replica.set_first_start(Some(FirstStart { at: replica.now, rule: Rule::Unanimous }));
     setup(&mut replica);
     replica.start_epoch_of(peers);
     let Body::Force(force) = replica.sent().into_iter().next()? else { panic!("not forced") };
-    Some(force.consented)
+    Some(force.is_restart)
 }
 
 const PLAIN: Setup = |_| {};
-const CONSENTING: Setup = |replica| replica.accept_loss(true);
 const VOLATILE: Setup = |replica| {
     replica.tolerate_loss();
     replica.set_daemons(true);
@@ -126,12 +125,10 @@ fn volatile_report() -> Report {
 }
 
 #[test]
-fn a_first_start_needs_all_voters_or_a_consent_or_only_volatile_replicas() {
+fn a_first_start_needs_all_voters_or_only_volatile_replicas() {
     let forced = |setup, peers: &[_]| forced(Replica::with_log(0, history(7)), setup, peers);
     let (one, three) = (|| (1, empty_report()), || (3, empty_report()));
     assert_eq!(forced(PLAIN, &[one(), three()]), Some(false));
-    let consenting = (3, Report { accepts_loss: true, ..empty_report() });
-    assert_eq!(forced(PLAIN, &[one(), consenting]), Some(true));
     let other_list = (3, Report { voters: vec![2, 3], ..empty_report() });
     assert_eq!(forced(PLAIN, &[one(), other_list]), None);
     let listening: Setup = |replica| {
@@ -140,7 +137,6 @@ fn a_first_start_needs_all_voters_or_a_consent_or_only_volatile_replicas() {
     };
     assert_eq!(forced(listening, &[one(), three()]), None);
     assert_eq!(forced(PLAIN, &[one()]), None);
-    assert_eq!(forced(CONSENTING, &[one()]), Some(true));
     assert_eq!(forced(VOLATILE, &[(1, volatile_report())]), Some(false));
     assert_eq!(forced(EMBEDDED, &[(1, volatile_report())]), None);
     let founder = || (1, Report { is_founder: true, ..empty_report() });
@@ -152,7 +148,7 @@ fn a_first_start_needs_all_voters_or_a_consent_or_only_volatile_replicas() {
 #[test]
 fn a_forced_epoch_waits_for_the_promise_of_each_node_that_has_reported() {
     let mut replica = Replica::with_log(0, history(7));
-    replica.accept_loss(true);
+    replica.set_first_start(Some(FirstStart { at: replica.now, rule: Rule::Founder }));
     replica.begin_election(&[(1, empty_report()), (3, empty_report())]);
     replica.receive(1, Body::Promise(empty_report().log));
     assert_eq!(replica.sent_kinds(), "Report Promise");
@@ -161,11 +157,10 @@ fn a_forced_epoch_waits_for_the_promise_of_each_node_that_has_reported() {
 }
 
 #[test]
-fn a_loss_needs_a_consent_or_volatile_replicas_without_an_absent_majority() {
+fn a_loss_needs_volatile_replicas_without_an_absent_majority() {
     let forced =
         |voters, setup| forced(Replica::with_log(2, voters), setup, &[(1, volatile_report())]);
     assert_eq!(forced(history(7), PLAIN), None);
-    assert_eq!(forced(history(7), CONSENTING), Some(true));
     assert_eq!(forced(history(7), VOLATILE), Some(true));
     assert_eq!(forced(history(7), EMBEDDED), None);
     let absent = || [(2, 2), (4, 4), (5, 5)].into();
@@ -182,25 +177,20 @@ fn overruled(count: u64, setup: Setup, voters: &Voters) -> Replica {
 }
 
 #[test]
-fn another_history_replaces_a_state_only_with_a_consent() {
+fn another_history_replaces_only_a_volatile_state() {
     let wait = |count, setup, voters| overruled(count, setup, &voters).wait().unwrap();
     assert_eq!(wait(2, PLAIN, history(8)), Wait::OtherHistory);
     assert_eq!(wait(1, |replica| replica.apply(1).unwrap(), history(8)), Wait::OtherHistory);
     assert_eq!(wait(1, PLAIN, history(8)), Wait::CatchUp);
-    assert_eq!(wait(2, CONSENTING, history(8)), Wait::OtherHistory);
     assert_eq!(wait(2, VOLATILE, history(8)), Wait::CatchUp);
-    let consented = Voters { origin: 0, consented_at: 8, ..history(8) };
-    assert_eq!(wait(2, PLAIN, consented), Wait::CatchUp);
 }
 
 #[test]
 fn an_excluded_replica_tries_again_when_a_rival_leaves() {
-    let events: [(Setup, bool); 5] = [
+    let events: [(Setup, bool); 3] = [
         (|replica| replica.on_report(1, Report::default()), true),
         (|replica| replica.on_report(1, report(1, 6, history(8))), false),
         (|replica| replica.on_report(4, Report::default()), false),
-        (CONSENTING, false),
-        (|replica| replica.accept_loss(false), false),
     ];
     for (case, (event, tries_again)) in events.into_iter().enumerate() {
         let (mut excluded, mut ready) = (overruled(2, PLAIN, &history(8)), Replica::ready(1));
@@ -222,4 +212,31 @@ fn a_replica_takes_no_part_until_one_with_a_seat_lists_it() {
     replica.receive(1, Body::Report(report(1, 1, voters)));
     replica.advance(PREPARE_DELAY);
     assert_eq!(replica.sent_kinds(), "Prepare Report");
+}
+
+#[test]
+fn a_replica_that_has_lost_acknowledged_entries_reports_it_and_promises_last() {
+    use crate::replication::wire::Ack;
+    for (id, index, has_forgotten) in [(2, 3, true), (2, 2, false), (9, 3, false)] {
+        let acknowledged = [(2, Ack { id, index })].into();
+        let other = Report { acknowledged, ..report(1, 3, history(7)) };
+        let mut replica = Replica::with_log(2, history(7));
+        replica.begin_election(&[(1, other.clone()), peer(3)]);
+        assert_eq!(replica.sent_kinds() == "Report", has_forgotten);
+        let notice = replica.next_output();
+        assert_eq!(matches!(notice, Some(Output::Notice(Notice::Forgotten(1)))), has_forgotten);
+        replica.receive(1, Body::Promise(other.log));
+        assert_eq!(replica.sent_kinds().starts_with("Promise"), has_forgotten);
+    }
+}
+
+#[test]
+fn a_part_of_a_recovered_log_allows_no_first_start() {
+    // The last entry of a report has the nonce 1.
+    for (origin, is_forced) in [(1, true), (2, false)] {
+        let seed = report(1, 3, Voters { current: [].into(), ..history(origin) });
+        let mut replica = Replica::with_log(0, history(7));
+        replica.start_epoch_of(&[(1, seed), (3, empty_report())]);
+        assert_eq!(replica.sent_kinds().contains("Force"), is_forced);
+    }
 }

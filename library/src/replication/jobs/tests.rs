@@ -9,7 +9,7 @@ use crate::Wait;
 /// A replica that has begun to encode its state.
 fn saving() -> (Replica, Job) {
     let mut replica = Replica::ready(1);
-    (replica.is_durable, replica.limits.log) = (true, 0);
+    (replica.disk.is_durable, replica.limits.log) = (true, 0);
     replica.use_external_jobs();
     replica.sent();
     let job = replica.next_job().unwrap();
@@ -28,7 +28,7 @@ fn install(replica: &mut Replica) {
     replica.begin_election(&[(1, peer.clone())]);
     replica.sent();
     replica.next_write();
-    replica.on_written();
+    replica.disk.on_written();
     replica.sent();
     replica.receive(1, Body::Promise(peer.log));
     let (position, voters) = (position(10, 9), history(7));
@@ -47,7 +47,7 @@ fn a_busy_replica_acknowledges_and_applies_afterwards_in_steps() {
     replica.limits.log = usize::MAX;
     replica.receive_commands(MAX_APPLIED + 1);
     replica.next_write().unwrap();
-    replica.on_written();
+    replica.disk.on_written();
     assert_eq!(replica.sent_kinds(), "Ack");
     replica.commit();
     assert_eq!((replica.state.0.len(), replica.wait(), replica.has_backlog()), (0, None, false));
@@ -68,7 +68,7 @@ fn a_fetched_snapshot_makes_the_own_one_obsolete_at_each_step() {
         if is_staging {
             let own = finish(&mut replica, job).unwrap();
             install(&mut replica);
-            replica.on_staged(own);
+            replica.disk.on_staged(own);
         } else {
             install(&mut replica);
             assert!(replica.next_job().is_none() && finish(&mut replica, job).is_none());
@@ -91,7 +91,7 @@ fn a_snapshot_is_written_directly_while_the_previous_one_is_staged() {
     replica.sent();
     let job = replica.next_job().unwrap();
     assert!(finish(&mut replica, job).is_none());
-    replica.on_staged(first);
+    replica.disk.on_staged(first);
     assert_eq!(replica.next_write().unwrap().snapshot.unwrap().position.index, 3);
 }
 

@@ -17,22 +17,11 @@ fn abstaining(reports: &[&Report]) -> Vec<u32> {
 }
 
 #[test]
-fn a_history_continues_with_a_majority_or_if_the_other_one_gives_way() {
+fn a_history_continues_with_a_majority_or_if_the_other_one_is_volatile() {
     let (own, rival) = (report(1, 2, history(7)), report(2, 3, history(8)));
     assert_eq!(abstaining(&[&own, &rival]), [1, 2]);
     assert_eq!(abstaining(&[&own, &own, &rival]), [3]);
-    let consenting = Report { accepts_loss: true, ..rival.clone() };
-    assert_eq!(abstaining(&[&own, &consenting]), [2]);
-    assert_eq!(abstaining(&[&own, &consenting, &consenting]), [1]);
     assert_eq!(abstaining(&[&own, &Report { is_volatile: true, ..rival }]), [2]);
-}
-
-#[test]
-fn a_consent_settles_a_dispute_only_if_its_log_is_the_newer_one() {
-    let consented = |count| report(2, count, Voters { origin: 0, consented_at: 8, ..history(8) });
-    let own = report(1, 2, history(7));
-    assert_eq!(abstaining(&[&own, &consented(3)]), [0; 0]);
-    assert_eq!(abstaining(&[&own, &consented(1)]), [1, 2]);
 }
 
 #[test]

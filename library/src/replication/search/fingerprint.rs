@@ -37,8 +37,6 @@ pub(in crate::replication) struct Digest {
     positions: BTreeSet<Position>,
     ballots: BTreeSet<Ballot>,
     tokens: BTreeSet<u64>,
-    /// The times of first starts and of accepted losses.
-    times: BTreeSet<u64>,
     /// Node ids in canonical order, and random numbers in the order of their appearance.
     nodes: Vec<u32>,
     numbers: Vec<u64>,
@@ -47,7 +45,6 @@ pub(in crate::replication) struct Digest {
 impl Digest {
     fn new(model: &Model, hosts: &[&Host], replicas: &[&Replica]) -> Self {
         let cores = || replicas.iter().map(|it| &it.core);
-        let times = |it: &Voters| [it.founded.number, it.consented_at];
         Self {
             now: model.now,
             scope: model.scope,
@@ -55,7 +52,6 @@ impl Digest {
             positions: cores().flat_map(|it| [it.log.last(), it.applied]).collect(),
             ballots: hosts.iter().map(|host| host.running.core.meta.promised).collect(),
             tokens: cores().map(|it| token(&it.state)).chain([model.last_token]).collect(),
-            times: cores().flat_map(|it| times(it.log.voters_at(u64::MAX))).chain([0]).collect(),
             nodes: hosts.iter().map(|host| host.running.core.node).collect(),
             numbers: vec![0, 1],
         }
@@ -94,14 +90,13 @@ impl Digest {
     }
 
     pub(in crate::replication) fn add_voters(&mut self, voters: &Voters) {
-        let Voters { current, next, lineage, origin, founded, consented_at, witness, unseated } =
+        let Voters { current, next, lineage, origin, founded, witness, unseated, predecessor } =
             voters;
         self.add_seats(current);
         self.add_seats(next);
-        for number in [*lineage, *origin, founded.nonce] {
+        for number in [*lineage, *origin, founded.nonce, *predecessor] {
             self.add_number(number);
         }
-        self.add([founded.number, *consented_at].map(|it| self.times.range(..it).count()));
         self.add(witness);
         self.add_nodes(unseated);
     }
@@ -129,22 +124,19 @@ impl Digest {
         let Core {
             state, applied, meta, log, requests, outputs, bootstrap, witness,
             // See `add_ballot`.
-            roster: _, members: _, role: _, epoch: _, reports: _, must_report: _, acknowledged: _,
-            requested_seat: _, watchdog: _, direct: _,
+            group: _, role: _, epoch: _, ballots: _, vote: _, watchdog: _, direct: _,
             // Counts by its place in `nodes`.
             node: _,
-            // Constant in a search.
-            limits: _, keeps_seats: _, running: _, bare_daemons: _, accepts_loss: _,
-            tolerates_loss: _, was_disconnected: _, is_durable: _,
-            // Clocks and timers. A new ballot is higher than all earlier ones by its time.
-            random: _, now: _, wall: _, prepare_at: _, last_prepared: _,
-            // A search has no snapshots, no hashes of the state and no other releases.
-            download: _, offer: _, served_at: _, waiting: _, unsaved: _, compaction: _, jobs: _,
-            turns: _, comparison: _, too_old: _,
+            // Constant in a search, or only checked.
+            limits: _, failure: _, checked: _,
+            // Clocks. A new ballot is higher than all earlier ones by its time.
+            random: _, now: _, wall: _,
+            // A search has no snapshots, no hashes of the state and no old copies of a disk.
+            transfer: _, jobs: _, turns: _, comparison: _, evidence: _,
             // Reads run on copies of the replicas.
             barriers: _,
             // A write completes at once, and the next one precedes any statement.
-            writing: _, written: _, must_set_aside: _, commit: _,
+            disk: _,
         } = core;
         // `committed` is used only by `Core::load`. For `promised`, see `add_ballot`.
         let Meta { id, promised, lineage, committed: _ } = *meta;
@@ -170,17 +162,17 @@ impl Digest {
     /// continues in the next step.
     fn add_ballot(&mut self, core: &Core<Leases>) {
         // The voters are those of the configuration, and the model has no observers.
-        let Roster { voters: _, observers: _, is_admitted } = &core.roster;
+        let Roster { voters: _, observers: _, is_admitted } = &core.group.roster;
         self.add((self.ballots.range(..core.meta.promised).count(), is_admitted));
         self.add((discriminant(&core.role), core.wait().as_ref().map(discriminant)));
-        self.add_nodes(&core.members);
+        self.add_nodes(&core.group.members);
         if let Some(epoch) = &core.epoch {
             epoch.add_to(self, matches!(core.role, Role::Behind(_)));
-            self.add((core.acknowledged == epoch.head, core.requested_seat));
+            self.add((core.vote.acknowledged == epoch.head, core.vote.requested_seat));
         }
         if self.scope.is_direct {
-            self.add(core.must_report);
-            self.add_each(|node| core.reports.has_replied(node));
+            self.add(core.ballots.must_report);
+            self.add_each(|node| core.ballots.reports.has_replied(node));
             if let Role::Electing(election) = &core.role {
                 election.add_to(self);
             }
@@ -190,7 +182,7 @@ impl Digest {
 
     /// Adds the differences between a replica and its state after a restart.
     fn add_disk(&mut self, disk: &Stored, core: &Core<Leases>) {
-        // A search has no snapshots and no damaged files.
+        // The only snapshot is that of a recovery, which the log shows. No file is damaged.
         let Stored { meta, snapshot: _, entries, is_damaged: _ } = disk;
         let (last, epoch) = (core.log.last(), entries.last().map(|it| it.epoch));
         self.add(u64::try_from(entries.len()) == Ok(last.index));
@@ -241,7 +233,7 @@ impl Model {
         #[rustfmt::skip]
         let Self {
             scope, hosts, now, used, register, connections, current, latest, added, intact, origin,
-            last_token, led_until,
+            last_token, led_until, is_recovered,
             // The source of random numbers, and the fault of the step that has ended.
             boots: _, service: _,
         } = self;
@@ -258,6 +250,7 @@ impl Model {
         let mut digest = Digest::new(self, &hosts, &all);
         digest.add((used, now < led_until, digest.tokens.range(..*last_token).count()));
         digest.add_number(origin.unwrap_or(1));
+        digest.add(is_recovered);
         digest.add_each(|node| (node <= *added, intact.contains(&node), current.contains(&node)));
         digest.add_config(latest);
         for host in hosts {

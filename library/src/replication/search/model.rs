@@ -3,7 +3,7 @@
 //! The replicas and the lease table are the shipped code. The ring, the disks, the exchange of
 //! configurations and the candidate are models. In a step with a ring, its nodes exchange messages
 //! until none is left, and the first node then waits for the lease and requests it. The writes of
-//! the last node complete only when no message is left. Nobody calls `accept_loss`.
+//! the last node complete only when no message is left.
 //!
 //! # Properties
 //!
@@ -27,10 +27,14 @@ use super::Scope;
 use super::connections::Connection;
 use super::register::{Register, Service, TOPIC};
 use super::traffic::{Network, Tear, Traffic, is_stored};
+use crate::group::{LEASES, group};
 use crate::leader::table::{Command, Table};
+use crate::recovery::survivor::Survivor;
 use crate::replication::epoch::is_majority;
 use crate::replication::wire::Ballot;
-use crate::replication::{Core, FirstStart, Limits, Outcome, Output, Roster, Rule, State, Stored};
+use crate::replication::{
+    Core, FirstStart, Limits, Outcome, Output, Reading, Roster, Rule, State, Stored,
+};
 use crate::{Error, Machine, Risk};
 
 pub(super) const NAME: &str = "job";
@@ -54,6 +58,8 @@ pub(super) enum Step {
     /// The ring adds or removes a voter, without waiting for the previous change.
     Change(Vec<u32>, u32),
     Disk(u32, Fault),
+    /// A new cluster begins from the disk of this node. The others start with empty disks.
+    Recover(u32),
     /// A ring whose requests to the witness fail.
     Faulty(Vec<u32>, Service),
     /// A node repeats its claim before it has learned of any change.
@@ -124,6 +130,7 @@ pub(super) struct Model {
     pub(super) hosts: Vec<Rc<Host>>,
     pub(super) now: Duration,
     pub(super) boots: u64,
+    pub(super) is_recovered: bool,
     /// Number of changes, disk faults, tears and faults of the witness so far.
     pub(super) used: [u8; 4],
     pub(super) register: Register,
@@ -153,6 +160,7 @@ impl Model {
             hosts: Vec::new(),
             now: Duration::from_secs(1),
             boots: 0,
+            is_recovered: false,
             used: [0; 4],
             register: Register::default(),
             service: Service::Working,
@@ -234,6 +242,10 @@ impl Model {
             Step::LateViews(ring) => {
                 ring.iter().any(|node| self.host(*node).running.config != *self.config_of(ring))
             }
+            Step::Recover(node) => {
+                let has_state = !self.host(*node).running.disk.entries.is_empty();
+                !self.is_recovered && has_state && self.latest.voters.contains(node)
+            }
             Step::Disk(..) => disks < self.scope.disks,
             Step::Change(ring, node) => {
                 let has_quorum = |voters: &[u32]| is_majority(voters, |it| ring.contains(it));
@@ -292,6 +304,7 @@ impl Model {
                 self.host_mut(ring[0]).running.config = self.latest.clone();
                 self.form(Traffic::new(ring, Network::Working), false)
             }
+            Step::Recover(node) => self.recover(*node),
             Step::Disk(node, fault) => {
                 self.used[1] += 1;
                 let is_kept = |it: &u32| it != node || matches!(fault, Fault::Restart);
@@ -301,6 +314,26 @@ impl Model {
                 Ok(())
             }
         }
+    }
+
+    fn recover(&mut self, survivor: u32) -> Result<(), String> {
+        let group = group("it", LEASES, "all").unwrap();
+        let source = Survivor::new([(group, self.host(survivor).running.disk.clone())].into());
+        let random = fastrand::Rng::with_seed(self.boots);
+        let seeds = source.and_then(|it| it.into_seeds("it", self.now, random));
+        let (_, write) = seeds.map_err(|why| why.to_string())?.remove(0);
+        self.origin = write.snapshot.as_ref().map(|it| it.voters.origin);
+        (self.is_recovered, self.intact, self.current) = (true, Vec::new(), Vec::new());
+        for node in 1..=self.scope.nodes {
+            let (old, config) = (self.host(node).running.clone(), self.latest.clone());
+            let mut disk = Stored::default();
+            if node == survivor {
+                disk.apply(write.clone());
+            }
+            let running = self.boot(node, config.clone(), Some(Replica { disk, ..old.clone() }));
+            *self.host_mut(node) = Host { running, spare: Some(old), program: config };
+        }
+        Ok(())
     }
 
     fn replace_disk(&mut self, node: u32, fault: Fault) {
@@ -440,7 +473,8 @@ impl Model {
         let (now, added) = (self.now, self.added);
         let Replica { core, disk, request, arbiter, .. } = &mut self.host_mut(node).running;
         core.set_time(now, now);
-        core.read_witness(TOPIC, arbiter, false);
+        let (is_failing, is_foreign, delay) = Default::default();
+        core.read_witness(Reading { topic: TOPIC, arbiter, is_failing, is_foreign, delay });
         core.flush(|_| false).unwrap();
         if core.has_new_claim() {
             core.write_witness(TOPIC, arbiter);
@@ -449,13 +483,14 @@ impl Model {
         let (mut grant, mut actions) = (None, Vec::new());
         while let Some(output) = core.next_output() {
             match output {
-                _ if core.is_durable && !is_stored(&output, node, disk) => {
+                _ if core.disk.is_durable && !is_stored(&output, node, disk) => {
                     return Err(format!("node {node} has not stored what it states"));
                 }
                 Output::Send(message) => traffic.queue.push_back((node, message)),
                 Output::Direct(action) => actions.push(action),
                 Output::Deposit(part) => core.route(part.content),
                 Output::Collect(..) => unreachable!("all parts travel on the ring"),
+                Output::Write(_) | Output::Job(_) | Output::Stage(_) | Output::Notice(_) => {}
                 Output::Done(_, Outcome::Applied(Some(Some(token)))) => {
                     grant = request.take().map(|start| (token, start));
                 }
@@ -468,7 +503,7 @@ impl Model {
         }
         let origin = voters.origin;
         let write = if writes { core.next_write() } else { None };
-        let has_written = write.map(|write| (disk.apply(write), core.on_written())).is_some();
+        let has_written = write.map(|write| (disk.apply(write), core.disk.on_written())).is_some();
         actions.into_iter().for_each(|action| self.execute(node, action, traffic));
         if let Some((token, start)) = grant {
             self.check_grant(node, origin, token, start)?;

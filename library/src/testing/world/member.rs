@@ -21,11 +21,12 @@ use totem::{Guarantee, Input, Instant, RingSeq};
 
 use super::CLUSTER;
 use super::adapter::{Datagram, SimulatedAdapter};
-use crate::configuration::{Configuration, Proposal};
+use crate::configuration::Configuration;
 use crate::host::{Event, socket};
 use crate::replication::wire::Claim;
 use crate::testing::process::Process;
 use crate::view::Publisher;
+use crate::voter_list::VoterList;
 use crate::{Error, Member, View};
 
 /// The session for views and for changes of the configuration.
@@ -45,11 +46,19 @@ fn evaluate(id: u32, text: &[u8]) -> Result<Settings, String> {
     settings(&cluster, &me, &BTreeMap::new(), &Overrides::default()).map_err(|why| why.to_string())
 }
 
-/// The default settings of an embedded node.
-pub(super) fn first_text(voters: &[u32], failure_timeout: Duration) -> Vec<u8> {
+/// The settings of an embedded node, with the list of its program or a `stored` one.
+pub(super) fn first_text(
+    node: u32,
+    voters: &[u32],
+    stored: Option<VoterList>,
+    failure_timeout: Duration,
+) -> Vec<u8> {
     let voters = voters.iter().map(|id| (*id, format!("node{id}"))).collect();
-    let text = Configuration { voters, failure_timeout, ..Configuration::new(CLUSTER) }.text();
-    text.expect("the names are plain").into_bytes()
+    let mut own = Configuration { voters, failure_timeout, ..Configuration::new(CLUSTER) };
+    if let Some(list) = stored {
+        list.update(node, &mut own);
+    }
+    own.text().expect("the names are plain").into_bytes()
 }
 
 pub(super) fn config(
@@ -194,12 +203,12 @@ impl Running {
 
     pub(in crate::testing) fn propose(
         &mut self,
-        proposal: &Proposal,
+        configuration: &Configuration,
     ) -> oneshot::Receiver<Result<(), Error>> {
         let (sender, result) = oneshot::channel();
-        let text = proposal.configuration.text().expect("the library has checked the names");
+        let text = configuration.text().expect("the library has checked the names");
         self.proposal = Some((text, sender));
-        self.command(OWN, Command::Reload(Wanted { force: proposal.force, ..Wanted::default() }));
+        self.command(OWN, Command::Reload(Wanted { force: true, ..Wanted::default() }));
         result
     }
 

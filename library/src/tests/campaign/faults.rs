@@ -8,8 +8,8 @@ use tokio::time::{sleep, timeout};
 
 use super::{KEYS, Shared, batches, candidate, client, impatient, pause, watcher};
 use crate::testing::Cluster;
-use crate::tests::history::Operation;
-use crate::tests::{Numbers, open};
+use crate::tests::history::{LOCK, Operation};
+use crate::tests::{Numbers, open, recover};
 use crate::{Condition, Error, Node, Safety, lock};
 
 const FAULTS: usize = 16;
@@ -53,7 +53,7 @@ pub(super) struct Run<'a> {
     pub(super) lease: Safety,
     pub(super) is_durable: bool,
     pub(super) has_witness: bool,
-    /// A majority may lose its state. The map then waits for a consent that never comes.
+    /// A majority may lose its state. With disks, the history then ends with a recovery.
     pub(super) is_reckless: bool,
 }
 
@@ -83,7 +83,13 @@ impl Run<'_> {
         }
         match disk {
             Disk::Intact => self.cluster.crash(id),
-            Disk::Wiped => self.cluster.wipe(id),
+            Disk::Wiped => {
+                self.cluster.wipe(id);
+                // An operator repeats the first step of the guide.
+                if self.is_durable && self.random.bool() {
+                    self.cluster.found(id);
+                }
+            }
             Disk::Damaged => self.cluster.damage_disk(id),
         }
         self.maps.remove(&id);
@@ -159,9 +165,33 @@ impl Run<'_> {
                 self.repair(id).await;
             }
             25..=29 => self.connection_fault(id, other),
+            30 if self.is_durable && !self.is_reckless => self.roll_back(id).await?,
             _ => self.repair_all().await?,
         }
         Ok(())
+    }
+
+    /// A node returns with an old copy of its disk, after the others have continued without it.
+    async fn roll_back(&mut self, id: u32) -> Result<(), String> {
+        self.repair_all().await?;
+        self.settle().await?;
+        let copy = self.cluster.copy_disk(id);
+        pause(&mut self.random, 1500).await;
+        self.crash(id, Disk::Intact);
+        sleep(Duration::from_secs(3)).await;
+        self.cluster.restore_disk(id, &copy);
+        self.repair(id).await;
+        self.settle().await
+    }
+
+    /// Makes a new cluster from node 1, which has kept its disk.
+    async fn recover(&self) -> Result<(), String> {
+        let maps = recover(self.cluster, &self.voters).await;
+        let stalled = |_| format!("stalled: {:?}", self.cluster.node(1).status());
+        timeout(RECOVERY, maps[0].ready()).await.map_err(stalled)?.map_err(|it| it.to_string())?;
+        let revision = maps[0].put(KEYS, 0).await.map_err(|why| format!("stalled: {why}"))?;
+        let last = lock(&self.seen).revisions.last().map_or(0, |(revision, _)| *revision);
+        if revision > last { Ok(()) } else { Err(format!("revision {revision} follows {last}")) }
     }
 
     /// A fault that moves the order to another node, or between the connections and the ring.
@@ -276,15 +306,17 @@ impl Run<'_> {
             sleep(Duration::from_secs(5)).await;
         }
         self.repair_all().await?;
-        let node = self.cluster.node(1);
         let may_have_lost = self.is_reckless && !self.has_witness;
         if may_have_lost && self.is_durable {
-            sleep(Duration::from_secs(2)).await;
-            // A refusal shows as a stall below.
-            let _ = node.accept_loss().await;
+            self.recover().await?;
         }
+        let (node, call) = (self.cluster.node(1), lock(&self.seen).tick());
         let leader = timeout(RECOVERY, node.lead("last", self.lease)).await;
-        drop(leader.map_err(|_| format!("stalled: no leader with {:?}", node.status()))?);
+        let leader = leader.map_err(|_| format!("stalled: no leader with {:?}", node.status()))?;
+        if let Some(leader) = leader.ok().filter(|_| may_have_lost && self.is_durable) {
+            // All earlier leaders have ended, so the lock of the clients can check this token.
+            lock(&self.seen).completed(LOCK, call, Operation::Acquire(leader.token()));
+        }
         if may_have_lost {
             return Ok(());
         } else if self.has_witness {

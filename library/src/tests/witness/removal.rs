@@ -2,9 +2,9 @@
 
 use tokio::time::{sleep, timeout};
 
-use super::{LEASE, SECOND, alone, durable, each_order, lead, pair, until, until_safe};
+use super::{LEASE, SECOND, alone, durable, each_order, lead, pair, until_safe};
 use crate::testing::{Cluster, Simulation};
-use crate::tests::{Numbers, open, restart, value, when_shown};
+use crate::tests::{Numbers, open, recover, restart, value};
 use crate::{Error, Risk, Wait};
 
 async fn expect_that_it_waits(cluster: &Cluster, removed: u32) {
@@ -14,13 +14,12 @@ async fn expect_that_it_waits(cluster: &Cluster, removed: u32) {
     assert!(timeout(3 * LEASE, lead(cluster, removed)).await.is_err());
 }
 
-/// Node `b` crashes, and node `a` removes it without the witness.
-async fn remove_with_consent(cluster: &Cluster, a: u32, b: u32, map: &Numbers) {
-    cluster.crash(b);
-    sleep(SECOND).await;
-    cluster.node(a).force_remove_voter(b).await.unwrap();
-    when_shown(async || map.accept_loss().await).await;
-    map.put(1, 11).await.unwrap();
+/// Node `a` continues alone, and then loses the witness.
+async fn alone_without_witness(cluster: &Cluster, a: u32, b: u32) -> Numbers {
+    let map = alone(cluster, a, b).await;
+    drop(lead(cluster, a).await);
+    cluster.set_witness_cut(a, true);
+    map
 }
 
 /// Waits for a status that allows the start of a removed voter.
@@ -34,9 +33,9 @@ async fn until_cleared(cluster: &Cluster, id: u32, map: &Numbers) {
 #[test]
 fn the_risk_of_a_removal_outlasts_a_restart() {
     each_order(&durable(), async |cluster, a, b| {
-        let [map, _] = pair(cluster, a, b).await;
-        cluster.set_witness_cut(a, true);
-        remove_with_consent(cluster, a, b, &map).await;
+        let _map = alone_without_witness(cluster, a, b).await;
+        cluster.node(a).remove_voter(b).await.unwrap();
+        sleep(SECOND).await;
         let map = restart(cluster, a).await;
         cluster.node(a).ready().await.unwrap();
         assert!(matches!(cluster.node(a).status().risk, Some(Risk::Witness(_))));
@@ -52,66 +51,24 @@ fn the_risk_of_a_removal_outlasts_a_restart() {
 
 #[test]
 #[ignore = "slow"]
-fn a_late_write_does_not_list_a_removed_voter_again() {
-    for restarts in [false, true] {
-        each_order(&durable(), async |cluster, a, b| {
-            let mut map = alone(cluster, a, b).await;
-            drop(lead(cluster, a).await);
-            cluster.set_witness_write_delay(Some(30 * SECOND));
-            let _other = restart(cluster, b).await;
-            sleep(2 * SECOND).await;
-            remove_with_consent(cluster, a, b, &map).await;
-            if restarts {
-                map = restart(cluster, a).await;
-            }
-            assert!(timeout(6 * SECOND, until_cleared(cluster, a, &map)).await.is_err());
-            cluster.set_witness_write_delay(None);
-            until_cleared(cluster, a, &map).await;
-            cluster.crash(a);
-            sleep(30 * SECOND).await;
-            expect_that_it_waits(cluster, b).await;
-        });
-    }
-}
-
-#[test]
-#[ignore = "slow"]
-fn a_removal_reaches_a_witness_that_returns_later() {
-    for restarts in [false, true] {
-        each_order(&durable(), async |cluster, a, b| {
-            let [mut map, _] = pair(cluster, a, b).await;
-            cluster.set_witness_cut(a, true);
-            remove_with_consent(cluster, a, b, &map).await;
-            assert_eq!(cluster.node(a).status().risk, Some(Risk::Removed(b)));
-            if restarts {
-                map = restart(cluster, a).await;
-            }
-            cluster.set_witness_cut(a, false);
-            sleep(11 * SECOND).await;
-            assert_eq!(cluster.node(a).status().risk, Some(Risk::Unused));
-            expect_that_it_waits(cluster, b).await;
-            assert_eq!(value(&map, 1).await, Some(11));
-        });
-    }
-}
-
-#[test]
-fn a_removal_covers_a_map_that_is_closed_or_outdated() {
-    for is_outdated in [false, true] {
-        each_order(&durable(), async |cluster, a, b| {
-            let [map, other] = pair(cluster, a, b).await;
-            drop(map);
-            if is_outdated {
-                other.put(1, 11).await.unwrap();
-            }
-            cluster.crash(b);
-            let _map = if is_outdated { Some(open(cluster, a).await) } else { None };
-            drop(lead(cluster, a).await);
-            cluster.node(a).force_remove_voter(b).await.unwrap();
-            cluster.crash(a);
-            expect_that_it_waits(cluster, b).await;
-        });
-    }
+fn a_late_write_does_not_list_a_voter_of_the_old_cluster_again() {
+    each_order(&durable(), async |cluster, a, b| {
+        let _map = alone(cluster, a, b).await;
+        drop(lead(cluster, a).await);
+        cluster.set_witness_write_delay(Some(30 * SECOND));
+        let _other = restart(cluster, b).await;
+        sleep(2 * SECOND).await;
+        cluster.crash(b);
+        let map = recover(cluster, &[a]).await.remove(0);
+        assert!(timeout(6 * SECOND, until_cleared(cluster, a, &map)).await.is_err());
+        cluster.set_witness_write_delay(None);
+        until_cleared(cluster, a, &map).await;
+        cluster.crash(a);
+        sleep(30 * SECOND).await;
+        cluster.partition(&[b]);
+        assert!(restart(cluster, b).await.put(1, 99).await.is_err());
+        assert!(timeout(3 * LEASE, lead(cluster, b)).await.is_err());
+    });
 }
 
 #[test]
@@ -168,34 +125,14 @@ fn a_second_cluster_evicts_no_voter_of_the_first() {
         map.put(1, 11).await.unwrap();
         cluster.start(1).await.ready().await.unwrap();
         sleep(2 * SECOND).await;
-        assert_eq!(cluster.node(1).status().risk, Some(Risk::Removed(2)));
+        assert!(matches!(cluster.node(1).status().risk, Some(Risk::OtherCluster(_))));
         assert_eq!(value(&restart(cluster, 2).await, 1).await, Some(11));
         drop(lead(cluster, 2).await);
     });
 }
 
 #[test]
-fn a_forced_removal_needs_a_state_and_no_vote() {
-    each_order(&durable(), async |cluster, a, b| {
-        pair(cluster, a, b).await;
-        cluster.crash(b);
-        let copy = cluster.copy_disk(a);
-        cluster.wipe(a);
-        let node = cluster.start(a).await;
-        sleep(3 * SECOND).await;
-        assert!(matches!(node.force_remove_voter(b).await, Err(Error::Unavailable(_))));
-        cluster.restore_disk(a, &copy);
-        cluster.lose_votes(a);
-        let node = cluster.start(a).await;
-        sleep(3 * SECOND).await;
-        node.force_remove_voter(b).await.unwrap();
-        cluster.crash(a);
-        expect_that_it_waits(cluster, b).await;
-    });
-}
-
-#[test]
-fn an_eviction_does_not_replace_the_consent_to_the_next_removal() {
+fn an_eviction_does_not_allow_the_next_removal() {
     durable().run(async |cluster| {
         let (node, [first, second]) = (cluster.node(1), pair(cluster, 1, 2).await);
         node.add_voter(3, "node3").await.unwrap();
@@ -219,129 +156,5 @@ fn an_eviction_does_not_replace_the_consent_to_the_next_removal() {
         assert_eq!(node.remove_voter(3).await, refusal);
         let _third = restart(cluster, 3).await;
         assert_eq!(value(&map, 1).await, Some(11));
-    });
-}
-
-/// Lets the only voter continue after a loss of its vote.
-async fn accept_a_loss(cluster: &Cluster) {
-    cluster.start(1).await.ready().await.unwrap();
-    cluster.lose_votes(1);
-    let node = cluster.start(1).await;
-    when_shown(async || node.accept_loss().await).await;
-}
-
-/// Node 1, whose program lists only itself, adds node 2. Key 1 has the value 10.
-async fn grow(cluster: &Cluster) -> [Numbers; 2] {
-    open(cluster, 1).await.put(1, 10).await.unwrap();
-    cluster.node(1).add_voter(2, "node2").await.unwrap();
-    cluster.join(2).await.ready().await.unwrap();
-    pair(cluster, 1, 2).await
-}
-
-#[test]
-fn a_node_that_has_lost_its_list_evicts_no_voter() {
-    for has_consented in [false, true] {
-        Simulation::new(1).witness().run(async |cluster| {
-            if has_consented {
-                accept_a_loss(cluster).await;
-            }
-            let [first, second] = grow(cluster).await;
-            drop(first);
-            second.put(1, 11).await.unwrap();
-            cluster.crash(2);
-            cluster.delete_voters(1);
-            cluster.start(1).await.ready().await.unwrap();
-            sleep(3 * SECOND).await;
-            assert_eq!(cluster.node(1).status().risk, Some(Risk::Alone));
-            let map = restart(cluster, 2).await;
-            cluster.node(2).ready().await.unwrap();
-            assert_eq!(value(&map, 1).await, Some(11));
-        });
-    }
-}
-
-#[test]
-fn a_node_that_has_lost_its_list_removes_a_voter_after_adding_it() {
-    Simulation::new(1).witness().run(async |cluster| {
-        grow(cluster).await;
-        cluster.crash(2);
-        cluster.delete_voters(1);
-        let (map, node) = (restart(cluster, 1).await, cluster.node(1));
-        until(cluster, 1, &map, |it| it.risk == Some(Risk::Alone)).await;
-        assert!(matches!(node.remove_voter(2).await, Err(Error::Invalid(_))));
-        node.add_voter(2, "node2").await.unwrap();
-        node.remove_voter(2).await.unwrap();
-        until(cluster, 1, &map, |it| it.risk == Some(Risk::Unused)).await;
-        expect_that_it_waits(cluster, 2).await;
-    });
-}
-
-#[test]
-fn a_node_with_the_list_of_its_program_confirms_no_removal_before_its_seats_are_stable() {
-    Simulation::new(1).witness().run(async |cluster| {
-        cluster.node(1).ready().await.unwrap();
-        cluster.set_disk_delay(1, SECOND);
-        let node = cluster.start(1).await;
-        assert_eq!(node.remove_voter(2).await, Err(Error::Unavailable(Wait::Change)));
-        node.ready().await.unwrap();
-        assert_eq!(node.remove_voter(2).await, Ok(()));
-    });
-}
-
-#[test]
-fn an_outdated_node_that_has_lost_its_list_names_the_other_voter() {
-    Simulation::new(1).witness().run(async |cluster| {
-        let [_first, second] = grow(cluster).await;
-        cluster.delete_voters(1);
-        second.put(1, 11).await.unwrap();
-        cluster.crash(2);
-        let map = restart(cluster, 1).await;
-        sleep(4 * SECOND).await;
-        assert_eq!((map.status().waiting, map.status().ahead), (Some(Wait::Outdated), Some(2)));
-    });
-}
-
-#[test]
-fn ready_waits_for_the_witness_although_it_lists_a_stranger() {
-    durable().run(async |cluster| {
-        pair(cluster, 1, 2).await;
-        (1..=2).for_each(|id| cluster.wipe(id));
-        cluster.found(1);
-        for id in [1, 3] {
-            cluster.set_voters(id, &[1, 3]);
-            cluster.start(id).await;
-        }
-        sleep(5 * SECOND).await;
-        cluster.crash(3);
-        drop(lead(cluster, 1).await);
-        cluster.set_witness_round_trip(SECOND * 4 / 10);
-        // Node 3 reads the record before it meets node 1.
-        cluster.partition(&[3]);
-        let node = cluster.start(3).await;
-        sleep(2 * SECOND).await;
-        cluster.heal();
-        node.ready().await.unwrap();
-        assert_eq!(node.status().risk, Some(Risk::Removed(2)));
-        cluster.crash(1);
-        assert!(timeout(10 * LEASE, lead(cluster, 3)).await.is_ok());
-    });
-}
-
-#[test]
-fn a_loss_that_release_0_4_has_accepted_evicts_no_stranger() {
-    Simulation::new(1).witness().run(async |cluster| {
-        let [_, map] = grow(cluster).await;
-        cluster.wipe(1);
-        cluster.partition(&[1]);
-        map.put(1, 11).await.unwrap();
-        cluster.set_witness_cut(1, true);
-        cluster.found(1);
-        accept_a_loss(cluster).await;
-        cluster.forget_consents(1);
-        cluster.set_witness_cut(1, false);
-        cluster.start(1).await.ready().await.unwrap();
-        sleep(2 * SECOND).await;
-        assert_eq!(cluster.node(1).status().risk, Some(Risk::Removed(2)));
-        assert_eq!(value(&restart(cluster, 2).await, 1).await, Some(11));
     });
 }

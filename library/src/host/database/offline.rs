@@ -1,0 +1,64 @@
+//! Reads and replaces the whole state of a stopped node, for a [recovery](crate::recovery).
+//!
+//! A state that is replaced stays in `set-aside-1`, `set-aside-2` and so on. Each of these is a
+//! state directory.
+
+use std::collections::BTreeMap;
+use std::io::ErrorKind;
+use std::path::Path;
+
+use super::{Database, FILE, FOUNDING_FILE, failed};
+use crate::Error;
+use crate::host::files::Directory;
+use crate::host::opening::Unopened;
+use crate::host::voters;
+use crate::replication::{Seeds, Stored, Write};
+
+fn open(dir: &Path) -> Result<Database, Error> {
+    Database::open(dir).map_err(|(Unopened::InUse(why) | Unopened::Failed(why))| why)
+}
+
+/// Returns the groups that have a state. Blocks.
+pub(crate) fn read_state_dir(dir: &Path) -> Result<BTreeMap<String, Stored>, Error> {
+    if !dir.join(FILE).exists() {
+        return Err(Error::Invalid(format!("{} is no state_dir: it lacks {FILE}", dir.display())));
+    }
+    open(dir)?.load_all()
+}
+
+/// Stores all seeds or none. An earlier state is an error, unless it `may_replace` it. Blocks.
+pub(crate) fn write_state_dir(dir: &Path, seeds: Seeds, may_replace: bool) -> Result<(), Error> {
+    let database = open(dir)?;
+    if may_replace {
+        database.set_aside()?;
+    } else {
+        database.check_is_empty()?;
+    }
+    for name in [voters::FILE, FOUNDING_FILE] {
+        match database.dir.remove(name).and_then(|()| database.dir.sync()) {
+            Err(why) if why.kind() != ErrorKind::NotFound => {
+                return Err(failed("remove", &dir.join(name), &why.into()));
+            }
+            Ok(()) | Err(_) => {}
+        }
+    }
+    database.replace(seeds, true)
+}
+
+impl Database {
+    fn load_all(&self) -> Result<BTreeMap<String, Stored>, Error> {
+        let groups = self.stored_groups()?.into_iter();
+        groups.map(|group| self.load(&group).map(|stored| (group, stored))).collect()
+    }
+
+    /// Copies all groups into a new directory.
+    fn set_aside(&self) -> Result<(), Error> {
+        let mut paths = (1..).map(|number: u64| self.dir.0.join(format!("set-aside-{number}")));
+        let copy = open(&paths.find(|path| !path.exists()).unwrap_or_default())?;
+        let write = |(group, Stored { meta, snapshot, entries, .. })| {
+            let from = snapshot.as_ref().map_or(0, |it| it.position.index) + 1;
+            (group, Write { meta: meta.unwrap_or_default(), snapshot, from, entries })
+        };
+        copy.restore(self.load_all()?.into_iter().map(write).collect())
+    }
+}
