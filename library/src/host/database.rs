@@ -23,6 +23,7 @@
 mod freeing;
 pub(super) mod offline;
 mod recovery;
+mod sharing;
 mod snapshots;
 
 use std::collections::BTreeMap;
@@ -101,6 +102,8 @@ struct Recent {
     writes: Writes,
     /// The groups that the next checkpoint removes, with their records.
     discarded: Vec<String>,
+    /// Whether the journal has a record that release 0.5 refuses.
+    is_shared: bool,
 }
 
 /// One write for each group, with the effect of all its records.
@@ -139,6 +142,7 @@ pub(super) struct Database<D = StateDir> {
     dir: D,
     path: PathBuf,
     recent: Mutex<Recent>,
+    queue: sharing::Queue,
     snapshots: Snapshots,
     /// The device and the inode of the database and the journal, as this node has opened them.
     inodes: Option<[(u64, u64); 2]>,
@@ -174,9 +178,10 @@ impl<D: Directory> Database<D> {
     fn open_in(dir: D, capacity: usize) -> Result<Self, Failure> {
         let Opened { file, journal, writes, snapshots, discarded } =
             recovery::open(&dir, capacity)?;
-        let recent = Mutex::new(Recent { file: Some(file), journal, writes, discarded });
-        let path = dir.path().join(FILE);
-        let database = Self { path, dir, recent, snapshots, inodes: None, _lock: None };
+        let recent =
+            Mutex::new(Recent { file: Some(file), journal, writes, discarded, is_shared: false });
+        let (path, queue) = (dir.path().join(FILE), sharing::Queue::default());
+        let database = Self { path, dir, recent, queue, snapshots, inodes: None, _lock: None };
         database.checkpoint(&mut lock(&database.recent))?;
         Ok(database)
     }
@@ -322,8 +327,8 @@ impl<D: Directory> Database<D> {
     }
 
     fn try_write(&self, group: &str, write: Write) -> Result<(), Failure> {
-        let mut recent = lock(&self.recent);
         if let Some(Snapshot { file, .. }) = write.snapshot {
+            let mut recent = lock(&self.recent);
             recent.writes.add(group.to_owned(), write);
             self.checkpoint(&mut recent)?;
             drop(recent);
@@ -332,8 +337,22 @@ impl<D: Directory> Database<D> {
         }
         let Write { meta, from, entries, .. } = write;
         let record = JournalEntry { group: group.to_owned(), meta, from, entries };
-        let payload = record.encode_to_vec();
-        recent.writes.add_record(record);
+        Ok(self.queue.submit(record, |all| self.append(all).map_err(|why| why.to_string()))?)
+    }
+
+    /// Lets an earlier release open the files of a node that has left. Blocks.
+    pub(super) fn close(&self) {
+        let mut recent = lock(&self.recent);
+        if recent.is_shared {
+            // After a failure, the journal still has the records.
+            let _ = self.checkpoint(&mut recent);
+        }
+    }
+
+    fn append(&self, records: Vec<JournalEntry>) -> Result<(), Failure> {
+        let (payload, mut recent) = (sharing::encode(&records), lock(&self.recent));
+        recent.is_shared |= records.len() > 1;
+        records.into_iter().for_each(|record| recent.writes.add_record(record));
         if !recent.journal.has_room(payload.len()) {
             return self.checkpoint(&mut recent);
         }
@@ -359,6 +378,7 @@ impl<D: Directory> Database<D> {
         transaction.commit()?;
         recent.writes.0.clear();
         recent.discarded.clear();
+        recent.is_shared = false;
         Ok(recent.journal.restart(generation).map_err(in_journal)?)
     }
 }

@@ -472,7 +472,8 @@ impl Host for System {
                 // Fails only after a panic, which has been printed.
                 let _ = shell.await;
             }
-            let _ = tokio::task::spawn_blocking(|| drop(database)).await;
+            let _ = tokio::task::spawn_blocking(|| database.into_iter().for_each(|it| it.close()))
+                .await;
         })
     }
 }

@@ -9,7 +9,6 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::io::{self, ErrorKind};
 
-use prost::Message;
 use redb::{
     DatabaseError, ReadableTable, StorageBackend, StorageError, TableDefinition, TableError,
     TableHandle, WriteTransaction,
@@ -18,8 +17,8 @@ use tracing::{error, warn};
 
 use super::snapshots::{self, Snapshots};
 use super::{
-    CACHE, Damaged, FILE, Failure, GENERATION, JOURNAL_FILE, JournalEntry, Writes, begin, groups,
-    load, store,
+    CACHE, Damaged, FILE, Failure, GENERATION, JOURNAL_FILE, Writes, begin, groups, load, sharing,
+    store,
 };
 use crate::host::files::Directory;
 use crate::host::journal::{self, Damage, Journal, NO_GENERATION};
@@ -66,7 +65,7 @@ pub(super) fn open(dir: &impl Directory, capacity: usize) -> Result<Opened, Fail
     };
     let mut writes = Writes::default();
     for payload in payloads {
-        writes.add_record(JournalEntry::decode(payload)?);
+        sharing::decode(payload)?.into_iter().for_each(|record| writes.add_record(record));
     }
     if let Some(why) = &damage {
         report(dir, JOURNAL_FILE, why);
