@@ -9,7 +9,7 @@ _cluster_tools()
 
     # The options of a command are in its own help.
     case ${program##*/} in
-        ccs_tool | cluster) [[ $cword -gt 1 && ${words[1]} != -* ]] && command=("${words[1]}" -h) ;;
+        ccs_tool | cluster | clusterd-admin) [[ $cword -gt 1 && ${words[1]} != -* ]] && command=("${words[1]}" -h) ;;
     esac
     [[ $cword -gt 2 && ${words[2]} != -* ]] && case "${program##*/} ${words[1]}" in
         "cluster service" | "cluster fence" | "cluster alert" | "cluster witness" | "cluster config")
@@ -40,6 +40,6 @@ _cluster_tools()
     COMPREPLY=($(compgen -W "$word" -- "$cur"))
     [[ $COMPREPLY || $cur == -* ]] || _filedir
 } &&
-    complete -F _cluster_tools ccs_config_dump ccs_config_validate ccs_tool cluster clusterd \
+    complete -F _cluster_tools ccs_config_dump ccs_config_validate ccs_tool cluster clusterd clusterd-admin \
         cluster-lock cman_keygen cman_tool confdb2ldif corosync-objctl dlm_fenced fence_node fence_tool \
         fenced fenced_watchdog ldap2confdb

@@ -21,6 +21,7 @@ pub const VARIABLE: &str = "CLUSTERD_ADMIN_DIR";
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Request {
+    Found,
     Status,
     Members,
     List,
@@ -52,6 +53,7 @@ pub enum Reply {
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Health {
     pub node: u32,
+    pub cluster: Option<String>,
     pub is_ready: bool,
     /// Everything that forbids the stop of a voter.
     pub problems: Vec<String>,

@@ -57,6 +57,7 @@ impl Node {
 
     async fn execute(self, request: Request, output: &mut Output) -> Result<(), Error> {
         match request {
+            Request::Found => send_row(output, &self.found().await?.to_string()).await,
             Request::Status => send_row(output, &self.health()).await,
             Request::Members => send_row(output, &self.participants().await?).await,
             Request::List => send_row(output, &self.names().await?).await,
@@ -84,6 +85,7 @@ impl Node {
         };
         Health {
             node: self.id(),
+            cluster: self.cluster_id().map(|it| it.to_string()),
             is_ready: status.is_ready,
             problems: status.problems.iter().map(ToString::to_string).chain(risk).collect(),
             replicas: status.replicas.into_iter().map(|(name, it)| (name, figures(it))).collect(),

@@ -28,6 +28,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("ldap", &["daemon"]),
     ("witness", &["confdb", "quorum"]),
     ("clusterd", &["daemon", "witness"]),
+    ("clusterd-admin", &["clusterd"]),
     ("agents", &[]),
     ("runtime", &["client"]),
     ("health", &["client"]),

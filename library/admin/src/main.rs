@@ -1,0 +1,147 @@
+//! `clusterd-admin`: the tool for the operators of any program that embeds a node.
+
+mod connection;
+mod options;
+
+use std::fs::File;
+use std::io::{self, Write};
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::Path;
+use std::process::ExitCode;
+
+use clap::Parser;
+use clusterd::admin::{Health, Participant, Query, Request};
+use serde_json::Value;
+
+use self::connection::Connection;
+use self::options::{Command, Options, Target};
+
+type Failure = Box<dyn std::error::Error>;
+
+fn main() -> ExitCode {
+    let Err(why) = run(Options::parse().command) else { return ExitCode::SUCCESS };
+    // A reader such as `head` has seen enough.
+    if why.downcast_ref::<io::Error>().is_none_or(|it| it.kind() != io::ErrorKind::BrokenPipe) {
+        eprintln!("clusterd-admin: {}", text::printable(&why.to_string()));
+    }
+    ExitCode::FAILURE
+}
+
+fn run(command: Command) -> Result<(), Failure> {
+    let ask = |node: Target, request| Connection::open(&node.dir, &request);
+    match command {
+        Command::Found(node) => {
+            let id: String = ask(node, Request::Found)?.result()?;
+            print(&format!("founded the cluster {id}"))
+        }
+        Command::Status { node, json } => status(&ask(node, Request::Status)?.result()?, json),
+        Command::Members { node, json } => members(ask(node, Request::Members)?.result()?, json),
+        Command::List(node) => {
+            ask(node, Request::List)?.result::<Vec<String>>()?.iter().try_for_each(|it| print(it))
+        }
+        Command::Get { node, map, key, prefix } => {
+            let prefix = prefix.unwrap_or_default();
+            let query = key.map_or(Query::Scan { prefix }, |key| Query::Get { key });
+            print_rows(ask(node, Request::Map { name: map, query })?)
+        }
+        Command::Watch { node, map, prefix, after } => {
+            let query = Query::Watch { prefix: prefix.unwrap_or_default(), after };
+            print_rows(ask(node, Request::Map { name: map, query })?)
+        }
+        Command::Backup { node, file, without } => {
+            backup(ask(node, Request::Backup { without })?.into_backup()?, &file)
+        }
+        Command::Verify { source } => print_contents(&clusterd::verify(&source)?),
+        Command::Restore { cluster, source, dir } => {
+            print_contents(&clusterd::recover(&cluster, &source, &dir)?)?;
+            print("Start this node, and the other voters with empty directories.")
+        }
+        Command::AddVoter { node, id, host } => ask(node, Request::AddVoter { id, host })?.result(),
+        Command::RemoveVoter { node, id } => ask(node, Request::RemoveVoter { id })?.result(),
+        Command::Forget { node, name } => ask(node, Request::Forget { name })?.result(),
+    }
+}
+
+fn print(line: &str) -> Result<(), Failure> {
+    Ok(writeln!(io::stdout(), "{}", text::printable(line))?)
+}
+
+/// JSON allows some characters that must not reach a terminal, so they get escapes, too.
+fn print_json(value: &Value) -> Result<(), Failure> {
+    let escape = |letter: char| {
+        if text::is_control(letter) {
+            format!("\\u{:04x}", u32::from(letter))
+        } else {
+            letter.into()
+        }
+    };
+    print(&value.to_string().chars().map(escape).collect::<String>())
+}
+
+fn print_rows(mut connection: Connection) -> Result<(), Failure> {
+    while let Some(row) = connection.next_row()? {
+        print_json(&row)?;
+    }
+    Ok(())
+}
+
+fn print_contents(contents: &clusterd::Contents) -> Result<(), Failure> {
+    contents.to_string().lines().try_for_each(print)
+}
+
+fn status(health: &Health, json: bool) -> Result<(), Failure> {
+    let state = |is_ready| if is_ready { "ready" } else { "not ready" };
+    if json {
+        print_json(&serde_json::to_value(health)?)?;
+    } else {
+        let cluster = health.cluster.as_ref().map(|id| format!(" of the cluster {id}"));
+        print(&format!(
+            "node {}{}: {}",
+            health.node,
+            cluster.unwrap_or_default(),
+            state(health.is_ready)
+        ))?;
+        for (name, it) in &health.replicas {
+            let keys = it.keys.map(|count| format!(", {count} keys")).unwrap_or_default();
+            let order =
+                it.sequencer.map(|id| format!(", ordered by node {id}")).unwrap_or_default();
+            print(&format!("{name}: {}, entry {}{keys}{order}", state(it.is_ready), it.applied))?;
+        }
+        health.problems.iter().try_for_each(|it| print(&format!("PROBLEM {it}")))?;
+    }
+    if health.is_ready && health.problems.is_empty() {
+        return Ok(());
+    }
+    Err("the cluster is not healthy".into())
+}
+
+fn members(all: Vec<Participant>, json: bool) -> Result<(), Failure> {
+    if json {
+        return print_json(&serde_json::to_value(all)?);
+    }
+    for Participant { id, name, is_member, guests } in all {
+        let guests: Vec<String> = guests.iter().map(ToString::to_string).collect();
+        let label = if guests.is_empty() { "" } else { ", guests " };
+        let state = if is_member { "member" } else { "absent" };
+        print(&format!("node {id} at {name}: {state}{label}{}", guests.join(" ")))?;
+    }
+    Ok(())
+}
+
+/// Replaces the file after the new content is verified and synced.
+fn backup(mut input: impl io::Read, path: &Path) -> Result<(), Failure> {
+    if path.symlink_metadata().is_ok_and(|it| !it.is_file()) {
+        return Err(format!("{} is no regular file", path.display()).into());
+    }
+    let staged = os::file::with_suffix(path, &format!(".new-{}", std::process::id()));
+    let mut contents = None;
+    let write = |staged: &Path| {
+        let mut file = File::options().write(true).create_new(true).mode(0o600).open(staged)?;
+        io::copy(&mut input, &mut file)?;
+        contents = Some(clusterd::verify(staged).map_err(io::Error::other)?);
+        file.sync_all()
+    };
+    let failed = |why| format!("cannot write {}: {why}", path.display());
+    os::file::replace_with(path, &staged, write).map_err(failed)?;
+    contents.iter().try_for_each(print_contents)
+}

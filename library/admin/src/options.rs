@@ -1,0 +1,124 @@
+//! The command line.
+
+use std::path::PathBuf;
+
+use clap::{Args, Parser, Subcommand};
+
+/// Operates any program that embeds a node of the crate clusterd
+///
+/// DIR is the state_dir of the node. A node without one uses the directory that the variable
+/// CLUSTERD_ADMIN_DIR of its program names. Only the user of that program and root are admitted.
+#[derive(Debug, Parser)]
+#[command(version, verbatim_doc_comment)]
+#[command(
+    after_help = "Exit status:\n  0  done\n  1  failed, or a problem in the status\n  2  usage error"
+)]
+pub(crate) struct Options {
+    #[command(subcommand)]
+    pub(crate) command: Command,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Target {
+    /// The directory of a running node
+    pub(crate) dir: PathBuf,
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum Command {
+    /// Found a new cluster, when all its voters run and are empty
+    Found(Target),
+    /// Show the replicas of a node, and the problems on all nodes
+    Status {
+        #[command(flatten)]
+        node: Target,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
+    /// Show the voters and their guests
+    Members {
+        #[command(flatten)]
+        node: Target,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
+    /// List the maps and machines
+    List(Target),
+    /// Print entries of a map, as lines of JSON
+    Get {
+        #[command(flatten)]
+        node: Target,
+        /// The name of the map
+        map: String,
+        /// Print only this key, and fail if it is absent. Give other types than strings as JSON
+        key: Option<String>,
+        /// Print only the keys that begin with this text
+        #[arg(long, conflicts_with = "key")]
+        prefix: Option<String>,
+    },
+    /// Print each change of a map, as lines of JSON
+    Watch {
+        #[command(flatten)]
+        node: Target,
+        /// The name of the map
+        map: String,
+        /// Print only the keys that begin with this text
+        #[arg(long)]
+        prefix: Option<String>,
+        /// Begin after this revision instead of the current one
+        #[arg(long, value_name = "REVISION")]
+        after: Option<u64>,
+    },
+    /// Write all maps and machines to a private file, and verify it
+    Backup {
+        #[command(flatten)]
+        node: Target,
+        /// It is replaced only by a complete backup
+        file: PathBuf,
+        /// Leave out this map or machine
+        #[arg(long, value_name = "NAME")]
+        without: Vec<String>,
+    },
+    /// Check a backup or the state_dir of a stopped node, and list its content
+    Verify {
+        /// The file or the directory
+        source: PathBuf,
+    },
+    /// Make a new cluster from a backup or from the state_dir of a stopped node
+    ///
+    /// Stop all nodes of the old cluster first. Afterwards, start this node, and the other voters
+    /// with empty directories.
+    Restore {
+        /// The name of the cluster, or of the application
+        cluster: String,
+        /// The file or the directory
+        source: PathBuf,
+        /// The state_dir of the first node: an empty one, or SOURCE itself
+        dir: PathBuf,
+    },
+    /// Add a voter. Start it afterwards
+    AddVoter {
+        #[command(flatten)]
+        node: Target,
+        /// An id that no voter has had
+        id: u32,
+        /// HOST or HOST:PORT
+        host: String,
+    },
+    /// Remove a voter that has stopped
+    RemoveVoter {
+        #[command(flatten)]
+        node: Target,
+        /// The id of the voter
+        id: u32,
+    },
+    /// Give up a map or machine of which no voter has a copy, so that it begins empty
+    Forget {
+        #[command(flatten)]
+        node: Target,
+        /// The name of the map or machine
+        name: String,
+    },
+}
