@@ -139,7 +139,7 @@ async fn the_lease_passes_from_old_nodes_to_new_ones() {
 mod long {
     use std::path::Path;
 
-    use clusterd::{Batch, Map};
+    use clusterd::{Batch, Error, Map, Wait};
     use tokio::io::{AsyncWriteExt, Lines};
     use tokio::process::ChildStdout;
 
@@ -228,6 +228,9 @@ mod long {
             old.remove(0).leave().await;
             let (node, map) = start(dir, id).await;
             map.write(Batch::new().put(format!("new{id}"), "milk".to_owned())).await.unwrap();
+            if id == 2 {
+                assert_eq!(map.delete().await, Err(Error::Unavailable(Wait::Release)));
+            }
             for node in &mut old {
                 node.expect_entries_of(&map).await;
             }
@@ -236,6 +239,8 @@ mod long {
         for (_, map) in &new {
             assert_eq!(map.entries().await.unwrap().len(), 6);
         }
+        // The remedy in the message was the last upgrade.
+        new[0].1.delete().await.unwrap();
     }
 
     #[tokio::test]

@@ -76,6 +76,20 @@ fn files_after(steps: u64) -> (Files, Model) {
 }
 
 #[test]
+fn a_shared_record_survives_a_power_failure_and_ends_with_the_node() {
+    let dir = Volatile::default();
+    let database = Database::open_in(dir.clone(), SMALL).unwrap();
+    let (meta, entries) = (Meta { id: 5, ..Meta::default() }, entries(1, 2, 700));
+    let record =
+        |it: &str| JournalEntry { group: it.into(), meta, from: 1, entries: entries.clone() };
+    database.append(GROUPS.map(record).into()).unwrap();
+    let found = recover(dir.after_power_failure(0.0, &mut Rng::with_seed(0)));
+    assert!(found.iter().all(|it| it.meta == Some(meta) && it.entries == entries));
+    database.close();
+    assert!(lock(&database.recent).writes.0.is_empty());
+}
+
+#[test]
 fn acknowledged_writes_are_synced() {
     for steps in [1, 7] {
         let (files, model) = files_after(steps);
