@@ -198,7 +198,7 @@ impl<M: Machine> Driver<M> {
             if self.core.is_empty() {
                 self.core.handle(Input::FirstStart(self.first_start()));
             }
-            if !self.core.is_recorded() || self.core.is_empty() {
+            if !self.core.is_recorded() || (self.core.is_empty() && self.shared.hooks.is_none()) {
                 self.core.handle(Input::Recorded(self.is_recorded()));
             }
             if let Some(step) = step {
