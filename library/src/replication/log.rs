@@ -26,6 +26,8 @@ pub(super) struct Log {
     /// The ends of the epochs before that of `base`.
     base_ends: Vec<Position>,
     entries: VecDeque<Entry>,
+    /// The indexes of the entries with voters, ascending.
+    with_voters: Vec<u64>,
     bytes: usize,
     /// The lowest index that has changed since the last write.
     changed_from: Option<u64>,
@@ -81,8 +83,8 @@ impl Log {
     }
 
     pub(super) fn voters_at(&self, index: u64) -> &Voters {
-        let mut entries = self.entries.range(..self.count(index)).rev();
-        entries.find_map(|entry| entry.voters.as_deref()).unwrap_or(&self.base_voters)
+        let last = self.with_voters.iter().rfind(|it| **it <= index);
+        last.and_then(|it| self.get(*it)?.voters.as_deref()).unwrap_or(&self.base_voters)
     }
 
     /// The last entry of each of the most recent epochs before that of the entry at `index`.
@@ -97,6 +99,9 @@ impl Log {
 
     pub(super) fn push(&mut self, entry: Entry) {
         self.changed_from.get_or_insert(self.last().index + 1);
+        if entry.voters.is_some() {
+            self.with_voters.push(self.last().index + 1);
+        }
         self.bytes += entry.size();
         self.entries.push_back(entry);
     }
@@ -104,6 +109,7 @@ impl Log {
     /// Removes the entries after `index`.
     pub(super) fn truncate(&mut self, index: u64) {
         if index < self.last().index {
+            self.with_voters.retain(|it| *it <= index);
             let removed = self.entries.drain(self.count(index)..);
             self.bytes -= removed.map(|entry| entry.size()).sum::<usize>();
             self.changed_from = Some(self.changed_from.unwrap_or(u64::MAX).min(index + 1));
@@ -117,6 +123,7 @@ impl Log {
         self.base_ends = self.epoch_ends(index);
         let removed = self.entries.drain(..self.count(index));
         self.bytes -= removed.map(|entry| entry.size()).sum::<usize>();
+        self.with_voters.retain(|it| *it > index);
         self.base = base;
     }
 

@@ -17,3 +17,20 @@ fn each_change_updates_the_size_and_the_first_index_to_write() {
     assert_eq!((log.take_changes(), log.bytes()), (14, 2 * OVERHEAD + 320));
     assert_eq!(log.last(), position(1, 13));
 }
+
+#[test]
+fn the_voters_are_those_of_the_last_entry_that_has_some() {
+    let mut log = Log::default();
+    let push = |log: &mut Log, lineage| {
+        let voters = (lineage > 0).then(|| Box::new(Voters { lineage, ..Voters::default() }));
+        log.push(Entry { voters, ..entry(1, 0) });
+    };
+    let lineages = |log: &Log| [1, 2, 3, 4, 9].map(|index| log.voters_at(index).lineage);
+    [0, 7, 0, 8].into_iter().for_each(|lineage| push(&mut log, lineage));
+    assert_eq!(lineages(&log), [0, 7, 7, 8, 8]);
+    log.truncate(3);
+    push(&mut log, 0);
+    assert_eq!(lineages(&log), [0, 7, 7, 7, 7]);
+    log.trim(2);
+    assert_eq!(lineages(&log), [7; 5]);
+}
