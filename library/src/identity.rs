@@ -20,29 +20,15 @@ use prost::Message;
 use tracing::warn;
 
 use crate::replication::is_majority;
-use crate::replication::wire::{Claim, Voters};
+use crate::replication::wire::Claim;
 
-/// The random id that a cluster gets when it is founded or recovered. `Display` gives 16 hex digits.
+/// The random id that a founding or a recovery gives a cluster. `Display` has 16 hex digits.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct ClusterId(pub(crate) u64);
 
 impl fmt::Display for ClusterId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:016x}", self.0)
-    }
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Identity {
-    pub(crate) id: u64,
-    /// The cluster from which this one was recovered, or 0.
-    pub(crate) predecessor: u64,
-}
-
-impl Identity {
-    /// Takes the voters of a lease table.
-    pub(crate) const fn of(voters: &Voters) -> Self {
-        Self { id: voters.first_epoch().nonce, predecessor: voters.predecessor }
     }
 }
 

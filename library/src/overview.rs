@@ -11,10 +11,9 @@ use crate::catalog::Catalog;
 use crate::founding::Founding;
 use crate::group::{LEASES, short_name};
 use crate::guest::Relays;
-use crate::identity::Identity;
 use crate::map::Maps;
-use crate::replication::Seating;
 use crate::replication::wire::{Ballot, Seats};
+use crate::replication::{Identity, Seating};
 use crate::status::listing::Rows;
 use crate::{Error, Status, lock};
 

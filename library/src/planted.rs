@@ -5,7 +5,7 @@
 pub(crate) enum Bug {
     // Faults that have happened.
     InheritedReplyCounts,
-    LeasesAlwaysConsent,
+    DisksTolerateLoss,
     NewestHistoryWins,
     SeatsIgnoreConfiguration,
     RefusedNodesTakePart,

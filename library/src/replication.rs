@@ -119,7 +119,7 @@ use self::log::Log;
 pub(crate) use self::progress::Progress;
 use self::reads::Barriers;
 use self::requests::Queue;
-pub(crate) use self::seats::Seating;
+pub(crate) use self::seats::{Identity, Seating};
 use self::turns::Turns;
 use self::watchdog::Watchdog;
 use self::wire::{Ack, Ballot, Body, Entry, Envelope, Meta, Position, Requests, StateHash};
@@ -432,8 +432,7 @@ impl<S: State> Core<S> {
     }
 
     fn is_volatile(&self) -> bool {
-        self.bootstrap.tolerates_loss
-            && (!self.disk.is_durable || planted(Bug::LeasesAlwaysConsent))
+        self.bootstrap.tolerates_loss && (!self.disk.is_durable || planted(Bug::DisksTolerateLoss))
     }
 
     fn followed(&self) -> Option<&Epoch> {

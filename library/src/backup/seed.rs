@@ -11,14 +11,13 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use serde::de::IgnoredAny;
-use serde::{Deserialize, Serialize};
 use tracing::warn;
 
 use super::{Backup, Section, damaged};
 use crate::Error;
 use crate::group::{LEASES, MAP, group};
 use crate::leader::table::Table;
-use crate::map::Head;
+use crate::map::{Head, Raise};
 use crate::replica::encode;
 use crate::replication::wire::{Ballot, Entry, Meta, Position, Request, Snapshot, Voters};
 use crate::replication::{Seeds, Write};
@@ -26,19 +25,6 @@ use crate::replication::{Seeds, Write};
 /// The numbers that are skipped if the clock is behind the time of the source. That is a year of
 /// two million writes in each second.
 const BLIND_SKIP: u64 = 1 << 46;
-
-/// Lifts a token or a revision above all that the old cluster can have used.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub(crate) struct Raise {
-    skipped: u64,
-    floor: u64,
-}
-
-impl Raise {
-    pub(crate) fn apply(self, number: u64) -> u64 {
-        number.saturating_add(self.skipped).max(self.floor)
-    }
-}
 
 /// Makes the first writes of one new cluster.
 pub(crate) struct Seeder {

@@ -12,11 +12,10 @@ use bytes::Bytes;
 use super::Contents;
 use crate::backup::seed::{Seeder, micros};
 use crate::group::{LEASES, MAP, are_related, group, short_name};
-use crate::identity::Identity;
 use crate::leader::table::Table;
 use crate::map::Command;
 use crate::replica::encode;
-use crate::replication::{Seeds, Stored};
+use crate::replication::{Identity, Seeds, Stored};
 use crate::{ClusterId, Error, catalog};
 
 pub(crate) struct Survivor {

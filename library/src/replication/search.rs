@@ -187,7 +187,7 @@ fn a_founder_without_its_disk_does_not_replace_the_cluster() {
 #[test]
 #[ignore = "slow"]
 fn a_disk_that_returns_revives_no_history() {
-    STANDBY.expect_violation(Bug::LeasesAlwaysConsent, "token");
+    STANDBY.expect_violation(Bug::DisksTolerateLoss, "token");
     STANDBY.expect_safety();
 }
 

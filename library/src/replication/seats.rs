@@ -11,8 +11,22 @@ use super::epoch::Epoch;
 use super::wire::{Ballot, Claim, Report, Seat, Seats, Voters};
 use super::{Core, Role, Roster, State};
 use crate::Wait;
-use crate::identity::Identity;
 use crate::planted::{Bug, planted};
+
+/// The cluster of a lease table.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct Identity {
+    pub(crate) id: u64,
+    /// The cluster from which this one was recovered, or 0.
+    pub(crate) predecessor: u64,
+}
+
+impl Identity {
+    /// Takes the voters of a lease table.
+    pub(crate) const fn of(voters: &Voters) -> Self {
+        Self { id: voters.first_epoch().nonce, predecessor: voters.predecessor }
+    }
+}
 
 /// The seats of a replica, for the decision whether the voters may change.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]

@@ -15,8 +15,8 @@ fn planted_bugs_are_found() {
         ),
         (Bug::AlwaysFounds, admission::a_node_that_only_joins_founds_nothing),
         (Bug::InheritedReplyCounts, returns::a_request_from_before_a_loss_is_no_grant),
-        (Bug::LeasesAlwaysConsent, returns::a_standby_with_its_own_disk_gives_no_second_leader),
-        (Bug::LeasesAlwaysConsent, returns::two_processes_under_one_id_give_no_second_leader),
+        (Bug::DisksTolerateLoss, returns::a_standby_with_its_own_disk_gives_no_second_leader),
+        (Bug::DisksTolerateLoss, returns::two_processes_under_one_id_give_no_second_leader),
         (Bug::RefusedNodesTakePart, returns::a_node_that_was_never_added_takes_no_part),
     ];
     let is_missed = |(bug, test): (Bug, fn())| {

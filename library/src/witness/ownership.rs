@@ -7,7 +7,7 @@ use witness::rule::{Arbiter, Claim, Permit, Standing};
 
 use super::Access;
 use crate::ClusterId;
-use crate::identity::Identity;
+use crate::replication::Identity;
 
 /// The term of this topic is the id of the cluster.
 const TOPIC: &str = "cluster";

@@ -8,9 +8,9 @@ use tracing::{info, warn};
 
 use super::{Follower, TICK};
 use crate::guest::wire::{CONDITIONS, Health, RISKS};
-use crate::identity::Identity;
 use crate::overview::Summary;
 use crate::replica::driver::LOG_DELAY;
+use crate::replication::Identity;
 use crate::replication::wire::Position;
 use crate::{Condition, Machine, Member, ReplicaStatus, Status, View, Wait, lock};
 
