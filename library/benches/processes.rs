@@ -2,8 +2,8 @@
 //! the commands.
 //!
 //! - `etcd [SECONDS] [ROW…]` measures writes, reads and pauses, beside etcd. The rows are `write`,
-//!   `read`, `writers`, `large`, `follower`, `sequencer`, `distance` and `snapshot`; by default all.
-//!   If `HIQLITE_NODE` names the program of `tests/hiqlite`, the first three include hiqlite.
+//!   `read`, `writers`, `large`, `follower`, `sequencer`, `distance` and `snapshot`, or
+//!   all. If `HIQLITE_NODE` names the program of `tests/hiqlite`, the first three include hiqlite.
 //! - `scale` measures the library with guests, 1,000 watches, 100 maps and a million keys.
 //! - `faults [SECONDS]` kills and stops processes, and checks the history for linearizability.
 //! - `steady [SECONDS]` checks that the leader stays on a loaded machine.

@@ -56,7 +56,7 @@ pub struct Versioned<V> {
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum Change<K, V> {
-    /// All watched entries at a revision of the map. They replace everything that the watch has returned before.
+    /// All watched entries at a revision. They replace everything that the watch has returned.
     #[non_exhaustive]
     Reset { entries: BTreeMap<K, Versioned<V>>, revision: u64 },
     #[non_exhaustive]

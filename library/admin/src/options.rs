@@ -4,6 +4,12 @@ use std::path::PathBuf;
 
 use clap::{Args, Parser, Subcommand};
 
+const EXIT_STATUS: &str = "\
+Exit status:
+  0  done
+  1  failed, or a problem in the status
+  2  usage error";
+
 /// Operates any program that embeds a node of the crate clusterd
 ///
 /// DIR is the state_dir of the node. A node without one uses the directory that the variable
@@ -11,7 +17,7 @@ use clap::{Args, Parser, Subcommand};
 #[derive(Debug, Parser)]
 #[command(version, verbatim_doc_comment)]
 #[command(
-    after_help = "Exit status:\n  0  done\n  1  failed, or a problem in the status\n  2  usage error"
+    after_help = EXIT_STATUS
 )]
 pub(crate) struct Options {
     #[command(subcommand)]

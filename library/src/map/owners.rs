@@ -1,7 +1,7 @@
 //! Keys that end with the lease of their owner (ephemeral keys).
 //!
 //! The leases and a map have separate logs, so the map only stores the owner of each such key. The
-//! [keeper](super::keeper) of a voter removes the keys when the lease table no longer has the lease.
+//! [keeper](super::keeper) of a voter removes the keys when the lease has left the table.
 
 use std::collections::{BTreeMap, BTreeSet};
 
