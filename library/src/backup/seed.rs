@@ -80,16 +80,17 @@ impl Seeder {
         Write { meta, snapshot, from, entries }
     }
 
-    /// Adds the lease table. The record of a `missing` group keeps it from starting empty.
+    /// Adds the lease table, with further records. That of a missing group keeps it from starting
+    /// empty.
     pub(crate) fn finish(
         mut self,
         application: &str,
         last_token: u64,
         predecessor: u64,
-        mut missing: Vec<String>,
+        mut records: Vec<String>,
     ) -> Result<Seeds, Error> {
-        missing.extend(self.seeds.iter().map(|(group, _)| group.clone()));
-        let table = encode(&Table::restored(self.raise.apply(last_token), &missing))?;
+        records.extend(self.seeds.iter().map(|(group, _)| group.clone()));
+        let table = encode(&Table::restored(self.raise.apply(last_token), &records))?;
         let write = self.seed(predecessor, Some(table), Vec::new());
         self.seeds.push((group(application, LEASES, "all")?, write));
         Ok(self.seeds)

@@ -19,9 +19,12 @@ use crate::replication::{Identity, Seeds, Stored};
 use crate::{ClusterId, Error, catalog};
 
 pub(crate) struct Survivor {
-    /// The maps and machines that are not retired, by their short names.
+    /// The maps and machines, by their short names. A retired one may have writes that have revived
+    /// it just before the end.
     replicas: BTreeMap<String, Stored>,
     missing: Vec<String>,
+    /// The records of their retirement.
+    retired: Vec<String>,
     /// The id of the cluster and its last token; 0 without a lease table.
     cluster: u64,
     last_token: u64,
@@ -55,13 +58,15 @@ impl Survivor {
         let missing =
             catalog::groups(&records).filter(|it| is_needed(it) && !groups.contains_key(*it));
         let missing = missing.map(|group| short_name(group).to_owned()).collect();
-        groups.retain(|group, _| is_needed(group));
+        let retired = groups.keys().filter(|it| !is_needed(it));
+        let retired = retired.map(|group| catalog::retirement(group)).collect();
         Ok(Self {
             replicas: groups
                 .into_iter()
                 .map(|(it, rest)| (short_name(&it).to_owned(), rest))
                 .collect(),
             missing,
+            retired,
             // A recovery that has had no first start is repeated.
             cluster: voters.map_or(0, |it| {
                 if it.current.is_empty() { it.predecessor } else { Identity::of(it).id }
@@ -113,7 +118,8 @@ impl Survivor {
             }
             seeder.add(group_of(&name)?, stored.snapshot.map(|it| it.state), commands);
         }
-        let missing = self.missing.iter().map(group_of).collect::<Result<_, _>>()?;
-        seeder.finish(application, self.last_token, self.cluster, missing)
+        let mut records = self.missing.iter().map(group_of).collect::<Result<Vec<_>, _>>()?;
+        records.extend(self.retired);
+        seeder.finish(application, self.last_token, self.cluster, records)
     }
 }

@@ -93,12 +93,29 @@ async fn impatient<T>(random: &mut Rng, call: impl Future<Output = T>) -> Option
     if random.u8(..8) == 0 { timeout(limit, call).await.ok() } else { Some(call.await) }
 }
 
+/// A deletion writes 0 to each key.
+async fn delete(map: &Numbers, seen: &Shared) {
+    let indexes = Vec::from_iter((0..KEYS).map(|key| lock(seen).begin(key, Operation::Put(0))));
+    let result = map.delete().await;
+    let mut seen = lock(seen);
+    for index in indexes {
+        match result {
+            Ok(()) => seen.end(index, Operation::Put(0)),
+            Err(Error::OutcomeUnknown) => {}
+            Err(_) => seen.records[index] = None,
+        }
+    }
+}
+
 async fn client(map: Numbers, seen: Shared, mut random: Rng) {
     let (mut last_read, mut last_path) = (BTreeMap::new(), None);
     loop {
         pause(&mut random, 200).await;
         let (key, now) = (random.u32(..KEYS), lock(&seen).tick());
-        if random.u8(..3) == 0 {
+        if now.is_multiple_of(101) {
+            delete(&map, &seen).await;
+            continue;
+        } else if random.u8(..3) == 0 {
             if let Ok(entry) = map.get(&key).await {
                 let value = entry.as_ref().map_or(0, |entry| entry.value);
                 lock(&seen).completed(key, now, Operation::Get(value));

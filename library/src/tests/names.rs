@@ -159,3 +159,17 @@ fn only_a_map_without_a_copy_is_forgotten_and_then_begins_empty() {
         assert_eq!(value(&maps[1], 1).await, None);
     });
 }
+
+#[test]
+fn a_recovery_keeps_the_write_that_has_just_revived_a_deleted_map() {
+    Simulation::new(3).durable().run(async |cluster| {
+        let [a, _b, _c] = open_all(cluster).await;
+        a.delete().await.unwrap();
+        a.put(1, 10).await.unwrap();
+        assert_eq!(cluster.node(1).names().await, Ok([].into()));
+        (1..=3).for_each(|id| cluster.crash(id));
+        let maps = super::recover(cluster, &[1, 2, 3]).await;
+        maps[0].ready().await.unwrap();
+        assert_eq!(value(&maps[0], 1).await, Some(10));
+    });
+}
