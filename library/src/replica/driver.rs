@@ -376,14 +376,27 @@ impl<M: Machine> Driver<M> {
             Output::Job(job) => self.background.start(*job),
             Output::Stage(snapshot) => self.background.stage(*snapshot),
             Output::Done(id, outcome) => self.reply(id, outcome),
-            Output::Notice(Notice::BeganEmpty) if self.is_recorded() => {
+            Output::Notice(notice) => self.log_notice(notice),
+        }
+    }
+
+    fn log_notice(&self, notice: Notice) {
+        let group = &self.place.group;
+        match notice {
+            Notice::BeganEmpty if self.is_recorded() => {
                 warn!(group, "no voter has kept this state in its memory: it begins empty");
             }
-            Output::Notice(Notice::BeganEmpty) => {}
-            Output::Notice(Notice::Forgotten(node)) => error!(
+            Notice::BeganEmpty => {}
+            Notice::Forgotten(node) => error!(
                 group,
                 "the state_dir lacks writes that this node has acknowledged to node {node}: it is \
                  an old copy, or the disk ignores fsync. Fetching them from the others"
+            ),
+            Notice::Discarded => warn!(
+                group,
+                "discarding the last writes from before the start of this node, which the cluster \
+                 lacks. They were never acknowledged, unless another voter has started from an old \
+                 copy of its state_dir"
             ),
         }
     }

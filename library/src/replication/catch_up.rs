@@ -297,7 +297,7 @@ impl<S: State> Core<S> {
             cursor = Position { epoch: entry.epoch, index: cursor.index + 1 };
             // Equal entries stay, and so do those after them: they may be committed.
             if !self.log.contains(cursor) {
-                self.log.truncate(cursor.index - 1);
+                self.erase_after(cursor.index - 1);
                 self.log.push(entry);
             }
         }
@@ -355,7 +355,7 @@ impl<S: State> Core<S> {
         let missing = usize::try_from(missing).unwrap_or(usize::MAX);
         let Some(known) = progress.recent.len().checked_sub(missing) else { return self.fetch() };
         let (index, rest) = (progress.cursor.index, progress.recent.split_off(known));
-        self.log.truncate(index);
+        self.erase_after(index);
         rest.into_iter().for_each(|entry| self.log.push(entry));
         self.follow();
     }

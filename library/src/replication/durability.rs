@@ -159,6 +159,7 @@ impl<S: State> Core<S> {
         }
         stored.entries.into_iter().for_each(|entry| self.log.push(entry));
         self.log.take_changes();
+        self.evidence.on_load(&self.log);
         self.disk.committed = self.meta.committed;
         self.apply(self.meta.committed)
     }

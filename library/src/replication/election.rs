@@ -375,7 +375,7 @@ impl<S: State> Core<S> {
         } else if is_foreign && !self.is_volatile() {
             self.role = Role::Excluded;
         } else if base.index >= self.applied.index && self.log.contains(base) {
-            self.log.truncate(base.index);
+            self.erase_after(base.index);
             self.log.push(first);
             self.follow();
         } else {

@@ -8,14 +8,18 @@
 //! | before the next epoch | they report its acknowledgement. It logs that, and promises last |
 //! | after an epoch without their entries | they stop, and keep their state |
 //!
+//! The commit index is stored late. So a replica that has restarted cannot tell whether its last
+//! entries were acknowledged, and logs a warning if the cluster lacks them.
+//!
 //! A donor whose log lacks the applied position of a replica sends a snapshot. That lists the ends
 //! of the last epochs, so the replica can tell a log that was shortened from one that differs.
 
 use std::collections::BTreeMap;
 
 use super::epoch::Epoch;
+use super::log::Log;
 use super::wire::{Ack, Position, Report, Snapshot};
-use super::{Core, State};
+use super::{Core, Notice, Output, State};
 use crate::Error;
 
 /// The acknowledgements of committed entries that this replica has seen since its start.
@@ -23,11 +27,22 @@ use crate::Error;
 pub(super) struct Evidence {
     acks: BTreeMap<u32, Ack>,
     has_notified: bool,
+    /// The last command that was on the disk at the start.
+    last_loaded: Option<Position>,
 }
 
 impl Evidence {
     pub(super) fn keep(&mut self, epoch: &Epoch) {
         self.acks.extend(epoch.committed_acks().filter(|(_, ack)| ack.index > 0));
+    }
+
+    pub(super) fn on_load(&mut self, log: &Log) {
+        let has_command = |index: &u64| {
+            let request = log.get(*index).and_then(|entry| entry.request.as_ref());
+            request.is_some_and(|it| it.command.is_some())
+        };
+        let mut indexes = (1..=log.last().index).rev().take_while(|it| log.get(*it).is_some());
+        self.last_loaded = indexes.find(has_command).and_then(|it| log.position(it));
     }
 
     pub(super) const fn acks(&self) -> &BTreeMap<u32, Ack> {
@@ -59,11 +74,27 @@ impl<S: State> Core<S> {
         ack.is_some_and(|ack| ack.id == self.meta.id && ack.index > self.log.last().index)
     }
 
+    /// Removes the entries after `index`, which the log of the epoch lacks.
+    pub(super) fn erase_after(&mut self, index: u64) {
+        self.note_discarded(|last| last.index > index);
+        self.log.truncate(index);
+    }
+
+    fn note_discarded(&mut self, is_lost: impl Fn(Position) -> bool) {
+        if self.evidence.last_loaded.take_if(|last| is_lost(*last)).is_some() {
+            self.outputs.push_back(Output::Notice(Notice::Discarded));
+        }
+    }
+
     /// Fails unless this snapshot may replace the state and the log.
-    pub(super) fn check_replacement(&self, snapshot: &Snapshot) -> Result<(), Error> {
+    pub(super) fn check_replacement(&mut self, snapshot: &Snapshot) -> Result<(), Error> {
         let is_kept = self.disk.is_durable && self.applied.index > 0;
         let erases = is_kept && snapshot.covers(self.applied) == Some(false);
-        if erases { Err(Error::RolledBack) } else { Ok(()) }
+        if erases {
+            return Err(Error::RolledBack);
+        }
+        self.note_discarded(|last| snapshot.covers(last) == Some(false));
+        Ok(())
     }
 }
 

@@ -123,6 +123,8 @@ pub(crate) enum Notice {
     BeganEmpty,
     /// This node has seen an acknowledgement of entries that the disk of this replica lacks.
     Forgotten(u32),
+    /// The cluster lacks commands that this replica had stored before its start.
+    Discarded,
 }
 
 impl<S: State> Core<S> {

@@ -97,3 +97,22 @@ fn only_a_node_with_an_old_copy_logs_that_it_lacks_acknowledged_writes() {
         assert_eq!(log.contains("lacks writes that this node has acknowledged"), is_old, "{log}");
     }
 }
+
+#[test]
+fn a_node_logs_that_it_discards_a_write_whose_commit_it_has_not_stored() {
+    let log = crate::captured::warnings(|| {
+        Simulation::new(2).witness().run(async |cluster| {
+            let [a, _b] = [restart(cluster, 1).await, restart(cluster, 2).await];
+            a.put(1, 10).await.unwrap();
+            sleep(3 * SECOND).await;
+            let copy = cluster.copy_disk(1);
+            a.put(1, 11).await.unwrap();
+            cluster.crash(2);
+            cluster.restore_disk(1, &copy);
+            let a = restart(cluster, 1).await;
+            assert_eq!(value(&a, 1).await, Some(10));
+            assert_eq!(value(&restart(cluster, 2).await, 1).await, Some(10));
+        });
+    });
+    assert!(log.contains("discarding the last writes"), "{log}");
+}
