@@ -57,6 +57,8 @@ pub struct Health {
     pub is_ready: bool,
     /// Everything that forbids the stop of a voter.
     pub problems: Vec<String>,
+    /// The names that this voter has not opened. They forbid only the stop of another one.
+    pub unopened: Vec<String>,
     pub replicas: BTreeMap<String, Figures>,
 }
 

@@ -5,7 +5,7 @@ mod options;
 
 use std::fs::File;
 use std::io::{self, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::Path;
 use std::process::ExitCode;
 
@@ -19,10 +19,12 @@ use self::options::{Command, Options, Target};
 type Failure = Box<dyn std::error::Error>;
 
 fn main() -> ExitCode {
+    // Damaged files and a wrong clock are only logged.
+    tracing_subscriber::fmt().with_writer(io::stderr).without_time().with_target(false).init();
     let Err(why) = run(Options::parse().command) else { return ExitCode::SUCCESS };
     // A reader such as `head` has seen enough.
     if why.downcast_ref::<io::Error>().is_none_or(|it| it.kind() != io::ErrorKind::BrokenPipe) {
-        eprintln!("clusterd-admin: {}", text::printable(&why.to_string()));
+        eprintln!("clusterd-admin: {}", text::printable_lines(&why.to_string()));
     }
     ExitCode::FAILURE
 }
@@ -34,7 +36,11 @@ fn run(command: Command) -> Result<(), Failure> {
             let id: String = ask(node, Request::Found)?.result()?;
             print(&format!("founded the cluster {id}"))
         }
-        Command::Status { node, json } => status(&ask(node, Request::Status)?.result()?, json),
+        Command::Status { node, before_stop, json } => {
+            let mut health: Health = ask(node, Request::Status)?.result()?;
+            health.unopened.retain(|_| !before_stop);
+            status(&health, json)
+        }
         Command::Members { node, json } => members(ask(node, Request::Members)?.result()?, json),
         Command::List(node) => {
             ask(node, Request::List)?.result::<Vec<String>>()?.iter().try_for_each(|it| print(it))
@@ -51,15 +57,34 @@ fn run(command: Command) -> Result<(), Failure> {
         Command::Backup { node, file, without } => {
             backup(ask(node, Request::Backup { without })?.into_backup()?, &file)
         }
-        Command::Verify { source } => print_contents(&clusterd::verify(&source)?),
-        Command::Restore { cluster, source, dir } => {
+        Command::Verify { source } => {
+            check_owner(&source)?;
+            print_contents(&clusterd::verify(&source)?)
+        }
+        Command::Restore { cluster, source, dir, accept_damage } => {
+            check_owner(&source).and_then(|()| check_owner(&dir))?;
+            if source.is_dir() && !accept_damage {
+                let hint = "To use the readable part of damaged files, add --accept-damage";
+                clusterd::verify(&source).map_err(|why| format!("{why}\n{hint}"))?;
+            }
             print_contents(&clusterd::recover(&cluster, &source, &dir)?)?;
-            print("Start this node, and the other voters with empty directories.")
+            print("Start this node as this user, and the other voters with empty directories.")
         }
         Command::AddVoter { node, id, host } => ask(node, Request::AddVoter { id, host })?.result(),
         Command::RemoveVoter { node, id } => ask(node, Request::RemoveVoter { id })?.result(),
         Command::Forget { node, name } => ask(node, Request::Forget { name })?.result(),
     }
+}
+
+/// Root must not create files in the directory of another user, whose program could not open them.
+fn check_owner(dir: &Path) -> Result<(), Failure> {
+    let Ok(files) = dir.read_dir() else { return Ok(()) };
+    let files = files.filter_map(|it| it.ok()?.metadata().ok());
+    let other = files.chain(dir.metadata()).map(|it| it.uid()).find(|user| *user != 0);
+    let is_root = Path::new("/proc/self").metadata()?.uid() == 0;
+    other.filter(|_| is_root).map_or(Ok(()), |user| {
+        Err(format!("{} belongs to user {user}: run this as that user", dir.display()).into())
+    })
 }
 
 fn print(line: &str) -> Result<(), Failure> {
@@ -108,8 +133,11 @@ fn status(health: &Health, json: bool) -> Result<(), Failure> {
             print(&format!("{name}: {}, entry {}{keys}{order}", state(it.is_ready), it.applied))?;
         }
         health.problems.iter().try_for_each(|it| print(&format!("PROBLEM {it}")))?;
+        for name in &health.unopened {
+            print(&format!("PROBLEM {name} is not open on this node: open it, or retire it"))?;
+        }
     }
-    if health.is_ready && health.problems.is_empty() {
+    if health.is_ready && health.problems.is_empty() && health.unopened.is_empty() {
         return Ok(());
     }
     Err("the cluster is not healthy".into())

@@ -38,6 +38,9 @@ pub(crate) enum Command {
     Status {
         #[command(flatten)]
         node: Target,
+        /// Only check that this node may stop: it need not have all maps open, as before its update
+        #[arg(long)]
+        before_stop: bool,
         /// Print JSON
         #[arg(long)]
         json: bool,
@@ -103,6 +106,9 @@ pub(crate) enum Command {
         source: PathBuf,
         /// The state_dir of the first node: an empty one, or SOURCE itself
         dir: PathBuf,
+        /// Use the readable part of a damaged directory, which may lack acknowledged writes
+        #[arg(long)]
+        accept_damage: bool,
     },
     /// Add a voter. Start it afterwards
     AddVoter {

@@ -102,7 +102,11 @@ async fn an_operator_founds_inspects_and_watches_a_cluster() {
     // A watch does not keep the map open.
     drop(stock);
     assert_eq!(limited(watch.wait()).await.unwrap().code(), Some(1));
-    node.map::<String, u32>("stock").await.unwrap();
+    until(dir, "status one --before-stop", "ready").await;
+    limited(async { while run(dir, "status one").await.is_ok() {} }).await;
+    refuses(dir, "status one", "map/stock is not open").await;
+    let _stock = node.map::<String, u32>("stock").await.unwrap();
+    until(dir, "status one", "map/stock: ready").await;
     node.leave().await;
     refuses(dir, "status one", "a running node").await;
 }
@@ -126,6 +130,11 @@ async fn a_backup_is_verified_and_restored_and_a_failure_keeps_the_last_one() {
         refuses(dir, words, "truncated").await;
     }
     node.leave().await;
+    // This also moves the state from the journal into the database.
+    assert!(run(dir, "verify one").await.unwrap().contains("map/stock"));
+    std::fs::write(dir.join("one/replicas.journal"), "damaged").unwrap();
+    refuses(dir, "restore shop one one", "--accept-damage").await;
+    run(dir, "restore shop one one --accept-damage").await.unwrap();
     run(dir, "restore shop saved two").await.unwrap();
     let node = builder(2).state_dir(dir.join("two")).start(1).await.unwrap();
     let _stock = node.map::<String, u32>("stock").await.unwrap();
@@ -156,4 +165,17 @@ async fn another_user_is_refused_even_if_the_files_are_public() {
         assert!(output.stdout.is_empty(), "{output:?}");
         assert!(String::from_utf8_lossy(&output.stderr).contains(text), "{output:?}");
     }
+}
+
+#[tokio::test]
+#[ignore = "root"]
+async fn root_creates_no_file_in_the_directory_of_another_user() {
+    let dir = tempfile::tempdir().unwrap();
+    let (dir, theirs) = (dir.path(), dir.path().join("theirs"));
+    std::fs::create_dir(&theirs).unwrap();
+    std::os::unix::fs::chown(&theirs, Some(65534), None).unwrap();
+    for words in ["verify theirs", "restore shop saved theirs", "restore shop theirs other"] {
+        refuses(dir, words, "belongs to user 65534").await;
+    }
+    assert_eq!(theirs.read_dir().unwrap().count(), 0);
 }

@@ -18,10 +18,10 @@ use tracing::warn;
 use self::socket::Socket;
 use super::{Inner, Node};
 use crate::admin::{Figures, Health, Participant, Query, Reply, Request, SOCKET, VARIABLE};
-use crate::group::{MAP, group};
+use crate::group::{MAP, group, short_name};
 use crate::map::to_json;
 use crate::replication::REQUEST_TIMEOUT;
-use crate::{Error, ReplicaStatus, Risk};
+use crate::{Condition, Error, ReplicaStatus, Risk};
 
 /// Maximum size of a request, bytes.
 const MAX_REQUEST: u64 = 1 << 20;
@@ -75,7 +75,11 @@ impl Node {
     }
 
     fn health(&self) -> Health {
-        let status = self.status();
+        let mut status = self.status();
+        status.problems.retain(|it| it.node != self.id() || it.condition != Condition::Closed);
+        let needed = self.0.registry.overview.catalog.needed_groups();
+        let mut unopened: Vec<_> = needed.iter().map(|it| short_name(it).to_owned()).collect();
+        unopened.retain(|name| !status.replicas.contains_key(name));
         let risk = status.risk.filter(|it| *it != Risk::Unused).map(|it| it.to_string());
         let figures = |it: ReplicaStatus| Figures {
             is_ready: it.status.waiting.is_none() && it.status.stopped.is_none(),
@@ -87,6 +91,7 @@ impl Node {
             node: self.id(),
             cluster: self.cluster_id().map(|it| it.to_string()),
             is_ready: status.is_ready,
+            unopened,
             problems: status.problems.iter().map(ToString::to_string).chain(risk).collect(),
             replicas: status.replicas.into_iter().map(|(name, it)| (name, figures(it))).collect(),
         }
