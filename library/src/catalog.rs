@@ -35,6 +35,11 @@ fn copy(node: u32, seat: u64, group: &str) -> String {
     format!("copy {node} {seat:x} {}", short_name(group).replace('/', " "))
 }
 
+/// Whether any voter has reported a copy on its disk.
+pub(crate) fn has_copies(records: &Records) -> bool {
+    records.iter().any(|record| record.starts_with("copy "))
+}
+
 /// The nodes that have reported a copy of a group, with one of these seats.
 pub(crate) fn holders(records: &Records, seats: &Seats, group: &str) -> Vec<u32> {
     let has_copy = |(node, seat): &(&u32, &u64)| records.contains(&copy(**node, **seat, group));

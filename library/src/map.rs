@@ -31,7 +31,7 @@ use self::owners::Owners;
 pub use self::prefix::Page;
 pub(crate) use self::raise::Raise;
 pub use self::watch::Watch;
-use crate::catalog::retirement;
+use crate::catalog::{has_copies, retirement};
 use crate::leader::Owner;
 use crate::leader::table::Table;
 use crate::node::require_release;
@@ -96,6 +96,9 @@ pub(crate) struct Entries<K, V> {
     /// Whether [`Map::delete`] was the last write.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     is_deleted: bool,
+    /// The revision of the last write that has followed a deletion.
+    #[serde(skip)]
+    revived_at: Option<u64>,
     /// Follows each change, so that a comparison costs nothing for a map of any size.
     #[serde(skip)]
     hash: hash::Sum,
@@ -125,7 +128,15 @@ impl<K: Data, V: Data> From<Snapshot<K, V>> for Entries<K, V> {
         }
         head.tokens.iter().for_each(|token| hash.add(&token));
         owners.by_key.iter().for_each(|(key, owner)| hash.add(&(&key.value, owner)));
-        Self { feed: Feed::new(head.revision), entries, head, owners, is_deleted, hash }
+        Self {
+            feed: Feed::new(head.revision),
+            entries,
+            head,
+            owners,
+            is_deleted,
+            revived_at: None,
+            hash,
+        }
     }
 }
 
@@ -157,7 +168,15 @@ impl<K: Clone + Ord, V: Clone> Entries<K, V> {
 impl<K, V> Default for Entries<K, V> {
     fn default() -> Self {
         let (entries, head, owners, hash) = Default::default();
-        Self { entries, head, owners, is_deleted: false, hash, feed: Feed::new(0) }
+        Self {
+            entries,
+            head,
+            owners,
+            is_deleted: false,
+            revived_at: None,
+            hash,
+            feed: Feed::new(0),
+        }
     }
 }
 
@@ -248,7 +267,9 @@ impl<K: Data + Clone + Ord, V: Data + Clone> Entries<K, V> {
 
     fn insert(&mut self, key: Kept<K>, value: Kept<V>) {
         let revision = self.head.revision;
-        self.is_deleted = false;
+        if std::mem::take(&mut self.is_deleted) {
+            self.revived_at = Some(revision);
+        }
         self.disown(&key);
         self.feed.publish(&key.value, Some(&value.value), revision);
         let entry = Versioned { value, revision };
@@ -327,7 +348,29 @@ impl<K: Data + Clone + Ord, V: Data + Clone> Map<K, V> {
     }
 
     async fn submit(&self, command: Command<K, V>) -> Result<u64, Error> {
-        self.0.submit(command).await?.map_err(Error::from)
+        let revision = self.0.submit(command).await??;
+        self.confirm(revision).await
+    }
+
+    /// A write that revives a deleted map returns when backups and changes of the voters count the
+    /// map again.
+    async fn confirm(&self, revision: u64) -> Result<u64, Error> {
+        if self.0.read_local(|map| map.revived_at != Some(revision)) {
+            return Ok(revision);
+        }
+        let (record, table) = (retirement(self.0.group()), &self.1.table);
+        let revived = async {
+            table.read(|_| ()).await?;
+            table.until(|it| !it.has_record(&record)).await
+        };
+        let result = timeout(REQUEST_TIMEOUT, revived).await;
+        if result == Ok(Ok(())) { Ok(revision) } else { Err(Error::OutcomeUnknown) }
+    }
+
+    /// Whether the voters have disks. In memory, revisions begin again after a restart of all.
+    fn is_durable(&self) -> bool {
+        self.0.host.storage(self.0.group()).is_some()
+            || self.1.table.read_local(|table| has_copies(&table.records()))
     }
 
     /// Returns the latest value of a key (a linearizable read).

@@ -245,7 +245,7 @@ impl<K: Data + Clone + Ord, V: Data + Clone> Map<K, V> {
         }
         let command = batch.into_command()?;
         match self.0.submit(command).await? {
-            Ok(revision) => Ok(Ok(revision)),
+            Ok(revision) => self.confirm(revision).await.map(Ok),
             Err(Refusal::Conflict(conflict)) => Ok(Err(conflict)),
             Err(Refusal::Lost) => Err(Error::Lost),
         }

@@ -44,6 +44,7 @@ impl<K: Data + Clone + Ord, V: Data + Clone> Watch<K, V> {
     /// Begins with the first change after a revision, which may come from any node. The watch
     /// begins with [`Change::Reset`] instead if this replica lacks one of these changes. A replica
     /// keeps the last 4 MiB of them, and none from before the snapshot that it has loaded.
+    /// Voters without a `state_dir` use revisions again, so there it always begins with a reset.
     #[must_use]
     pub fn after(self, revision: u64) -> Self {
         Self { backlog: Backlog::new(), after: Some(revision), ..self }
@@ -116,7 +117,8 @@ impl<K: Data + Clone + Ord, V: Data + Clone> Watch<K, V> {
                 result => result?,
             }
         }
-        let (after, prefix) = (self.after.take(), lock(&self.prefix));
+        let after = self.after.take().filter(|_| self.map.is_durable());
+        let prefix = lock(&self.prefix);
         Ok(replica.read_local(|map| {
             let (revision, prefix) = (map.head.revision, prefix.as_ref());
             if map.feed.subscribe(&self.backlog, prefix, after.filter(|it| *it <= revision)) {

@@ -85,7 +85,10 @@ impl Node {
             let has_own = registry.overview.catalog.started_groups().contains(&group);
             holders.extend(has_own.then_some(table.node));
             if let Some(node) = holders.first() {
-                let text = format!("node {node} has a copy of {kind}/{name}, so it is not lost");
+                let text = format!(
+                    "node {node} has a copy of {kind}/{name}, so it is not lost. To give up that \
+                     copy, let that node catch up from an empty state_dir, and repeat the call"
+                );
                 refusal = refusal.and(Some(text));
             } else if records.contains(&group) {
                 while let Some(command) = table.read_local(|it| it.remove_record(&group)) {

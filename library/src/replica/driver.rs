@@ -22,6 +22,7 @@ use super::mesh::Mesh;
 use super::relay::{self, Relay};
 use super::retry::Retrying;
 use super::{Machine, Place, Replica, Shared, Status};
+use crate::catalog::retirement;
 use crate::founding::Founder;
 use crate::host::{Event, Link, Task, compute};
 use crate::overview::Summary;
@@ -266,10 +267,12 @@ impl<M: Machine> Driver<M> {
         overview.founding.first_start(&founder, &overview.catalog)
     }
 
-    /// Whether only a majority is missing for the first start of a map or machine.
+    /// Whether only a majority is missing for the first start of a map or machine, or for the
+    /// return of a retired one.
     fn is_new_name(&self, waiting: Option<Wait>) -> bool {
         waiting == Some(Wait::Majority)
-            && self.core.first_start().is_some_and(|it| it.rule == Rule::Majority)
+            && (self.core.first_start().is_some_and(|it| it.rule == Rule::Majority)
+                || self.place.overview.catalog.is_recorded(&retirement(&self.place.group)))
             && self.place.host.now() >= self.opened_at + NEW_NAME_DELAY
     }
 

@@ -130,7 +130,6 @@ fn a_deleted_map_leaves_the_list_and_the_disks_until_its_next_write() {
             assert!((1..100).contains(&size), "{size} bytes on node {id}");
         }
         assert_eq!(c.put(1, 11).await, Ok(3));
-        sleep(SECOND).await;
         assert_eq!(node.names().await.unwrap().len(), 1);
         c.delete().await.unwrap();
         drop((a, b, c, watch));
@@ -165,11 +164,25 @@ fn a_recovery_keeps_the_write_that_has_just_revived_a_deleted_map() {
     Simulation::new(3).durable().run(async |cluster| {
         let [a, _b, _c] = open_all(cluster).await;
         a.delete().await.unwrap();
-        a.put(1, 10).await.unwrap();
-        assert_eq!(cluster.node(1).names().await, Ok([].into()));
+        assert!(timeout(SECOND / 25, a.put(1, 10)).await.is_err(), "the name is still retired");
+        assert!(a.get_local(&1).is_some());
         (1..=3).for_each(|id| cluster.crash(id));
         let maps = super::recover(cluster, &[1, 2, 3]).await;
         maps[0].ready().await.unwrap();
         assert_eq!(value(&maps[0], 1).await, Some(10));
+    });
+}
+
+#[test]
+fn a_rolling_update_brings_back_a_deleted_map() {
+    Simulation::new(3).durable().run(async |cluster| {
+        open_all(cluster).await[0].delete().await.unwrap();
+        sleep(SECOND).await;
+        let mut maps = Vec::new();
+        for id in [3, 2, 1] {
+            maps.push(restart(cluster, id).await);
+            timeout(10 * SECOND, cluster.node(id).ready()).await.unwrap().unwrap();
+        }
+        assert_eq!(maps[0].put(1, 10).await, Ok(2));
     });
 }

@@ -20,7 +20,7 @@ async fn own(cluster: &Cluster, id: u32, map: &Numbers) -> Leader {
 
 #[test]
 fn the_keys_of_a_dropped_owner_end_in_one_write_unless_they_were_written_again() {
-    Simulation::new(3).run(async |cluster| {
+    Simulation::new(3).durable().run(async |cluster| {
         let [a, b, _c] = open_all(cluster).await;
         let owner = own(cluster, 1, &a).await;
         a.write(Batch::new().put_owned(3, 30, &owner)).await.unwrap();

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout};
 
-use super::open_all;
+use super::{open, open_all};
 use crate::testing::Simulation;
 use crate::{Batch, Change, Error, Map, Wait};
 
@@ -82,7 +82,7 @@ fn a_watch_reports_that_its_node_is_cut_off_and_then_continues() {
 
 #[test]
 fn a_watch_resumes_on_a_node_that_is_behind_and_returns_each_batch_whole() {
-    Simulation::new(3).run(async |cluster| {
+    Simulation::new(3).durable().run(async |cluster| {
         let [a, _b, c] = open_all(cluster).await;
         cluster.pause(3);
         let first = a.put(0, 1).await.unwrap();
@@ -137,4 +137,22 @@ fn pages_of_any_size_have_each_key_of_the_prefix_once() {
         }
         assert!(matches!(map.get_page("b/", None, 0).await, Err(Error::Invalid(_))));
     });
+}
+
+#[test]
+fn only_a_cluster_with_disks_resumes_a_watch() {
+    for (simulation, resumes) in [(Simulation::new(1), false), (Simulation::new(1).durable(), true)]
+    {
+        simulation.run(async |cluster| {
+            cluster.start_guest(2).await;
+            let maps = [open(cluster, 1).await, open(cluster, 2).await];
+            let first = maps[0].put(1, 10).await.unwrap();
+            sleep(2 * SECOND).await;
+            maps[0].put(3, 30).await.unwrap();
+            for map in maps {
+                let change = map.watch().after(first).next().await.unwrap();
+                assert_eq!(matches!(change, Change::Put { key: 3, .. }), resumes);
+            }
+        });
+    }
 }
