@@ -89,9 +89,9 @@ pub enum Wait {
     /// No reachable replica has a state, and nobody has asked for a new cluster. For a map or
     /// machine, it can also mean that the cluster has a record of an earlier state under this name.
     #[error(
-        "no voter with a state responds: start the others. To found a cluster, create the file \
-         new-cluster in the state_dir of one voter. If only this name is lost for good, call \
-         forget, or recover from a backup"
+        "no voter with a state responds: start the others. To found a cluster, run clusterd-admin \
+         found on one voter. If only this name is lost for good, call forget, or recover from a \
+         backup"
     )]
     NoCluster,
     /// A majority of the voters does not list this node, so it cannot read, write or lead.

@@ -41,6 +41,8 @@ pub(crate) struct Founding {
     /// Whether the file exists, and the number of calls that wait for a first start.
     is_requested: AtomicBool,
     calls: AtomicUsize,
+    /// Whether this node has taken part in the first start of its lease table.
+    has_founded: AtomicBool,
 }
 
 /// Permits a first start until it is dropped.
@@ -55,7 +57,16 @@ impl Drop for Call<'_> {
 impl Founding {
     pub(crate) const fn new(listens_until: Duration, is_join_only: bool) -> Self {
         let (is_requested, calls) = (AtomicBool::new(false), AtomicUsize::new(0));
-        Self { listens_until, is_join_only, is_requested, calls }
+        let has_founded = AtomicBool::new(false);
+        Self { listens_until, is_join_only, is_requested, calls, has_founded }
+    }
+
+    pub(crate) fn on_founded(&self) {
+        self.has_founded.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn has_founded(&self) -> bool {
+        self.has_founded.load(Ordering::Relaxed)
     }
 
     pub(crate) fn call(&self) -> Call<'_> {

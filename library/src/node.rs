@@ -219,7 +219,9 @@ impl Node {
         let _call = founding.call();
         let waits = || Error::Unavailable(table.status().waiting.unwrap_or(Wait::FirstStart));
         timeout(FOUNDING_TIMEOUT, table.ready()).await.map_err(|_| waits())??;
-        self.cluster_id().ok_or_else(waits)
+        let id = self.cluster_id().ok_or_else(waits)?;
+        // The node may have joined a cluster that was out of reach.
+        if founding.has_founded() { Ok(id) } else { Err(exists(id)) }
     }
 
     /// Waits until the caller is the only leader under this name, which has 1 to 255 bytes. This is

@@ -379,6 +379,9 @@ impl<M: Machine> Driver<M> {
             Output::Job(job) => self.background.start(*job),
             Output::Stage(snapshot) => self.background.stage(*snapshot),
             Output::Done(id, outcome) => self.reply(id, outcome),
+            Output::Notice(Notice::BeganEmpty) if self.shared.hooks.is_some() => {
+                self.place.overview.founding.on_founded();
+            }
             Output::Notice(notice) => self.log_notice(notice),
         }
     }

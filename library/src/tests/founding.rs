@@ -40,6 +40,22 @@ fn the_tool_founds_one_cluster_and_leaves_no_permission() {
 }
 
 #[test]
+fn the_tool_reports_no_founding_if_the_node_joins_a_cluster() {
+    Simulation::new(3).durable().run(async |cluster| {
+        sleep(3 * SECOND).await;
+        cluster.wipe(1);
+        cluster.partition(&[1]);
+        let node = cluster.start(1).await;
+        let heal = async {
+            sleep(3 * SECOND).await;
+            cluster.heal();
+        };
+        let (result, ()) = tokio::join!(node.found(), heal);
+        assert!(matches!(result, Err(Error::Invalid(_))), "{result:?}");
+    });
+}
+
+#[test]
 fn a_map_in_memory_that_begins_again_beside_its_record_is_logged() {
     let log = crate::captured::warnings(|| {
         Simulation::new(3).run(async |cluster| {
