@@ -204,8 +204,9 @@ impl Digest {
         }
         let Register { record, late } = register;
         self.add((record.is_some(), late.is_some(), generation > 0));
-        // The model compares no content, so the nonce has no effect.
-        for Record { generation: written, nonce: _, topics, stored } in record.iter().chain(late) {
+        // The model compares no content, so the nonce has no effect. Neither have the fields that
+        // only the daemon uses.
+        for Record { generation: written, topics, stored, .. } in record.iter().chain(late) {
             let is_newer = |it: &Memory| it.id == id && it.generation > generation;
             let is_rolled_back = stored.get(&core.node).is_some_and(is_newer);
             self.add((generation > *written, is_rolled_back, order(topics.get(TOPIC))));
