@@ -28,11 +28,12 @@ pub(crate) const TARGETS: &[Target] = &[
     },
 ];
 
-/// A refusal, a request and a grant of node 1.
-const KEY_DATAGRAMS: [&[u8]; 3] = [
-    b"Tk\0\0\0\x01\x01\0its markin proof",
-    b"Tk\0\0\0\x01\x02its mark\x03key",
-    b"Tk\0\0\0\x01\x03\x03key\0\x06sealed",
+/// A hello, a request, a refusal and a fragment of a grant of node 1.
+const KEY_DATAGRAMS: [&[u8]; 4] = [
+    b"Tk\0\0\0\x01\x01\0\0\0\0\0\0\0\x02its mark",
+    b"Tk\0\0\0\x01\x02\x01\0\0\0\0\0\0\0\x01its mark\x03key\x04host\x06signed",
+    b"Tk\0\0\0\x01\x03\0in proof",
+    b"Tk\0\0\0\x01\x04\0\x01\0\x06sealed",
 ];
 
 /// Messages of the quorum, of the configuration and of clients in strict mode.
