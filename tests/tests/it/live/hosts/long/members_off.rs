@@ -27,8 +27,9 @@ fn locks_out_later(line: &str) {
 #[test]
 #[ignore = "root"]
 fn apply_locks_a_host_out_of_a_member_that_was_off() {
+    // Half of the nodes are lost without a proof, so the register waits.
     let text = "cluster config show | grep -v 'clusternode name=.node4' >/run/three";
-    locks_out_later(&format!("{text} && cluster apply /run/three"));
+    locks_out_later(&format!("{text} && cluster apply --force /run/three"));
 }
 
 #[test]
