@@ -35,7 +35,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use self::complete::Completion;
-pub use self::edition::{Digest, Edition, ReplicaState, VersionStatus};
+pub use self::edition::{Digest, Edition, Origin, ReplicaState, VersionStatus};
 pub use self::message::{Message, MessageError, ProposalOptions};
 pub use self::output::{Event, Outcome, Output, ProposalError};
 use self::proposal::{Announcement, Incoming, Proposal};
@@ -95,6 +95,7 @@ impl Replica {
                 accepted,
                 key_fingerprint,
                 defers: true,
+                origin: Origin::of(&text),
             },
             text,
             ring: BTreeMap::new(),

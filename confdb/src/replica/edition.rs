@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 use sha2::{Digest as _, Sha256};
 
 use super::version::{has_revision, number, rank};
+use crate::cluster::identity::{UUID, Uuid};
 pub use crate::digest::Digest;
 use crate::dump;
 use crate::load::{corosync, xml};
@@ -94,6 +95,29 @@ pub struct ReplicaState {
     /// The node supports the rule that members of a quorate cluster switch together to a version
     /// that was decided without them. Every supported release sets this bit.
     pub defers: bool,
+    /// The cluster that the configuration of the node belongs to.
+    pub origin: Origin,
+}
+
+/// The `uuid` of a configuration. Version numbers of different origins are not comparable.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Origin {
+    /// The node runs release 0.5, which does not send it.
+    Unknown,
+    /// The configuration has no `uuid`.
+    Unnamed,
+    /// The configuration has this `uuid`.
+    Named(Uuid),
+}
+
+impl Origin {
+    /// Reads the origin of a text. No new version changes it.
+    pub(super) fn of(text: &[u8]) -> Self {
+        let tree = xml::load("", text).tree;
+        let key = tree.children(Handle::ROOT).first().and_then(|it| tree.key(*it, UUID));
+        key.and_then(|it| it.value.to_string().trim().parse().ok())
+            .map_or(Self::Unnamed, Self::Named)
+    }
 }
 
 impl ReplicaState {
@@ -158,7 +182,8 @@ impl VersionStatus {
 /// Determines the version that all nodes of a ring must use. `None` without nodes.
 ///
 /// 1. The members of a quorate cluster take precedence, so that a joining node cannot change a
-///    running cluster. If there are none, as after a cold start, all nodes count.
+///    running cluster. If there are none, as after a cold start, the nodes of the most frequent
+///    [`Origin`] count, so that a host of another cluster does not keep the others out.
 /// 2. The highest version number wins, because only a quorate cluster or an operator can have
 ///    created it. Former members do not take precedence: they may have missed a later commit (seed
 ///    13511).
@@ -168,7 +193,11 @@ impl VersionStatus {
 ///    have been committed before that node was lost.
 pub(super) fn target(ring: &BTreeMap<u32, ReplicaState>) -> Option<Edition> {
     let quorate = ring.values().any(|state| state.quorate);
-    let candidates = || ring.iter().filter(|(_, state)| state.quorate || !quorate);
+    let origins = prevailing_origins(ring);
+    let counts = |state: &ReplicaState| {
+        if quorate { state.quorate } else { origins.contains(&state.origin) }
+    };
+    let candidates = || ring.iter().filter(|(_, state)| counts(state));
     let highest = candidates().map(|(_, state)| rank(state.edition.version)).max()?;
     let count =
         |edition: Edition| candidates().filter(|(_, state)| state.edition == edition).count();
@@ -195,6 +224,16 @@ pub(super) fn target(ring: &BTreeMap<u32, ReplicaState>) -> Option<Edition> {
         best = newer;
     }
     Some(best)
+}
+
+/// The origins that most nodes have. Beside a node of release 0.5 these are all, because every node
+/// must reach the same result.
+fn prevailing_origins(ring: &BTreeMap<u32, ReplicaState>) -> Vec<Origin> {
+    let origins = || ring.values().map(|state| state.origin);
+    let count = |origin: Origin| origins().filter(|it| *it == origin).count();
+    let most = origins().map(count).max();
+    let is_mixed = count(Origin::Unknown) > 0;
+    origins().filter(|it| is_mixed || Some(count(*it)) == most).collect()
 }
 
 /// A version newer than the one in use that was decided without the present members: one of them

@@ -15,7 +15,8 @@ use bytes::{Buf, TryGetError};
 use thiserror::Error;
 
 use super::Rejection;
-use super::edition::{Digest, Edition, MAX_ACCEPTED, ReplicaState};
+use super::edition::{Digest, Edition, MAX_ACCEPTED, Origin, ReplicaState};
+use crate::cluster::identity::Uuid;
 use crate::load::text::MAX_TEXT_LEN;
 
 /// Maximum text length in bytes for releases without [`ProposalOptions::guarded`].
@@ -233,6 +234,32 @@ impl Message {
     }
 }
 
+impl Origin {
+    /// First half of the digest that carries an origin. The second half is the `uuid`, or zero.
+    const TAG: [u8; 16] = [0xff; 16];
+
+    /// The origin travels as an accepted edition with version 0, which release 0.5 ignores.
+    fn encode(self) -> Option<Edition> {
+        let uuid = match self {
+            Self::Unknown => return None,
+            Self::Unnamed => 0,
+            Self::Named(uuid) => uuid.0,
+        };
+        let mut digest = [0; 32];
+        digest.copy_from_slice([Self::TAG, uuid.to_be_bytes()].as_flattened());
+        Some(Edition { version: 0, digest: Digest::from_bytes(digest) })
+    }
+
+    fn decode(edition: &Edition) -> Option<Self> {
+        let uuid =
+            edition.digest.bytes().strip_prefix(&Self::TAG).filter(|_| edition.version == 0)?;
+        Some(match u128::from_be_bytes(uuid.try_into().ok()?) {
+            0 => Self::Unnamed,
+            uuid => Self::Named(Uuid(uuid)),
+        })
+    }
+}
+
 impl ReplicaState {
     /// Encodes the state: quorate flag (1), edition (40), key fingerprint (8), number of accepted
     /// editions (1), accepted editions (40 each).
@@ -242,10 +269,11 @@ impl ReplicaState {
         put_edition(&mut bytes, &self.edition);
         bytes.extend(self.key_fingerprint.to_be_bytes());
         let defers = self.defers.then_some(Edition::NONE);
-        let room = MAX_ACCEPTED - usize::from(self.defers);
+        let markers: Vec<Edition> = defers.into_iter().chain(self.origin.encode()).collect();
+        let room = MAX_ACCEPTED - markers.len();
         let newest = &self.accepted[self.accepted.len().saturating_sub(room)..];
-        bytes.push(u8::try_from(newest.len() + usize::from(self.defers)).unwrap_or(0));
-        defers.iter().chain(newest).for_each(|accepted| put_edition(&mut bytes, accepted));
+        bytes.push(u8::try_from(newest.len() + markers.len()).unwrap_or(0));
+        markers.iter().chain(newest).for_each(|accepted| put_edition(&mut bytes, accepted));
         bytes
     }
 
@@ -273,8 +301,9 @@ impl ReplicaState {
         let mut accepted =
             (0..count).map(|_| self::edition(rest)).collect::<Result<Vec<_>, _>>()?;
         let defers = accepted.first() == Some(&Edition::NONE);
-        accepted.retain(|accepted| *accepted != Edition::NONE);
-        Ok((Self { edition, quorate, accepted, key_fingerprint, defers }, bytes))
+        let origin = accepted.iter().find_map(Origin::decode).unwrap_or(Origin::Unknown);
+        accepted.retain(|it| *it != Edition::NONE && Origin::decode(it).is_none());
+        Ok((Self { edition, quorate, accepted, key_fingerprint, defers, origin }, bytes))
     }
 }
 

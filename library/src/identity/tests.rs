@@ -1,6 +1,6 @@
 //! The roles of the nodes of two clusters on one ring.
 
-use confdb::replica::{Digest, Edition, ReplicaState};
+use confdb::replica::{Digest, Edition, Origin, ReplicaState};
 
 use super::*;
 use crate::captured::warnings;
@@ -8,7 +8,14 @@ use crate::captured::warnings;
 fn side(nodes: &[u32], claim: &Claim, version: u64) -> Ring {
     let edition = Edition { version, digest: Digest::from_bytes([0; 32]) };
     let (accepted, quorate) = (Vec::new(), true);
-    let state = ReplicaState { edition, quorate, accepted, key_fingerprint: 0, defers: true };
+    let state = ReplicaState {
+        edition,
+        quorate,
+        accepted,
+        key_fingerprint: 0,
+        defers: true,
+        origin: Origin::Unnamed,
+    };
     let (configured, claim) = (claim.seats.clone(), claim.arbiter().claim);
     let candidate = Candidate { state, configured, claim };
     nodes.iter().map(|node| (*node, candidate.clone())).collect()

@@ -16,6 +16,7 @@ fn ring(nodes: &[(u32, u64, &str, bool)]) -> BTreeMap<u32, ReplicaState> {
                 accepted: Vec::new(),
                 key_fingerprint: 0,
                 defers: false,
+                origin: Origin::Unnamed,
             },
         )
     };
@@ -42,6 +43,23 @@ fn empty_membership_has_no_target_version() {
 fn highest_version_wins_after_a_cold_start() {
     let ring = ring(&[(1, 4, "a", false), (2, 6, "b", false), (3, 5, "c", false)]);
     assert_eq!(target(&ring), Some(edition(6, "b")));
+}
+
+#[test]
+fn a_host_of_another_cluster_does_not_win_a_cold_start() {
+    let of = |uuid: &str| Origin::of(format!("<cluster name=\"a\" {uuid}/>").as_bytes());
+    let ours = of(&format!("uuid=\"{}\"", Uuid(1)));
+    let target_with = |foreign| {
+        let mut ring = ring(&[(1, 4, "a", false), (2, 5, "b", false), (3, 9, "c", false)]);
+        for (state, origin) in ring.values_mut().zip([ours, ours, foreign]) {
+            state.origin = origin;
+        }
+        target(&ring)
+    };
+    assert_eq!(target_with(of(&format!("uuid=\"{}\"", Uuid(2)))), Some(edition(5, "b")));
+    assert_eq!(target_with(of("")), Some(edition(5, "b")));
+    assert_eq!(target_with(ours), Some(edition(9, "c")));
+    assert_eq!(target_with(Origin::Unknown), Some(edition(9, "c")), "as release 0.5 decides");
 }
 
 #[test]

@@ -39,10 +39,13 @@ fn message() -> impl Strategy<Value = Message> {
 
 fn state() -> impl Strategy<Value = ReplicaState> {
     let accepted = vec(edition(), 0..=MAX_ACCEPTED);
-    (edition(), any::<(bool, bool)>(), accepted, any::<u64>()).prop_map(
-        |(edition, (quorate, defers), mut accepted, key_fingerprint)| {
-            accepted.truncate(MAX_ACCEPTED - usize::from(defers));
-            ReplicaState { edition, quorate, accepted, key_fingerprint, defers }
+    let named = (1..=u128::MAX).prop_map(|it| Origin::Named(Uuid(it)));
+    let origin = prop_oneof![Just(Origin::Unknown), Just(Origin::Unnamed), named];
+    (edition(), any::<(bool, bool)>(), accepted, any::<u64>(), origin).prop_map(
+        |(edition, (quorate, defers), mut accepted, key_fingerprint, origin)| {
+            let markers = usize::from(defers) + usize::from(origin != Origin::Unknown);
+            accepted.truncate(MAX_ACCEPTED - markers);
+            ReplicaState { edition, quorate, accepted, key_fingerprint, defers, origin }
         },
     )
 }
@@ -64,9 +67,9 @@ proptest! {
     fn only_the_newest_accepted_versions_are_sent(state in state()) {
         let accepted: Vec<Edition> =
             (1..=8).map(|version| Edition { version, digest: Digest::of(b"x") }).collect();
-        let all = ReplicaState { accepted: accepted.clone(), defers: true, ..state };
+        let all = ReplicaState { accepted: accepted.clone(), defers: true, origin: Origin::Unnamed, ..state };
         let (read, _) = ReplicaState::decode(&all.encode()).expect("it is valid");
-        prop_assert_eq!(&read.accepted[..], &accepted[1..]);
+        prop_assert_eq!(&read.accepted[..], &accepted[2..]);
     }
 
     #[test]
