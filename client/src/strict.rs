@@ -12,7 +12,8 @@
 //! all of them are quorate, the view is installed and the highest state continues. Late messages of
 //! the previous view are delivered to the members that have this state, and the first of these
 //! sends a snapshot to the others. Messages are sent with the safe guarantee and carry the id of
-//! their view.
+//! their view. A member whose node is on the ring, but not admitted to the quorate cluster, stays
+//! out of the group.
 //!
 //! # Members that hang
 //!
@@ -67,6 +68,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 
 use self::core::{Action, Core, Input};
+use crate::cman::NodeState;
 use crate::connection::Connection;
 use crate::error::Error;
 use crate::evs::Guarantee;
@@ -224,8 +226,21 @@ impl Strict {
             if let Some(input) = input {
                 let actions = self.core.on_input(Instant::now(), input)?;
                 self.execute(actions)?;
+                self.step_aside_unless_admitted()?;
             }
         }
+    }
+
+    fn step_aside_unless_admitted(&mut self) -> Result<(), Error> {
+        if !self.core.delays_quorate_members() {
+            return Ok(());
+        }
+        let state = self.connection.status()?.me.state;
+        if matches!(state, NodeState::Joining | NodeState::Disallowed) {
+            let actions = self.core.step_aside();
+            self.execute(actions)?;
+        }
+        Ok(())
     }
 
     fn execute(&mut self, actions: Vec<Action>) -> Result<(), Error> {

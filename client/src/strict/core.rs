@@ -81,6 +81,8 @@ pub struct Core {
     is_left_out: bool,
     /// This member waits for the view that confirms its [`Action::Leave`].
     is_leaving: bool,
+    /// This member stays out of the group until its node is quorate: see [`Core::step_aside`].
+    is_aside: bool,
     /// Whether a message has ever changed the state.
     is_written: bool,
     /// The group continues another history, which must not replace the state.
@@ -120,6 +122,7 @@ impl Core {
             hung: BTreeSet::new(),
             is_left_out: false,
             is_leaving: false,
+            is_aside: false,
             is_written: false,
             has_conflict: false,
             installed: None,
@@ -239,7 +242,23 @@ impl Core {
         if self.has_conflict || self.is_left_out {
             (self.state, self.is_written) = (None, false);
         }
-        if std::mem::take(&mut self.has_conflict) { self.rejoin() } else { Vec::new() }
+        let had_conflict = std::mem::take(&mut self.has_conflict);
+        if had_conflict && !self.is_aside { self.rejoin() } else { Vec::new() }
+    }
+
+    /// Whether a quorate member waits for the quorum of this one.
+    #[must_use]
+    pub fn delays_quorate_members(&self) -> bool {
+        let is_quorate = |(it, flush): (&Member, &Flush)| *it != self.me && flush.quorate;
+        !self.quorate && self.view.is_some() && self.round.flushed.iter().any(is_quorate)
+    }
+
+    /// Leaves the group until this node is quorate. A node that the cluster has not admitted is on
+    /// the ring, but shares no quorum with the others, so they could never install a view.
+    pub fn step_aside(&mut self) -> Vec<Action> {
+        self.block();
+        self.is_aside = true;
+        self.suspend_again().into_iter().chain([self.leave()]).collect()
     }
 
     /// Encodes the refusal of a snapshot of `size` bytes.
@@ -272,6 +291,9 @@ impl Core {
     /// Handles a change of quorum on this node.
     fn on_verdict(&mut self, quorate: bool) -> Vec<Action> {
         let changed = std::mem::replace(&mut self.quorate, quorate) != quorate;
+        if quorate && std::mem::take(&mut self.is_aside) && !self.is_leaving {
+            return vec![Action::Join];
+        }
         if changed && self.awaits_snapshot {
             return self.restart_transfer();
         }
@@ -282,7 +304,7 @@ impl Core {
     fn on_view(&mut self, view: &View) -> Vec<Action> {
         if self.is_leaving {
             self.is_leaving = view.members.contains(&self.me);
-            return if self.is_leaving { Vec::new() } else { vec![Action::Join] };
+            return if self.is_leaving || self.is_aside { Vec::new() } else { vec![Action::Join] };
         }
         self.block();
         for (from, message) in std::mem::take(&mut self.transitional_messages) {

@@ -177,6 +177,36 @@ fn no_view_is_installed_without_quorum_or_before_all_flushes() {
 }
 
 #[test]
+fn a_member_that_steps_aside_joins_again_with_the_quorum() {
+    for quorum_precedes_the_view in [false, true] {
+        let mut cluster = three();
+        assert!(!cluster.core(3).delays_quorate_members());
+        let done = cluster.core(3).on_verdict(false);
+        cluster.carry_out(3, done);
+        cluster.settle(&[1, 2, 3]);
+        assert_eq!(cluster.open(), []);
+        let core = cluster.core(3);
+        assert!(core.delays_quorate_members());
+        assert_eq!(core.step_aside(), [Action::Leave]);
+        assert!(!core.delays_quorate_members());
+        let left = View {
+            group: Bytes::from_static(b"g"),
+            members: vec![member(1), member(2)],
+            joined: Vec::new(),
+            left: vec![(member(3), Why::Leave)],
+            generation: 4,
+            representative: 1,
+        };
+        let steps = if quorum_precedes_the_view {
+            [core.on_verdict(true), core.on_view(&left)]
+        } else {
+            [core.on_view(&left), core.on_verdict(true)]
+        };
+        assert_eq!(steps, [vec![], vec![Action::Join]]);
+    }
+}
+
+#[test]
 fn a_rejoining_member_gets_the_snapshot_and_later_messages() {
     let mut cluster = three();
     cluster.ring(&[3], &[], &[1, 2], false);
