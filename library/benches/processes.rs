@@ -18,6 +18,8 @@ mod etcd;
 mod faults;
 #[path = "processes/floor.rs"]
 mod floor;
+#[path = "../tests/founding/operator.rs"]
+mod founding;
 #[path = "processes/hiqlite.rs"]
 mod hiqlite;
 #[path = "../src/tests/history.rs"]
@@ -92,10 +94,10 @@ async fn serve(role: &str, id: u32, network: &str, dir: &Path) {
     };
     // A restarted node finds its directory, and founds nothing.
     let state_dir = if role == "daemon" { dir.join("program") } else { dir.to_owned() };
-    let is_founder = id == 1 && !state_dir.join("replicas.redb").exists();
+    let is_founder = id == 1 && role != "memory" && !state_dir.join("replicas.redb").exists();
     std::fs::create_dir_all(&state_dir).expect("the directory is writable");
     if is_founder {
-        std::fs::write(state_dir.join("new-cluster"), "").expect("the directory is writable");
+        founding::found(&state_dir);
     }
     let builder = builder.voters(IDS.map(|id| (id, format!("{network}.{id}"))));
     let started = std::time::Instant::now();

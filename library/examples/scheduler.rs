@@ -3,7 +3,7 @@
 //!
 //! ```text
 //! KEY=... scheduler 1 /tmp/jobs1      # also 2 and 3
-//! clusterd-admin found /tmp/jobs1     # once
+//! clusterd-admin found /tmp/jobs1     # once; then run the command that it prints
 //! KEY=... scheduler 4                 # a worker; also 5, 6, ...
 //! clusterd-admin watch /tmp/jobs1 jobs
 //! ```

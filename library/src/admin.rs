@@ -21,15 +21,31 @@ pub const VARIABLE: &str = "CLUSTERD_ADMIN_DIR";
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Request {
-    Found,
+    /// Without a code, nothing is founded, and the row is the code of this process. Otherwise it is
+    /// the id of the new cluster.
+    Found {
+        code: Option<String>,
+    },
     Status,
     Members,
     List,
-    Backup { without: Vec<String> },
-    AddVoter { id: u32, host: String },
-    RemoveVoter { id: u32 },
-    Forget { name: String },
-    Map { name: String, query: Query },
+    Backup {
+        without: Vec<String>,
+    },
+    AddVoter {
+        id: u32,
+        host: String,
+    },
+    RemoveVoter {
+        id: u32,
+    },
+    Forget {
+        name: String,
+    },
+    Map {
+        name: String,
+        query: Query,
+    },
 }
 
 /// A key that is no string is given as JSON. A prefix refers to that text.

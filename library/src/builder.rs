@@ -114,9 +114,7 @@ impl Builder {
     /// all nodes. Without it they are kept in memory. The directory may be deleted while the node
     /// is stopped, but never copied to another node or reset to an earlier state.
     ///
-    /// Empty directories found no cluster: run `clusterd-admin found DIR` once. A test can instead
-    /// create the file `new-cluster` in one directory. A program or a manifest that does so would
-    /// found a second cluster after the loss of its disks.
+    /// Empty directories found no cluster. An operator does that once, with `clusterd-admin found`.
     pub fn state_dir(mut self, dir: impl Into<PathBuf>) -> Self {
         self.local.state_dir = Some(dir.into());
         self

@@ -1,8 +1,8 @@
 //! Decides whether an empty replica may take part in a first start (bootstrap).
 //!
 //! Empty directories do not prove that there is no cluster. So nodes with a disk found one only at
-//! the request of the operator: a file in the state directory, which is removed afterwards, or a
-//! call of the tool, which ends with that call.
+//! a call of the operator's tool, and the permission ends with that call. The call names a random
+//! code of the running process, so no fixed command or file can found a second cluster.
 //!
 //! A map or machine is new if the lease table has no [record](crate::catalog) of it. A majority
 //! then begins it, unless one of the voters that take part has the record.
@@ -10,19 +10,8 @@
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
-use tokio::time::{sleep_until, timeout_at};
-use tracing::warn;
-
-use crate::Replica;
 use crate::catalog::Catalog;
-use crate::leader::table::Table;
 use crate::replication::{FirstStart, Rule};
-
-/// Interval at which a node without a cluster looks for the request.
-const POLL_INTERVAL: Duration = Duration::from_millis(200);
-
-/// Delay after the request could not be removed.
-const RETRY_DELAY: Duration = Duration::from_secs(10);
 
 /// The facts about an empty replica that the decision needs.
 pub(crate) struct Founder<'a> {
@@ -38,8 +27,7 @@ pub(crate) struct Founding {
     /// Until this time, a running cluster may still find this node.
     pub(crate) listens_until: Duration,
     is_join_only: bool,
-    /// Whether the file exists, and the number of calls that wait for a first start.
-    is_requested: AtomicBool,
+    /// Number of calls that wait for a first start.
     calls: AtomicUsize,
     /// Whether this node has taken part in the first start of its lease table.
     has_founded: AtomicBool,
@@ -56,9 +44,8 @@ impl Drop for Call<'_> {
 
 impl Founding {
     pub(crate) const fn new(listens_until: Duration, is_join_only: bool) -> Self {
-        let (is_requested, calls) = (AtomicBool::new(false), AtomicUsize::new(0));
-        let has_founded = AtomicBool::new(false);
-        Self { listens_until, is_join_only, is_requested, calls, has_founded }
+        let (calls, has_founded) = (AtomicUsize::new(0), AtomicBool::new(false));
+        Self { listens_until, is_join_only, calls, has_founded }
     }
 
     pub(crate) fn on_founded(&self) {
@@ -81,8 +68,7 @@ impl Founding {
     ) -> Option<FirstStart> {
         let after_listening = |rule| FirstStart { at: self.listens_until, rule };
         let is_new = !founder.is_lease_table && catalog.is_new(founder.group);
-        let is_requested =
-            self.is_requested.load(Ordering::Relaxed) || self.calls.load(Ordering::Relaxed) > 0;
+        let is_requested = self.calls.load(Ordering::Relaxed) > 0;
         if is_new {
             // Among daemons, a lease table in memory can lose its records without all voters.
             let is_certain = founder.is_durable || !founder.lacks_daemons;
@@ -92,24 +78,6 @@ impl Founding {
             Some(after_listening(Rule::Founder))
         } else {
             (!founder.is_durable && !self.is_join_only).then(|| after_listening(Rule::Unanimous))
-        }
-    }
-
-    /// Follows the request of the operator until the lease table is ready, and then removes it.
-    pub(crate) async fn follow_request(&self, table: &Replica<Table>) {
-        let host = &table.host;
-        loop {
-            // The replicas report a directory that cannot be read.
-            self.is_requested.store(host.is_founder().await == Ok(true), Ordering::Relaxed);
-            match timeout_at(host.instant(host.now() + POLL_INTERVAL), table.ready()).await {
-                Ok(Ok(())) => break,
-                Ok(Err(_)) => return,
-                Err(_) => {}
-            }
-        }
-        while let Err(why) = host.end_founding().await {
-            warn!("this node would found a second cluster if it lost its state: {why}");
-            sleep_until(host.instant(host.now() + RETRY_DELAY)).await;
         }
     }
 }

@@ -82,10 +82,6 @@ pub(crate) trait Host: Send + Sync {
     fn storage(&self, group: &str) -> Option<Arc<dyn Storage>>;
     /// The groups that have a snapshot or a log on the disk. Call it before the first write.
     fn stored_groups(&self) -> Task<'_, Result<Vec<String>, Error>>;
-    /// Whether the operator has asked this node to found a cluster.
-    fn is_founder(&self) -> Task<'_, Result<bool, Error>>;
-    /// Removes that request, if there is one.
-    fn end_founding(&self) -> Task<'_, Result<(), Error>>;
     fn configuration(&self) -> Task<'_, Result<InUse, Error>>;
     /// Makes all nodes use another version of the configuration, also without quorum.
     fn reconfigure(&self, configuration: Configuration) -> Task<'_, Result<(), Error>>;

@@ -2,6 +2,7 @@
 
 mod admin;
 mod backup;
+mod founding;
 mod members;
 mod names;
 mod subscriptions;
@@ -10,7 +11,7 @@ mod voters;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Mutex, OnceLock, Weak};
 use std::time::Duration;
 
 use tokio::sync::oneshot;
@@ -37,9 +38,6 @@ use crate::{
 /// A node makes no first start until twice the failure timeout and this time have passed. By then a
 /// running cluster has given up the previous process of the node, and has found the new one.
 const DISCOVERY_MARGIN: Duration = Duration::from_millis(500);
-
-/// Time in which all voters must take part in a first start that the tool requests.
-const FOUNDING_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Interval at which an idle node checks that its files still exist.
 const FILE_CHECK_INTERVAL: Duration = Duration::from_secs(2);
@@ -73,6 +71,8 @@ struct Inner {
     checked_lease: Mutex<Duration>,
     /// Held during a change of the voters.
     changing: Arc<tokio::sync::Mutex<()>>,
+    /// The random code that the tool must name to found a cluster. It ends with the process.
+    founding_code: OnceLock<String>,
 }
 
 /// Ensures that a process has one replica under each name.
@@ -157,10 +157,7 @@ impl Node {
         }
         if !options.is_guest && registry.host.storage(&lease_group).is_some() {
             let table = leases.table().clone();
-            leases.spawn(async move {
-                let founding = overview.founding.follow_request(&table);
-                tokio::join!(founding, check_files(&table));
-            });
+            leases.spawn(async move { check_files(&table).await });
         }
         if let Some(witness) = options.witness.clone() {
             let (table, overview) = (leases.table().clone(), Arc::clone(&registry.overview));
@@ -174,6 +171,7 @@ impl Node {
             options,
             checked_lease,
             changing,
+            founding_code: OnceLock::new(),
         })))
     }
 
@@ -205,23 +203,6 @@ impl Node {
     #[must_use]
     pub fn cluster_id(&self) -> Option<ClusterId> {
         self.0.registry.overview.identity().map(|it| ClusterId(it.id))
-    }
-
-    /// Founds a cluster of empty voters, for the tool of an operator. A program could repeat this
-    /// after the loss of its disks, so the call is not public. The permission ends with it.
-    pub(crate) async fn found(&self) -> Result<ClusterId, Error> {
-        self.check_is_voter()?;
-        let (table, founding) = (self.0.leases.table(), &self.0.registry.overview.founding);
-        let exists = |id| Error::Invalid(format!("this node belongs to cluster {id} already"));
-        // Until then, a running cluster may still find this node.
-        sleep_until(table.host.instant(founding.listens_until)).await;
-        self.cluster_id().map_or(Ok(()), |id| Err(exists(id)))?;
-        let _call = founding.call();
-        let waits = || Error::Unavailable(table.status().waiting.unwrap_or(Wait::FirstStart));
-        timeout(FOUNDING_TIMEOUT, table.ready()).await.map_err(|_| waits())??;
-        let id = self.cluster_id().ok_or_else(waits)?;
-        // The node may have joined a cluster that was out of reach.
-        if founding.has_founded() { Ok(id) } else { Err(exists(id)) }
     }
 
     /// Waits until the caller is the only leader under this name, which has 1 to 255 bytes. This is

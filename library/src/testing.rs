@@ -459,8 +459,8 @@ impl Cluster {
         self.restore_disk(id, &DiskCopy(Disk::default()));
     }
 
-    /// Creates the file `new-cluster` on the disk of a node, which then founds a cluster if all its
-    /// voters are empty.
+    /// Lets an operator run `clusterd-admin found` on a node, now or after its next start, until it
+    /// has a cluster. That founds one if all its voters are empty.
     pub fn found(&self, id: u32) {
         self.shared.world().disk(id).is_founder = true;
     }
@@ -503,7 +503,16 @@ impl Cluster {
         self.crash(id);
         let host = SimulatedHost::boot(&self.shared, id);
         let witness = register::start(&self.shared, id, &host);
-        self.run_node(id, host, Options { is_join_only, witness, ..Options::default() }).await
+        let options = Options { is_join_only, witness, ..Options::default() };
+        let node = self.run_node(id, host, options).await;
+        if self.shared.peek().settings.is_durable {
+            let (reader, writer) = (Arc::clone(&self.shared), Arc::clone(&self.shared));
+            node.simulate_operator(
+                move || reader.peek().disk(id).is_founder,
+                move || writer.peek().disk(id).is_founder = false,
+            );
+        }
+        node
     }
 
     async fn run_node(&self, id: u32, host: SimulatedHost, options: Options) -> Node {

@@ -5,7 +5,7 @@
 #[path = "namespace/thread.rs"]
 mod namespace;
 
-#[path = "founding/file.rs"]
+#[path = "founding/operator.rs"]
 mod founding;
 
 use std::net::{Ipv4Addr, Ipv6Addr};

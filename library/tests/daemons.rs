@@ -1,5 +1,8 @@
 //! The library together with real daemons, on hosts in network namespaces. Needs root.
 
+#[path = "founding/operator.rs"]
+mod founding;
+
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
@@ -80,7 +83,7 @@ async fn a_first_start_does_not_wait_for_a_daemon_without_the_program() {
         started.push((node.map::<u32, u32>("numbers").await.unwrap(), node));
     }
     let (map, node) = &started[0];
-    std::fs::write(dir.path().join("0/new-cluster"), "").unwrap();
+    founding::found(&dir.path().join("0"));
     timeout(TIMEOUT, map.ready()).await.unwrap().unwrap();
     timeout(TIMEOUT, node.ready()).await.unwrap().unwrap();
 }

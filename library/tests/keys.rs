@@ -1,7 +1,7 @@
 //! A change of the key of real nodes and their guest, on loopback addresses.
 #![cfg(test)]
 
-#[path = "founding/file.rs"]
+#[path = "founding/operator.rs"]
 mod founding;
 
 use std::time::Duration;

@@ -1,7 +1,7 @@
 //! Real nodes on sockets and disks: embedded in this process, behind a daemon's socket, and as
 //! unprivileged processes. Each test has loopback addresses of its own.
 
-#[path = "founding/file.rs"]
+#[path = "founding/operator.rs"]
 mod founding;
 
 use std::os::unix::fs::PermissionsExt;
@@ -77,12 +77,6 @@ async fn three_nodes_in_one_process_keep_their_state_across_a_restart() {
             put(&maps[0], 1, "tea").await;
         }
         assert_eq!(get(&maps[1], 1).await.as_deref(), Some("tea"));
-        limited(async {
-            while dir.path().join("1/new-cluster").exists() {
-                tokio::task::yield_now().await;
-            }
-        })
-        .await;
         for node in nodes {
             limited(node.leave()).await;
         }

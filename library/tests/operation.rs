@@ -1,7 +1,7 @@
 //! The part "Operation" of the guide with real nodes: backups, a lost majority, a full disk, slow
 //! snapshots, and a panic in `apply`.
 
-#[path = "founding/file.rs"]
+#[path = "founding/operator.rs"]
 mod founding;
 
 use std::os::unix::fs::PermissionsExt;

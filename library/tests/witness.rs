@@ -1,6 +1,6 @@
 //! Two real nodes on loopback addresses, and `cluster-witness serve` behind a delay.
 
-#[path = "founding/file.rs"]
+#[path = "founding/operator.rs"]
 mod founding;
 
 use std::net::SocketAddr;

@@ -32,8 +32,17 @@ fn main() -> ExitCode {
 fn run(command: Command) -> Result<(), Failure> {
     let ask = |node: Target, request| Connection::open(&node.dir, &request);
     match command {
-        Command::Found(node) => {
-            let id: String = ask(node, Request::Found)?.result()?;
+        Command::Found { node, code: None } => {
+            let dir = node.dir.display().to_string();
+            let code: String = ask(node, Request::Found { code: None })?.result()?;
+            Err(format!(
+                "nothing is founded yet. If this cluster has existed before, check the volumes, or \
+                 restore it. To found a new, empty one, run:\nclusterd-admin found {dir} {code}"
+            )
+            .into())
+        }
+        Command::Found { node, code } => {
+            let id: String = ask(node, Request::Found { code })?.result()?;
             print(&format!("founded the cluster {id}"))
         }
         Command::Status { node, before_stop, json } => {

@@ -33,7 +33,15 @@ pub(crate) struct Target {
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
     /// Found a new cluster, when all its voters run and are empty
-    Found(Target),
+    ///
+    /// Without CODE, it changes nothing, and fails with the command that founds the cluster. A code
+    /// counts only for one process, so a command in a manifest cannot found a second cluster.
+    Found {
+        #[command(flatten)]
+        node: Target,
+        /// The code that this command has printed
+        code: Option<String>,
+    },
     /// Show the replicas of a node, and the problems on all nodes
     Status {
         #[command(flatten)]

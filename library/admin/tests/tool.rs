@@ -60,16 +60,42 @@ async fn refuses(dir: &Path, words: &str, text: &str) {
     assert!(why.contains(text), "{words}: {why}");
 }
 
+/// The words that found a cluster in `dir/one`.
+async fn founding_command(dir: &Path) -> String {
+    let message = run(dir, "found one").await.unwrap_err();
+    message.lines().last().unwrap().strip_prefix("clusterd-admin ").unwrap().to_owned()
+}
+
 /// Founds a cluster of one voter in `dir/one`, with two keys.
 async fn found(dir: &Path, test: u32) -> (Node, Map<String, u32>) {
     let node = builder(test).state_dir(dir.join("one")).start(1).await.unwrap();
     let stock: Map<String, u32> = node.map("stock").await.unwrap();
     refuses(dir, "status one", "not ready").await;
-    assert!(run(dir, "found one").await.unwrap().starts_with("founded the cluster "));
+    assert!(run(dir, &founding_command(dir).await).await.unwrap().starts_with("founded the "));
     limited(stock.ready()).await.unwrap();
     stock.put("tea".into(), 5).await.unwrap();
     stock.put("milk\u{9b}".into(), 2).await.unwrap();
     (node, stock)
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn nothing_that_has_founded_a_cluster_founds_another_one_after_the_loss_of_the_disk() {
+    let dir = tempfile::tempdir().unwrap();
+    let (dir, state) = (dir.path(), dir.path().join("one"));
+    let start = async || builder(4).state_dir(&state).start(1).await.unwrap();
+    let node = start().await;
+    let words = founding_command(dir).await;
+    run(dir, &words).await.unwrap();
+    refuses(dir, &words, "belongs to cluster").await;
+    node.leave().await;
+    std::fs::remove_dir_all(&state).unwrap();
+    let node = start().await;
+    refuses(dir, &words, "not that of this process").await;
+    // The remedy in the message.
+    let words = founding_command(dir).await;
+    assert_eq!(node.cluster_id(), None);
+    run(dir, &words).await.unwrap();
 }
 
 #[tokio::test]

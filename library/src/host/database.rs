@@ -54,9 +54,6 @@ const FILE: &str = "replicas.redb";
 const JOURNAL_FILE: &str = "replicas.journal";
 const LOCK_FILE: &str = "replicas.lock";
 
-/// The operator creates this file to found a cluster.
-const FOUNDING_FILE: &str = "new-cluster";
-
 const GENERATION: TableDefinition<'_, u8, u64> = TableDefinition::new("journal");
 const OWNER: TableDefinition<'_, &str, &str> = TableDefinition::new("owner");
 const OBSOLETE: TableDefinition<'_, &str, u64> = TableDefinition::new("obsolete");
@@ -212,20 +209,6 @@ impl<D: Directory> Database<D> {
             Ok(Stored { is_damaged, ..self.try_load(group)? })
         };
         load().map_err(|why| failed("read", &self.path, &why))
-    }
-
-    /// Whether the operator has asked this node to found a cluster. Blocks.
-    pub(super) fn is_founder(&self) -> Result<bool, Error> {
-        self.dir.contains(FOUNDING_FILE).map_err(|why| failed("read", self.dir.path(), &why.into()))
-    }
-
-    /// Removes that request. Blocks.
-    pub(super) fn end_founding(&self) -> Result<(), Error> {
-        if !self.is_founder()? {
-            return Ok(());
-        }
-        let removed = self.dir.remove(FOUNDING_FILE).and_then(|()| self.dir.sync());
-        removed.map_err(|why| failed("remove", &self.dir.path().join(FOUNDING_FILE), &why.into()))
     }
 
     /// The groups that had a snapshot or a log at the last checkpoint. Blocks.

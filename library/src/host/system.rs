@@ -418,16 +418,6 @@ impl Host for System {
         Box::pin(blocking(move || database.map_or(Ok(Vec::new()), |it| it.stored_groups())))
     }
 
-    fn is_founder(&self) -> Task<'_, Result<bool, Error>> {
-        let database = lock(&self.database).clone();
-        Box::pin(blocking(move || database.map_or(Ok(false), |it| it.is_founder())))
-    }
-
-    fn end_founding(&self) -> Task<'_, Result<(), Error>> {
-        let database = lock(&self.database).clone();
-        Box::pin(blocking(move || database.map_or(Ok(()), |it| it.end_founding())))
-    }
-
     fn configuration(&self) -> Task<'_, Result<InUse, Error>> {
         Box::pin(self.endpoint.configuration())
     }

@@ -57,7 +57,10 @@ impl Node {
 
     async fn execute(self, request: Request, output: &mut Output) -> Result<(), Error> {
         match request {
-            Request::Found => send_row(output, &self.found().await?.to_string()).await,
+            Request::Found { code: None } => send_row(output, &self.founding_code()?).await,
+            Request::Found { code: Some(code) } => {
+                send_row(output, &self.found_with(&code).await?.to_string()).await
+            }
             Request::Status => send_row(output, &self.health()).await,
             Request::Members => send_row(output, &self.participants().await?).await,
             Request::List => send_row(output, &self.names().await?).await,

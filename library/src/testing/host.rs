@@ -149,18 +149,6 @@ impl Host for SimulatedHost {
         Box::pin(std::future::ready(Ok(replicas.into_keys().collect())))
     }
 
-    fn is_founder(&self) -> Task<'_, Result<bool, Error>> {
-        Box::pin(async { Ok(self.shared.peek().disk(self.id).is_founder) })
-    }
-
-    fn end_founding(&self) -> Task<'_, Result<(), Error>> {
-        Box::pin(async {
-            self.check()?;
-            self.shared.peek().disk(self.id).is_founder = false;
-            Ok(())
-        })
-    }
-
     fn configuration(&self) -> Task<'_, Result<InUse, Error>> {
         Box::pin(async {
             self.check()?;

@@ -73,7 +73,7 @@ impl Shared {
 pub(super) struct Disk {
     pub(super) replicas: BTreeMap<String, Stored>,
     pub(super) is_damaged: bool,
-    /// Whether the file `new-cluster` exists.
+    /// Whether an operator is about to found a cluster with this disk.
     pub(super) is_founder: bool,
     /// The content of `witness.json`.
     pub(super) witness: Option<Vec<u8>>,

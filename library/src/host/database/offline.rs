@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::path::Path;
 
-use super::{Database, FILE, FOUNDING_FILE, failed};
+use super::{Database, FILE, failed};
 use crate::Error;
 use crate::host::files::Directory;
 use crate::host::opening::Unopened;
@@ -34,13 +34,11 @@ pub(crate) fn write_state_dir(dir: &Path, seeds: Seeds, may_replace: bool) -> Re
     } else {
         database.check_is_empty()?;
     }
-    for name in [voters::FILE, FOUNDING_FILE] {
-        match database.dir.remove(name).and_then(|()| database.dir.sync()) {
-            Err(why) if why.kind() != ErrorKind::NotFound => {
-                return Err(failed("remove", &dir.join(name), &why.into()));
-            }
-            Ok(()) | Err(_) => {}
+    match database.dir.remove(voters::FILE).and_then(|()| database.dir.sync()) {
+        Err(why) if why.kind() != ErrorKind::NotFound => {
+            return Err(failed("remove", &dir.join(voters::FILE), &why.into()));
         }
+        Ok(()) | Err(_) => {}
     }
     database.replace(seeds, true)
 }
