@@ -82,7 +82,7 @@ impl Source {
 }
 
 /// Checks all checksums of a backup file, or of the state directory of a stopped voter, and returns
-/// what it has. A directory is opened as at a start, which renames damaged files. Blocks.
+/// what it has. It changes nothing, and needs no right to write. Blocks.
 ///
 /// # Errors
 /// [`Error::Invalid`] if the source is damaged or has no state. [`Error::Io`] if it cannot be read,
@@ -106,7 +106,8 @@ pub fn verify(source: &Path) -> Result<Contents, Error> {
 /// another [`ClusterId`], no lease, and higher tokens and revisions. It lacks the writes that the
 /// source lacks, and the maps of a directory can end at different moments.
 ///
-/// `state_dir` is empty, or is `source`. The old state then stays in its `set-aside-1`.
+/// `state_dir` is empty, or is `source`. The old state then stays in its `set-aside-1`. Otherwise
+/// `source` is only read.
 ///
 /// # Errors
 /// Those of [`verify`], except that the readable part of a damaged directory is used.

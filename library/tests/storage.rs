@@ -1,8 +1,9 @@
 //! Real nodes whose state directories are damaged, or were written by an earlier release.
 
+use std::collections::BTreeMap;
 use std::os::unix::fs::PermissionsExt;
-use std::path::Path;
-use std::time::Duration;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime};
 
 use clusterd::{Batch, Builder, Error, Machine, Map, Node, Safety, Wait};
 use serde::{Deserialize, Serialize};
@@ -170,6 +171,32 @@ async fn a_directory_and_a_backup_of_release_0_5_are_recovered_whole() {
         let node = builder.start(1).await.unwrap();
         expect_state_of_release_0_5(std::slice::from_ref(&node), dir.path()).await;
         node.leave().await;
+    }
+}
+
+/// The names, modes, times and contents of all files.
+fn listing(dir: &Path) -> BTreeMap<PathBuf, (u32, SystemTime, Vec<u8>)> {
+    let describe = |path: PathBuf| {
+        let (facts, content) = (path.metadata().ok()?, std::fs::read(&path).ok()?);
+        Some((path, (facts.permissions().mode(), facts.modified().ok()?, content)))
+    };
+    let files = dir.read_dir().expect("the directory exists").flatten();
+    files.map(|it| describe(it.path()).expect("the file is readable")).collect()
+}
+
+#[test]
+fn verify_and_recover_do_not_change_their_source() {
+    for (release, is_damaged) in [("0.4", false), ("0.5", false), ("0.5", true)] {
+        let dir = written_by(release);
+        let source = dir.path().join("1");
+        if is_damaged {
+            std::fs::write(source.join("replicas.journal"), "damaged").unwrap();
+        }
+        let before = listing(&source);
+        assert_eq!(clusterd::verify(&source).is_err(), is_damaged, "{release}");
+        let contents = clusterd::recover("tests", &source, &dir.path().join("new")).unwrap();
+        assert!(contents.names.contains_key("map/words"), "{contents}");
+        assert!(listing(&source) == before, "{release}");
     }
 }
 

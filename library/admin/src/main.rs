@@ -66,12 +66,9 @@ fn run(command: Command) -> Result<(), Failure> {
         Command::Backup { node, file, without } => {
             backup(ask(node, Request::Backup { without })?.into_backup()?, &file)
         }
-        Command::Verify { source } => {
-            check_owner(&source)?;
-            print_contents(&clusterd::verify(&source)?)
-        }
+        Command::Verify { source } => print_contents(&clusterd::verify(&source)?),
         Command::Restore { cluster, source, dir, accept_damage } => {
-            check_owner(&source).and_then(|()| check_owner(&dir))?;
+            check_owner(&dir)?;
             if source.is_dir() && !accept_damage {
                 let hint = "To use the readable part of damaged files, add --accept-damage";
                 clusterd::verify(&source).map_err(|why| format!("{why}\n{hint}"))?;

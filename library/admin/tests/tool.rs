@@ -156,8 +156,9 @@ async fn a_backup_is_verified_and_restored_and_a_failure_keeps_the_last_one() {
         refuses(dir, words, "truncated").await;
     }
     node.leave().await;
-    // This also moves the state from the journal into the database.
     assert!(run(dir, "verify one").await.unwrap().contains("map/stock"));
+    // A start moves the state from the journal into the database.
+    builder(2).state_dir(dir.join("one")).start(1).await.unwrap().leave().await;
     std::fs::write(dir.join("one/replicas.journal"), "damaged").unwrap();
     refuses(dir, "restore shop one one", "--accept-damage").await;
     run(dir, "restore shop one one --accept-damage").await.unwrap();
@@ -200,8 +201,9 @@ async fn root_creates_no_file_in_the_directory_of_another_user() {
     let (dir, theirs) = (dir.path(), dir.path().join("theirs"));
     std::fs::create_dir(&theirs).unwrap();
     std::os::unix::fs::chown(&theirs, Some(65534), None).unwrap();
-    for words in ["verify theirs", "restore shop saved theirs", "restore shop theirs other"] {
+    for words in ["restore shop saved theirs", "restore shop theirs theirs"] {
         refuses(dir, words, "belongs to user 65534").await;
     }
+    refuses(dir, "verify theirs", "is no state_dir").await;
     assert_eq!(theirs.read_dir().unwrap().count(), 0);
 }

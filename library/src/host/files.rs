@@ -1,6 +1,7 @@
 //! The state directory as the storage uses it. Tests replace it by one that loses everything that
 //! was not synced.
 
+pub(super) mod overlay;
 #[cfg(test)]
 pub(super) mod volatile;
 

@@ -295,6 +295,7 @@ fn real_files_are_private_and_locked_and_survive_a_restart() {
     let database = Database::open(&dir).unwrap();
     assert!(database.load("a").unwrap() == model);
     assert!(matches!(Database::open(&dir), Err(Unopened::InUse(_))));
+    assert!(offline::read_state_dir(&dir).unwrap_err().to_string().contains("stop it first"));
 }
 
 #[test]
