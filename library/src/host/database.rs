@@ -14,6 +14,7 @@
 //! | `GROUP#state` | 0 | `Meta` |
 //! | `GROUP#state` | from 1 | the parts of the `Snapshot` |
 //! | `obsolete` | `GROUP` | index of the snapshot, while the log still has entries up to it |
+//! | `seals`, `lost` | `GROUP` | see [`salvage`] |
 //! | `journal` | 0 | generation of the valid records |
 //! | `owner` | `node`, `cluster` | the id and the name of the first user |
 //!
@@ -23,6 +24,7 @@
 mod freeing;
 pub(super) mod offline;
 mod recovery;
+mod salvage;
 mod sharing;
 mod snapshots;
 
@@ -40,6 +42,7 @@ use redb::{
 };
 
 use self::recovery::Opened;
+use self::salvage::{LOST, SEALS, seal};
 use self::snapshots::Snapshots;
 use super::files::{Directory, StateDir};
 use super::journal::{CAPACITY, Journal, NO_GENERATION};
@@ -430,6 +433,7 @@ fn store(transaction: &WriteTransaction, group: &str, write: &Write) -> Result<(
     let mut log = transaction.open_table(Table::new(&format!("{group}#log")))?;
     let mut obsolete = transaction.open_table(OBSOLETE)?;
     state.insert(0, checksum::encode(&write.meta).as_slice())?;
+    transaction.open_table(SEALS)?.insert(group, seal(write))?;
     if let Some(snapshot) = &write.snapshot {
         state.retain_in(1_u64.., |_, _| false)?;
         for (part, key) in checksum::encode(snapshot).chunks(PART).zip(1_u64..) {
@@ -455,6 +459,8 @@ fn discard(transaction: &WriteTransaction, group: &str) -> Result<(), Failure> {
         transaction.delete_table(Table::new(&format!("{group}#{table}")))?;
     }
     transaction.open_table(OBSOLETE)?.remove(group)?;
+    transaction.open_table(SEALS)?.remove(group)?;
+    transaction.open_table(LOST)?.remove(group)?;
     Ok(())
 }
 

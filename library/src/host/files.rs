@@ -47,11 +47,16 @@ pub(super) trait Directory {
 
     /// Keeps a damaged file under another name. An empty file stands for a missing one.
     fn set_aside(&self, name: &str) -> io::Result<()> {
+        self.rename_damaged(name).map(drop)
+    }
+
+    /// Like [`Directory::set_aside`], and returns the new name.
+    fn rename_damaged(&self, name: &str) -> io::Result<String> {
         let names = self.names()?;
         let mut candidates = (1..).map(|number: u64| format!("{name}{DAMAGED}{number}"));
         let free = candidates.find(|it| !names.contains(it)).unwrap_or_default();
         if self.contains(name)? { self.rename(name, &free) } else { self.open(&free).map(drop) }?;
-        self.sync()
+        self.sync().map(|()| free)
     }
 
     /// The files that were set aside, until the operator removes them.

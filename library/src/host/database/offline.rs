@@ -8,6 +8,7 @@ use std::fs::{File, TryLockError};
 use std::io::ErrorKind;
 use std::path::Path;
 
+use super::salvage::whole;
 use super::{Database, FILE, Failure, LOCK_FILE, failed};
 use crate::Error;
 use crate::host::files::Directory;
@@ -15,7 +16,7 @@ use crate::host::files::overlay::Overlay;
 use crate::host::journal::CAPACITY;
 use crate::host::opening::Unopened;
 use crate::host::voters;
-use crate::replication::{Seeds, Stored, Write};
+use crate::replication::{Seeds, Stored};
 
 fn open(dir: &Path) -> Result<Database, Error> {
     Database::open(dir).map_err(|(Unopened::InUse(why) | Unopened::Failed(why))| why)
@@ -77,10 +78,7 @@ impl Database {
     fn set_aside(&self) -> Result<(), Error> {
         let mut paths = (1..).map(|number: u64| self.dir.0.join(format!("set-aside-{number}")));
         let copy = open(&paths.find(|path| !path.exists()).unwrap_or_default())?;
-        let write = |(group, Stored { meta, snapshot, entries, .. })| {
-            let from = snapshot.as_ref().map_or(0, |it| it.position.index) + 1;
-            (group, Write { meta: meta.unwrap_or_default(), snapshot, from, entries })
-        };
+        let write = |(group, stored)| (group, whole(stored));
         copy.restore(self.load_all()?.into_iter().map(write).collect())
     }
 }

@@ -2,8 +2,8 @@
 //!
 //! A replica that may have forgotten a promise or an acknowledgement must not keep its vote. With a
 //! damaged journal, each replica keeps the earlier state that can still be read, and gets a new id.
-//! With a damaged database, all replicas start empty, and with a damaged snapshot only its own. The
-//! damaged files are set aside. Each step can be repeated after a power failure.
+//! With a damaged database or snapshot, the replicas that cannot be [salvaged](salvage) start empty.
+//! The damaged files are set aside. Each step can be repeated after a power failure.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -15,6 +15,7 @@ use redb::{
 };
 use tracing::{error, warn};
 
+use super::salvage::{self, LOST, SEALS, seal, whole};
 use super::snapshots::{self, Snapshots};
 use super::{
     CACHE, Damaged, FILE, Failure, GENERATION, JOURNAL_FILE, Writes, begin, groups, load, sharing,
@@ -23,8 +24,10 @@ use super::{
 use crate::host::files::Directory;
 use crate::host::journal::{self, Damage, Journal, NO_GENERATION};
 use crate::host::random::random;
-use crate::replication::Write;
 use crate::replication::wire::SnapshotFile;
+
+/// redb never opens a file whose creation was interrupted, so it gets its name afterwards.
+const NEW_FILE: &str = "replicas.new";
 
 const GENERATION_0_4: TableDefinition<'_, (), u64> = TableDefinition::new("journal");
 
@@ -34,7 +37,7 @@ pub(super) struct Opened {
     pub(super) journal: Journal,
     pub(super) writes: Writes,
     pub(super) snapshots: Snapshots,
-    /// The groups whose snapshot is damaged. The next checkpoint must remove them.
+    /// The groups that are damaged. The next checkpoint must remove them.
     pub(super) discarded: Vec<String>,
 }
 
@@ -43,17 +46,16 @@ type Used = BTreeMap<String, SnapshotFile>;
 
 pub(super) fn open(dir: &impl Directory, capacity: usize) -> Result<Opened, Failure> {
     let (file, mut used) = match open_database(dir) {
-        Err(why) if why.is::<Damaged>() => {
-            report(dir, FILE, &why);
-            snapshots::set_aside(dir)?;
-            dir.set_aside(FILE)?;
-            dir.set_aside(JOURNAL_FILE)?;
-            open_database(dir)?
-        }
+        Err(why) if why.is::<Damaged>() => replace_damaged(dir, &why)?,
         result => result?,
     };
-    let discarded = discard_damaged(dir, &mut used)?;
+    let mut discarded = discard_damaged(dir, &mut used)?;
     let transaction = begin(&file)?;
+    for row in transaction.open_table(LOST)?.iter()? {
+        let group = row?.0.value().to_owned();
+        report_group(dir, &group, &format!("its part of {FILE} is invalid"));
+        discarded.push(group);
+    }
     let (mut generation, is_0_4) = stored_generation(&transaction)?;
     let content = read_journal(dir).map_err(|why| format!("{JOURNAL_FILE}: {why}"))?;
     let (payloads, damage) = match &content {
@@ -67,6 +69,7 @@ pub(super) fn open(dir: &impl Directory, capacity: usize) -> Result<Opened, Fail
     for payload in payloads {
         sharing::decode(payload)?.into_iter().for_each(|record| writes.add_record(record));
     }
+    writes.0.retain(|group, _| !discarded.contains(group));
     if let Some(why) = &damage {
         report(dir, JOURNAL_FILE, why);
         // A missing journal is damage, too, until the new ids are stored.
@@ -88,17 +91,40 @@ pub(super) fn open(dir: &impl Directory, capacity: usize) -> Result<Opened, Fail
     Ok(Opened { file, journal, writes, snapshots: Snapshots::new(dir, used)?, discarded })
 }
 
+/// Sets a damaged database aside, and opens one with the groups that are intact.
+fn replace_damaged(dir: &impl Directory, why: &Failure) -> Result<(redb::Database, Used), Failure> {
+    let damaged = dir.rename_damaged(FILE)?;
+    let salvage = || -> Result<(), Failure> {
+        let new = create(dir)?;
+        salvage::copy(dir.open(&damaged)?, &new)?;
+        drop(new);
+        dir.rename(NEW_FILE, FILE)?;
+        Ok(dir.sync()?)
+    };
+    match salvage() {
+        Ok(()) => {
+            let path = dir.path().join(FILE);
+            error!("{} is damaged: {why}. Keeping its intact replicas", path.display());
+        }
+        Err(cause) if dir.contains(FILE)? => return Err(cause),
+        Err(_) => {
+            report(dir, FILE, why);
+            snapshots::set_aside_unused(dir, &Used::new())?;
+            dir.set_aside(JOURNAL_FILE)?;
+        }
+    }
+    let (file, used) = open_database(dir)?;
+    snapshots::set_aside_unused(dir, &used)?;
+    Ok((file, used))
+}
+
 /// Verifies the snapshots, sets the damaged ones aside, and returns their groups.
 fn discard_damaged(dir: &impl Directory, used: &mut Used) -> Result<Vec<String>, Failure> {
     let mut discarded = Vec::new();
     for (group, file) in used.clone() {
         match snapshots::read(dir, file, |_| ()) {
             Err(why) if why.is::<Damaged>() => {
-                error!(
-                    "{group} in {} is damaged: {why}. This replica starts empty and without a \
-                     vote, and is rebuilt from the other nodes. Check the disk",
-                    dir.path().display()
-                );
+                report_group(dir, &group, &why);
                 dir.set_aside(&snapshots::name(file.id))?;
                 used.remove(&group);
                 discarded.push(group);
@@ -134,26 +160,45 @@ fn report(dir: &impl Directory, name: &str, why: &dyn Display) {
     );
 }
 
+fn report_group(dir: &impl Directory, group: &str, why: &dyn Display) {
+    error!(
+        "{} in {} is damaged: {why}. This replica starts empty and without a vote, and is rebuilt \
+         from the other nodes. Check the disk",
+        text::printable(group),
+        dir.path().display()
+    );
+}
+
+fn create(dir: &impl Directory) -> Result<redb::Database, Failure> {
+    let new = dir.open(NEW_FILE)?;
+    new.set_len(0)?;
+    Ok(builder().create_with_backend(new)?)
+}
+
 /// Opens or creates the database, and verifies its pages and rows.
 fn open_database(dir: &impl Directory) -> Result<(redb::Database, Used), Failure> {
     if !dir.contains(FILE)? && !dir.contains(JOURNAL_FILE)? {
-        // redb never opens a file whose creation was interrupted, so it gets its name afterwards.
-        let new = dir.open("replicas.new")?;
-        new.set_len(0)?;
-        let file = builder().create_with_backend(new)?;
-        dir.rename("replicas.new", FILE)?;
+        let file = create(dir)?;
+        dir.rename(NEW_FILE, FILE)?;
         dir.sync()?;
         return Ok((file, Used::new()));
     }
     let (file, mut used) = (open_existing(dir)?, Used::new());
     // A checkpoint may have copied a damaged row into a page with a new checksum.
     let transaction = begin(&file)?;
+    let mut has_new_seals = false;
     for group in groups(&transaction)? {
-        if let Some(snapshot) = load(&transaction, &group)?.snapshot.and_then(|it| it.file) {
-            used.insert(group, snapshot);
-        }
+        let write = whole(load(&transaction, &group)?);
+        // Earlier releases write no seals.
+        let (new, mut seals) = (seal(&write), transaction.open_table(SEALS)?);
+        has_new_seals |= seals.insert(group.as_str(), new)?.is_none_or(|old| old.value() != new);
+        used.extend(write.snapshot.and_then(|it| Some((group, it.file?))));
     }
-    transaction.abort()?;
+    if has_new_seals {
+        transaction.commit()?;
+    } else {
+        transaction.abort()?;
+    }
     Ok((file, used))
 }
 
@@ -222,13 +267,14 @@ fn detach_journal(
     for group in groups(&transaction)? {
         // Rows of release 0.4 get their checksums here.
         let stored = load(&transaction, &group)?;
-        let Some(mut meta) = stored.meta else { continue };
-        if is_damaged {
-            meta.id = random()?.max(1);
+        if stored.meta.is_none() {
+            continue;
         }
-        let (snapshot, entries) = (stored.snapshot, stored.entries);
-        let from = snapshot.as_ref().map_or(0, |it| it.position.index) + 1;
-        store(&transaction, &group, &Write { meta, snapshot, from, entries })?;
+        let mut write = whole(stored);
+        if is_damaged {
+            write.meta.id = random()?.max(1);
+        }
+        store(&transaction, &group, &write)?;
     }
     let table = transaction.list_tables()?.find(|table| table.name() == GENERATION.name());
     table.map(|table| transaction.delete_table(table)).transpose()?;

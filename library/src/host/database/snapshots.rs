@@ -42,9 +42,13 @@ fn remove(dir: &impl Directory, id: u64) -> Option<File> {
         .ok()?
 }
 
-/// Keeps all files beside a damaged database.
-pub(super) fn set_aside(dir: &impl Directory) -> Result<(), Failure> {
-    ids(dir)?.into_iter().try_for_each(|id| Ok(dir.set_aside(&name(id))?))
+/// Keeps the files of the groups that a damaged database has lost.
+pub(super) fn set_aside_unused(
+    dir: &impl Directory,
+    used: &BTreeMap<String, SnapshotFile>,
+) -> Result<(), Failure> {
+    let mut unused = ids(dir)?.into_iter().filter(|id| used.values().all(|file| file.id != *id));
+    unused.try_for_each(|id| Ok(dir.set_aside(&name(id))?))
 }
 
 /// Passes the content of a file to `take` in parts, and verifies it.

@@ -116,6 +116,15 @@ fn a_power_failure_at_any_time_loses_no_write_and_no_vote() {
     }
 }
 
+/// Whether a group has all that it has acknowledged, on a node that has found damage.
+fn is_whole(found: &Stored, model: &Stored) -> bool {
+    *found == Stored { is_damaged: true, ..model.clone() }
+}
+
+fn is_whole_or_without_vote(found: &Stored, model: &Stored) -> bool {
+    is_whole(found, model) || (found.is_damaged && found.meta.is_none_or(|meta| meta.id != 5))
+}
+
 /// Returns whether the damage was detected. Otherwise it must be harmless.
 fn check_damage(what: &str, files: &Files, name: &str, model: &Model) -> bool {
     let dir = Volatile::with(files.clone());
@@ -124,9 +133,8 @@ fn check_damage(what: &str, files: &Files, name: &str, model: &Model) -> bool {
     if found == *model {
         return false;
     }
-    for stored in found {
-        let has_vote = stored.meta.is_some_and(|meta| meta.id == 5);
-        assert!(stored.is_damaged && !has_vote, "{name}, {what}: not detected");
+    for (stored, model) in found.iter().zip(model) {
+        assert!(is_whole_or_without_vote(stored, model), "{name}, {what}: not detected");
     }
     let after = dir.after_power_failure(0.0, &mut Rng::with_seed(0));
     // A database that is valid but has the wrong age stays in use.
@@ -214,7 +222,65 @@ fn a_damaged_row_in_a_valid_page_is_detected() {
     transaction.commit().unwrap();
     assert!(matches!(database.load("a"), Err(Error::Io(_))));
     let found = recover(dir.after_power_failure(0.0, &mut Rng::with_seed(0)));
-    assert!(found.iter().all(|stored| stored.is_damaged && stored.meta.is_none()));
+    assert!(found[0].is_damaged && found[0].meta.is_none() && is_whole(&found[1], &model[1]));
+}
+
+/// Files in which both groups have rows and records, and a value of the first one has changed.
+fn files_with_a_changed_value(is_closed: bool) -> (Files, Model) {
+    let (dir, mut model) = (Volatile::default(), Model::default());
+    let database = Database::open_in(dir.clone(), SMALL).unwrap();
+    for (from, size) in [(3, 600), (5, 0)] {
+        for (group, name) in GROUPS.into_iter().enumerate() {
+            let snapshot = snapshot(2, size * (2 - group)).filter(|_| size > 0);
+            let meta = Meta { id: 5, committed: from, ..Meta::default() };
+            let write = Write { meta, snapshot, from, entries: entries(1, 2, 9) };
+            model[group].apply(write.clone());
+            database.write(name, write).unwrap();
+        }
+    }
+    let _open = (!is_closed).then_some(database);
+    let mut files = dir.after_power_failure(0.0, &mut Rng::with_seed(0));
+    let content = files.get_mut(FILE).unwrap();
+    let at = content.windows(1200).position(|it| it == [7; 1200]).unwrap();
+    content[at + 600] ^= 1;
+    (files, model)
+}
+
+#[test]
+fn a_changed_value_in_the_database_costs_only_its_group() {
+    for is_closed in [false, true] {
+        let (files, model) = files_with_a_changed_value(is_closed);
+        let dir = Volatile::with(files);
+        for _ in 0..2 {
+            let [a, b] = content(&Database::open_in(dir.clone(), SMALL).unwrap());
+            assert!(is_whole(&a, &Stored::default()) && is_whole(&b, &model[1]), "{a:?} {b:?}");
+        }
+    }
+}
+
+#[test]
+fn a_salvage_returns_no_vote_after_a_power_failure_or_with_a_damaged_journal() {
+    let (mut files, model) = files_with_a_changed_value(false);
+    interrupt_each_start(&files, |database| {
+        let [a, b] = content(&database);
+        assert!(a.meta.is_none() && is_whole_or_without_vote(&b, &model[1]));
+    });
+    files.get_mut(JOURNAL_FILE).unwrap()[2 * 4096 + 22] ^= 1;
+    let [a, b] = recover(files);
+    assert!(a.meta.is_none() && b.meta.unwrap().id != 5 && b.snapshot == model[1].snapshot);
+}
+
+#[test]
+fn a_group_that_lacks_its_last_row_is_not_salvaged() {
+    let (files, model) = files_after(7);
+    let dir = Volatile::with(files);
+    let database = Database::open_in(dir.clone(), SMALL).unwrap();
+    let transaction = begin(lock(&database.recent).file.as_ref().unwrap()).unwrap();
+    transaction.open_table(Table::new("a#state")).unwrap().insert(0, &[0xfd][..]).unwrap();
+    transaction.open_table(Table::new("b#log")).unwrap().pop_last().unwrap().unwrap();
+    transaction.commit().unwrap();
+    let found = recover(dir.after_power_failure(0.0, &mut Rng::with_seed(0)));
+    assert!(model[1].meta.is_some() && found.iter().all(|stored| stored.meta.is_none()));
 }
 
 /// Lets the power fail at each step of a start, and passes the result of the next one to `check`.
