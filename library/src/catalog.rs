@@ -8,11 +8,15 @@
 //! | the name of a group | it has had its first start |
 //! | `copy NODE ID KIND NAME` | the disk of that node has it; `ID` is the seat in the lease table |
 //! | `retired KIND NAME` | the program no longer needs it |
+//! | `deleted map NAME`, `forgotten map NAME` | it is retired, and may begin empty |
+//! | `history ID KIND NAME` | in memory: the id of its last first start |
+//! | `lost KIND NAME` | that id has changed, and nobody has confirmed the loss |
+//! | `raised revisions` | a new map may have the name of a lost one |
 //! | `voters VERSION ID=HOST…` | the [list of voters](crate::voter_list) after a change |
 //!
 //! A disk that is replaced has another seat, so its earlier records no longer count.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 
 use crate::group::short_name;
@@ -27,12 +31,47 @@ pub(crate) fn groups(records: &Records) -> impl Iterator<Item = &String> {
     records.iter().filter(|record| record.contains('/'))
 }
 
+pub(crate) const RAISED: &str = "raised revisions";
+
+fn record(fact: &str, group: &str) -> String {
+    format!("{fact} {}", short_name(group).replace('/', " "))
+}
+
 pub(crate) fn retirement(group: &str) -> String {
-    format!("retired {}", short_name(group).replace('/', " "))
+    record("retired", group)
+}
+
+pub(crate) fn deletion(group: &str) -> String {
+    record("deleted", group)
+}
+
+pub(crate) fn forgetting(group: &str) -> String {
+    record("forgotten", group)
+}
+
+pub(crate) fn loss(group: &str) -> String {
+    record("lost", group)
 }
 
 fn copy(node: u32, seat: u64, group: &str) -> String {
-    format!("copy {node} {seat:x} {}", short_name(group).replace('/', " "))
+    record(&format!("copy {node} {seat:x}"), group)
+}
+
+/// The records of the first starts of a group in memory.
+pub(crate) fn histories<'a>(records: &'a Records, group: &str) -> impl Iterator<Item = &'a String> {
+    let name = short_name(group).replace('/', " ");
+    let all = records.range("history ".to_owned().."history!".to_owned());
+    all.filter(move |it| it.splitn(3, ' ').last() == Some(&name))
+}
+
+/// The next change that records the first start of a group in memory, and the loss of another one.
+fn correct_history(records: &Records, group: &str, id: u64) -> Option<Correction> {
+    let own = record(&format!("history {id:x}"), group);
+    let Some(other) = histories(records, group).find(|it| **it != own) else {
+        return (!records.contains(&own)).then_some(Correction::Add(own));
+    };
+    let is_known = records.contains(&retirement(group)) || records.contains(&loss(group));
+    Some(if is_known { Correction::Remove(other.clone()) } else { Correction::Add(loss(group)) })
 }
 
 /// Whether any voter has reported a copy on its disk.
@@ -75,6 +114,19 @@ impl Catalog {
     pub(crate) fn is_new(&self, group: &str) -> bool {
         let facts = lock(&self.0);
         facts.is_current && !facts.records.contains(group)
+    }
+
+    /// Whether a map was deleted or forgotten, and has not been written since.
+    pub(crate) fn is_given_up(&self, group: &str) -> bool {
+        let Facts { records, is_current, .. } = &*lock(&self.0);
+        *is_current && (records.contains(&deletion(group)) || records.contains(&forgetting(group)))
+    }
+
+    /// A problem of this node for each group that was lost from memory.
+    pub(crate) fn losses(&self, node: u32) -> Vec<Problem> {
+        let lost = self.needed_groups().into_iter().filter(|it| self.is_recorded(&loss(it)));
+        let name = |group: String| short_name(&group).to_owned();
+        lost.map(|it| Problem { node, replica: name(it), condition: Condition::Lost }).collect()
     }
 
     /// The maps and machines that have had a first start, and are not retired.
@@ -124,25 +176,32 @@ impl Catalog {
         facts.is_current |= is_ready;
     }
 
-    /// The next change of the records. `seat` is that of this node, if it has a disk.
+    /// The next change of the records. `seat` is that of this node, if it has a disk. `open` has the
+    /// history of each ready replica.
     pub(crate) fn correction(
         &self,
         node: u32,
         seat: Option<u64>,
-        open: &[String],
+        open: &BTreeMap<String, u64>,
     ) -> Option<Correction> {
         let Facts { started, deleted, records, .. } = &*lock(&self.0);
         let copies: Records = started.iter().filter_map(|it| Some(copy(node, seat?, it))).collect();
-        let (gone, open): (Vec<_>, Vec<_>) = open.iter().partition(|it| deleted.contains(*it));
-        let retired: Records = gone.into_iter().map(|it| retirement(it)).collect();
+        let (gone, live): (Vec<_>, Vec<_>) = open.keys().partition(|it| deleted.contains(*it));
+        // A caller waits for the retirement, so that is added and removed last.
+        let retired: Vec<_> = gone.iter().flat_map(|it| [deletion(it), retirement(it)]).collect();
         if let Some(missing) =
             started.iter().chain(&copies).chain(&retired).find(|it| !records.contains(*it))
         {
             return Some(Correction::Add(missing.clone()));
         }
+        let mut in_memory = open.iter().filter(|_| seat.is_none());
+        if let Some(change) = in_memory.find_map(|(it, id)| correct_history(records, it, *id)) {
+            return Some(change);
+        }
         let own = format!("copy {node} ");
         let outdated = records.iter().filter(|it| it.starts_with(&own) && !copies.contains(*it));
-        let revived = open.iter().map(|it| retirement(it)).filter(|it| records.contains(it));
+        let marks = live.iter().flat_map(|it| [forgetting(it), deletion(it), retirement(it)]);
+        let revived = marks.filter(|it| records.contains(it));
         outdated.cloned().chain(revived).next().map(Correction::Remove)
     }
 }

@@ -5,7 +5,8 @@
 //! code of the running process, so no fixed command or file can found a second cluster.
 //!
 //! A map or machine is new if the lease table has no [record](crate::catalog) of it. A majority
-//! then begins it, unless one of the voters that take part has the record.
+//! then begins it, unless one of the voters that take part has the record. A deleted map whose
+//! copies are gone begins again with all voters.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
@@ -74,6 +75,8 @@ impl Founding {
             let is_certain = founder.is_durable || !founder.lacks_daemons;
             let rule = if is_certain { Rule::Majority } else { Rule::Unanimous };
             Some(FirstStart { at: Duration::ZERO, rule })
+        } else if catalog.is_given_up(founder.group) {
+            Some(FirstStart { at: Duration::ZERO, rule: Rule::Unanimous })
         } else if founder.is_lease_table && is_requested {
             Some(after_listening(Rule::Founder))
         } else {

@@ -5,6 +5,7 @@ mod feed;
 mod inspect;
 mod keeper;
 mod kept;
+mod opening;
 mod owners;
 mod prefix;
 mod raise;
@@ -195,6 +196,11 @@ pub(crate) enum Command<K, V> {
     Delete,
     /// Ends the log of a recovered map: raises its revision, and drops the tokens of its guards.
     Recover(Raise),
+    /// Empties a map that [begins again](opening), and sets a lower limit for its revision.
+    Begin {
+        revision: u64,
+        is_deleted: bool,
+    },
 }
 
 impl<K: Data + Clone + Ord, V: Data + Clone> Machine for Entries<K, V> {
@@ -220,7 +226,8 @@ impl<K: Data + Clone + Ord, V: Data + Clone> Machine for Entries<K, V> {
             Command::Batch(batch) => self.apply_batch(batch, Vec::new())?,
             Command::Owned(batch, owned) => self.apply_batch(batch, owned)?,
             Command::Expire(owners) => self.expire(&owners),
-            Command::Delete => self.delete(),
+            Command::Delete => self.clear(0, true),
+            Command::Begin { revision, is_deleted } => self.clear(revision, is_deleted),
             Command::Recover(raise) => self.recover(raise),
         }
         self.feed.end_write();
@@ -247,11 +254,11 @@ impl<K: Data + Clone + Ord, V: Data + Clone> Entries<K, V> {
     }
 
     /// Keeps the revision and the guards, so that no condition from before holds again.
-    fn delete(&mut self) {
+    fn clear(&mut self, min_revision: u64, is_deleted: bool) {
         let mut head = std::mem::take(&mut self.head);
-        head.revision += 1;
+        head.revision = min_revision.max(head.revision + 1);
         let (entries, owners) = Default::default();
-        let empty = Snapshot { entries, head, owners, is_deleted: true };
+        let empty = Snapshot { entries, head, owners, is_deleted };
         let Self { entries, .. } = std::mem::replace(self, empty.into());
         if entries.len() > LARGE {
             // If no thread can be started, the entries are freed here.
@@ -328,7 +335,8 @@ struct Attachment {
 impl<K: Data + Clone + Ord, V: Data + Clone> Map<K, V> {
     pub(crate) async fn open(place: Place, table: Replica<Table>) -> Result<Self, Error> {
         let (overview, is_voter) = (Arc::clone(&place.overview), place.guest_timeout.is_none());
-        let replica = Replica::open_with(place, None, Entries::hash, slices::save).await?;
+        let opener = opening::opener(table.clone(), place.group.clone());
+        let replica = Replica::open_with(place, None, Entries::hash, slices::save, opener).await?;
         replica.count_keys_with(|map| map.entries.len());
         let (handles, alive) = mpsc::channel(1);
         let orders = overview.maps.register(replica.group());

@@ -19,7 +19,7 @@ use tokio::time::{sleep_until, timeout};
 use tracing::warn;
 
 pub use self::members::MemberInfo;
-pub(crate) use self::members::require_release;
+pub(crate) use self::members::{RELEASE, require_release};
 use crate::configuration::DEFAULT_FAILURE_TIMEOUT;
 use crate::founding::Founding;
 use crate::group::{LEASES, MACHINE, MAP, are_related, group};

@@ -23,6 +23,8 @@ pub(crate) struct Summary {
     pub(crate) is_ready: bool,
     /// Only the lease table has one.
     pub(crate) identity: Option<Identity>,
+    /// The random id of the first start of this replica; 0 before it.
+    pub(crate) history: u64,
     /// Whether the replica waits with [`Wait::NewName`](crate::Wait::NewName).
     pub(crate) is_new: bool,
     pub(crate) seats: Seats,

@@ -25,7 +25,7 @@ use self::driver::{Caller, Driver, Request};
 use self::follower::Follower;
 use crate::host::Host;
 use crate::overview::Overview;
-use crate::replication::wire::{Ballot, StateHash};
+use crate::replication::wire::{Ballot, Opening, StateHash};
 use crate::replication::{REQUEST_TIMEOUT, State};
 use crate::status::instruments::Instruments;
 use crate::status::listing::Listing;
@@ -147,6 +147,9 @@ pub(crate) type HashFunction<M> = fn(&M) -> Option<(StateHash, usize)>;
 /// Encodes a machine, which does not change in the meantime.
 pub(crate) type SaveFunction<M> = fn(&Mutex<M>) -> Result<Bytes, Error>;
 
+/// Returns [`State::opening`].
+pub(crate) type Opener<M> = Box<dyn Fn(&Mutex<M>) -> Option<Opening> + Send + Sync>;
+
 struct Shared<M> {
     machine: Mutex<M>,
     /// Held for writing while another thread may lock the machine for a long time.
@@ -161,13 +164,15 @@ struct Shared<M> {
     /// Only a map has this function.
     count_keys: OnceLock<fn(&M) -> usize>,
     save: SaveFunction<M>,
+    opener: Opener<M>,
     /// Whether the state has become much smaller than its snapshot.
     has_shrunk: AtomicBool,
 }
 
 impl<M: Machine> Replica<M> {
     pub(crate) async fn open(place: Place, hooks: Option<LeaseHooks<M>>) -> Result<Self, Error> {
-        Self::open_with(place, hooks, hash::of, |machine| encode(&*lock(machine))).await
+        let save = |machine: &Mutex<M>| encode(&*lock(machine));
+        Self::open_with(place, hooks, hash::of, save, Box::new(|_| None)).await
     }
 
     pub(crate) async fn open_with(
@@ -175,6 +180,7 @@ impl<M: Machine> Replica<M> {
         hooks: Option<LeaseHooks<M>>,
         hash: HashFunction<M>,
         save: SaveFunction<M>,
+        opener: Opener<M>,
     ) -> Result<Self, Error> {
         let (unresponsive, differing) = (Vec::new(), Vec::new());
         let risk = place.witness.as_ref().map(|_| Risk::Unconfirmed);
@@ -194,6 +200,7 @@ impl<M: Machine> Replica<M> {
             listing,
             count_keys: OnceLock::new(),
             save,
+            opener,
             has_shrunk: AtomicBool::new(false),
         });
         let (requests, queue) = mpsc::channel(QUEUE);
@@ -407,6 +414,10 @@ impl<M: Machine> State for Arc<Shared<M>> {
         if let Some(hooks) = &self.hooks {
             (hooks.on_loss)(&mut lock(&self.machine), epoch);
         }
+    }
+
+    fn opening(&self) -> Option<Opening> {
+        (self.opener)(&self.machine)
     }
 
     fn save(&self) -> Result<Bytes, Error> {

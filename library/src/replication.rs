@@ -140,6 +140,10 @@ pub(crate) trait State {
     fn apply(&mut self, command: &[u8]) -> Result<Self::Reply, Error>;
     /// Committed commands may be missing before this epoch.
     fn after_loss(&mut self, epoch: Ballot);
+    /// The first command, if a forced epoch lets this name begin again.
+    fn opening(&self) -> Option<wire::Opening> {
+        None
+    }
     fn save(&self) -> Result<Bytes, Error>;
     fn restore(&mut self, snapshot: &[u8]) -> Result<(), Error>;
     /// The hash of the state and its cost; `None` if the state is too large.

@@ -95,6 +95,10 @@ pub enum Condition {
     /// one only while the name is open. [`Node::retire`](crate::Node::retire) gives up a name.
     #[error("it is closed, and that node has no copy: open it on all voters, or retire the name")]
     Closed,
+    /// Without `state_dir`: the voters have lost all copies of the map or machine, and it has begun
+    /// empty. The problem stays until [`Node::forget`](crate::Node::forget) confirms it.
+    #[error("it was lost from memory, and has begun empty: use state_dir. To confirm, call forget")]
+    Lost,
 }
 
 impl fmt::Display for Problem {

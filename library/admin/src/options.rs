@@ -134,7 +134,7 @@ pub(crate) enum Command {
         /// The id of the voter
         id: u32,
     },
-    /// Give up a map or machine of which no voter has a copy, so that it begins empty
+    /// Give up a lost map or machine, so that it begins empty
     Forget {
         #[command(flatten)]
         node: Target,

@@ -15,6 +15,7 @@ use tracing::warn;
 
 use super::{Backup, Section, damaged};
 use crate::Error;
+use crate::catalog::RAISED;
 use crate::group::{LEASES, MAP, group};
 use crate::leader::table::Table;
 use crate::map::{Head, Raise};
@@ -89,6 +90,8 @@ impl Seeder {
         predecessor: u64,
         mut records: Vec<String>,
     ) -> Result<Seeds, Error> {
+        // The old cluster may have had maps that the source does not name.
+        records.push(RAISED.to_owned());
         records.extend(self.seeds.iter().map(|(group, _)| group.clone()));
         let table = encode(&Table::restored(self.raise.apply(last_token), &records))?;
         let write = self.seed(predecessor, Some(table), Vec::new());

@@ -19,7 +19,7 @@ use crate::replication::REQUEST_TIMEOUT;
 use crate::replication::wire::Seats;
 use crate::{Error, Replica, Wait};
 
-const RELEASE: &str = "release 6";
+pub(crate) const RELEASE: &str = "release 6";
 
 /// Time between two scans of the records (rate limit).
 const SCAN_INTERVAL: Duration = Duration::from_millis(100);

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use tokio::time::{sleep_until, timeout};
 
-use super::Node;
-use crate::catalog::{self, Correction, retirement};
+use super::{Node, require_release};
+use crate::catalog::{self, Correction, RAISED, forgetting, loss, retirement};
 use crate::group::{MACHINE, MAP, group, short_name};
 use crate::leader::table::Table;
 use crate::overview::Overview;
@@ -27,7 +27,7 @@ pub(super) async fn record(table: Replica<Table>, overview: Arc<Overview>) {
         let mut ready = summaries.borrow_and_update().clone();
         ready.retain(|_, summary| summary.is_ready);
         let leases = ready.remove(own);
-        let open: Vec<String> = ready.into_keys().collect();
+        let open = ready.into_iter().map(|(group, summary)| (group, summary.history)).collect();
         overview.catalog.on_records(table.read_local(Table::records), leases.is_some());
         let correction = leases.and_then(|leases| {
             let seat = leases.seats.get(&table.node).copied().filter(|_| is_durable);
@@ -53,6 +53,20 @@ pub(super) async fn record(table: Replica<Table>, overview: Arc<Overview>) {
     }
 }
 
+async fn add_record(table: &Replica<Table>, record: &str) -> Result<(), Error> {
+    while !table.read_local(|it| it.has_record(record)) {
+        table.submit(table.read_local(|it| it.add_record(record, table.node))).await?;
+    }
+    Ok(())
+}
+
+async fn remove_record(table: &Replica<Table>, record: &str) -> Result<(), Error> {
+    while let Some(command) = table.read_local(|it| it.remove_record(record)) {
+        table.submit(command).await?;
+    }
+    Ok(())
+}
+
 impl Node {
     /// Lists the maps and machines of the cluster as `map/NAME` and `machine/NAME`, also those that
     /// are closed here. Deleted and retired ones are left out. Cancel safe.
@@ -67,12 +81,18 @@ impl Node {
         Ok(groups.iter().map(|group| short_name(group).to_owned()).collect())
     }
 
-    /// Gives up a map or machine of which no voter has a copy, for example after a restore without
-    /// it. The name is then new, and begins empty when a majority has it open. Cancel safe.
+    /// Gives up the lost state of a map or machine. The revisions of a map that then begins empty
+    /// are above all earlier ones. Cancel safe.
+    ///
+    /// - If no voter has a copy, as after a restore without it, the name is new again, and begins
+    ///   when a majority has it open.
+    /// - If it is a [retired](Node::retire) map of which only a minority has a copy, these copies
+    ///   are deleted when all voters have it open.
+    /// - Without `state_dir`, the call confirms a [`Condition::Lost`](crate::Condition::Lost).
     ///
     /// # Errors
-    /// [`Error::Invalid`] if a voter has a copy, or the cluster has no such name. Those of
-    /// [`Replica::submit`].
+    /// [`Error::Invalid`] in other cases. Those of [`Replica::submit`], and
+    /// [`Wait::Release`](crate::Wait::Release) during an upgrade.
     pub async fn forget(&self, name: &str) -> Result<(), Error> {
         self.check_is_voter()?;
         let (registry, table) = (&self.0.registry, self.0.leases.table());
@@ -81,21 +101,34 @@ impl Node {
         let mut refusal = Some(format!("no map or machine has the name {name:?}"));
         for kind in [MAP, MACHINE] {
             let group = group(&registry.application, kind, name)?;
-            let mut holders = catalog::holders(&records, &seats, &group);
+            let mut holders = BTreeSet::from_iter(catalog::holders(&records, &seats, &group));
             let has_own = registry.overview.catalog.started_groups().contains(&group);
             holders.extend(has_own.then_some(table.node));
-            if let Some(node) = holders.first() {
-                let text = format!(
-                    "node {node} has a copy of {kind}/{name}, so it is not lost. To give up that \
-                     copy, let that node catch up from an empty state_dir, and repeat the call"
-                );
-                refusal = refusal.and(Some(text));
-            } else if records.contains(&group) {
-                while let Some(command) = table.read_local(|it| it.remove_record(&group)) {
-                    table.submit(command).await?;
+            let is_retired_map = kind == MAP && records.contains(&retirement(&group));
+            if records.contains(&loss(&group)) {
+                remove_record(table, &loss(&group)).await?;
+            } else if let Some(node) = holders.first() {
+                if !is_retired_map || 2 * holders.len() > seats.len() {
+                    let text = format!(
+                        "node {node} has a copy of {kind}/{name}, so it is not lost. To give up \
+                         that copy, let that node catch up from an empty state_dir, and repeat \
+                         the call"
+                    );
+                    refusal = refusal.and(Some(text));
+                    continue;
                 }
-                refusal = None;
+                require_release(table).await?;
+                add_record(table, &forgetting(&group)).await?;
+            } else if records.contains(&group) {
+                require_release(table).await?;
+                add_record(table, RAISED).await?;
+                for record in catalog::histories(&records, &group).chain([&group]) {
+                    remove_record(table, record).await?;
+                }
+            } else {
+                continue;
             }
+            refusal = None;
         }
         refusal.map_or(Ok(()), |text| Err(Error::Invalid(text)))
     }

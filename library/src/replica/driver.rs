@@ -270,7 +270,9 @@ impl<M: Machine> Driver<M> {
     /// Whether only a majority is missing for the first start of a map or machine, or for the
     /// return of a retired one.
     fn is_new_name(&self, waiting: Option<Wait>) -> bool {
-        waiting == Some(Wait::Majority)
+        let needs_all = matches!(waiting, Some(Wait::FirstStart | Wait::StateLost))
+            && self.place.overview.catalog.is_given_up(&self.place.group);
+        (needs_all || waiting == Some(Wait::Majority))
             && (self.core.first_start().is_some_and(|it| it.rule == Rule::Majority)
                 || self.place.overview.catalog.is_recorded(&retirement(&self.place.group)))
             && self.place.host.now() >= self.opened_at + NEW_NAME_DELAY
@@ -392,6 +394,12 @@ impl<M: Machine> Driver<M> {
             Notice::BeganEmpty if self.is_recorded() => {
                 warn!(group, "no voter has kept this state in its memory: it begins empty");
             }
+            Notice::BeganEmpty if self.storage.is_none() => {
+                warn!(
+                    group,
+                    "it begins empty: without state_dir, a restart of all voters erases it"
+                );
+            }
             Notice::BeganEmpty => {}
             Notice::Forgotten(node) => error!(
                 group,
@@ -498,6 +506,7 @@ impl<M: Machine> Driver<M> {
             is_ready: waiting.is_none(),
             is_new: waiting == Some(Wait::NewName),
             identity: core.identity().filter(|_| self.shared.hooks.is_some()),
+            history: core.identity().map_or(0, |it| it.id),
             // Only the seats of the lease table are used.
             seats: if self.shared.hooks.is_some() { core.seats().clone() } else { Seats::new() },
             seating: core.seating(),

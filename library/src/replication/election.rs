@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::catch_up::{CatchUp, Download};
-use super::epoch::{Epoch, Promises, is_majority};
+use super::epoch::{Epoch, Promises, is_given_up, is_majority};
 use super::reads::Barriers;
 use super::reports::Reports;
 use super::wire::{Alone, Ballot, Body, Entry, Force, Prepare, Promise, Report};
@@ -206,7 +206,7 @@ impl<S: State> Core<S> {
         let last = self.log.last();
         let voters = self.log.voters_at(last.index).clone();
         let lineage = if self.group.was_disconnected { UNKNOWN_LINEAGE } else { self.meta.lineage };
-        Promise { id: self.meta.id, last, voters, lineage }
+        Promise { id: self.meta.id, last, voters, lineage, opening: self.state.opening() }
     }
 
     fn may_promise(&self, election: &Election) -> bool {
@@ -328,7 +328,8 @@ impl<S: State> Core<S> {
                     !best.voters.has_majority_without(has_promised)
                         || planted(Bug::SeatsIgnoreConfiguration)
                 });
-            obstacle == Wait::StateLost && is_volatile && is_complete && is_alone
+            let may_lose = is_volatile || is_given_up(&election.promises);
+            obstacle == Wait::StateLost && may_lose && is_complete && is_alone
         } else {
             self.may_start(election, is_complete)
         };
@@ -356,8 +357,8 @@ impl<S: State> Core<S> {
     /// Whether the epoch would replace the state of another history. After a restart, the
     /// first commands may be committed and not yet applied.
     fn is_foreign(&self, epoch: &Epoch) -> bool {
-        let has_state =
-            self.applied.index > 0 || self.log.entries_after(0).any(|it| it.request.is_some());
+        let is_call = |it: &Entry| it.request.is_some() && it.voters.is_none();
+        let has_state = self.applied.index > 0 || self.log.entries_after(0).any(is_call);
         let own = self.log.voters_at(self.applied.index.max(1));
         has_state && !epoch.voters.has_same_history(own)
     }

@@ -117,6 +117,11 @@ fn best(promises: &Promises) -> Option<(&u32, &Promise)> {
     promises.iter().max_by_key(|(_, promise)| promise.last)
 }
 
+/// Whether no replica that has promised needs the state any more.
+pub(super) fn is_given_up(promises: &Promises) -> bool {
+    promises.values().all(|promise| promise.opening.as_ref().is_some_and(|it| it.replaces_state))
+}
+
 /// Whether a replica has promised that has followed another forced epoch than these voters.
 fn joins_lineages(promises: &Promises, voters: &Voters) -> bool {
     promises.values().any(|promise| ![0, voters.lineage].contains(&promise.lineage))
@@ -178,7 +183,11 @@ impl Epoch {
             predecessor: best.voters.predecessor,
         };
         let (epoch, entry) = Self::begin(ballot, donor, best.last, voters);
-        Some((epoch, Entry { after_loss: true, ..entry }))
+        let begins = best.last.index == 0 || (force.is_restart && is_given_up(promises));
+        let openings = promises.values().filter_map(|it| it.opening.as_ref()).filter(|_| begins);
+        let command = openings.map(|it| it.command.clone()).max();
+        let request = command.map(|it| Request { command: Some(it), ..Request::default() });
+        Some((epoch, Entry { after_loss: true, request, ..entry }))
     }
 
     fn begin(ballot: Ballot, donor: u32, base: Position, voters: Voters) -> (Self, Entry) {

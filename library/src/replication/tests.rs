@@ -57,7 +57,7 @@ pub(super) fn entry(epoch: u64, size: usize) -> Entry {
 /// The report of a replica with `count` entries of epoch 1.
 pub(super) fn report(node: u32, count: u64, voters: Voters) -> Report {
     let (id, lineage) = (node.into(), voters.lineage);
-    let log = Promise { id, last: position(1, count), voters, lineage };
+    let log = Promise { id, last: position(1, count), voters, lineage, opening: None };
     Report { log, voters: vec![1, 2, 3], ..Report::default() }
 }
 

@@ -325,6 +325,18 @@ pub(super) struct Promise {
     pub(super) voters: Voters,
     #[prost(fixed64, tag = "4")]
     pub(super) lineage: u64,
+    #[prost(message, optional, tag = "20")]
+    pub(super) opening: Option<Opening>,
+}
+
+/// The command in the first entry of a name that begins again.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub(crate) struct Opening {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub(crate) command: Bytes,
+    /// Whether the command may replace a state that has lost its majority, if all voters agree.
+    #[prost(bool, tag = "2")]
+    pub(crate) replaces_state: bool,
 }
 
 /// Starts the epoch without a majority of the previous voters.

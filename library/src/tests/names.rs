@@ -5,10 +5,30 @@ use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
 use super::{Numbers, open, open_all, restart, value};
-use crate::testing::Simulation;
-use crate::{Batch, Change, Error, Wait};
+use crate::testing::{Cluster, Simulation};
+use crate::{Batch, Change, Condition, Error, Wait};
 
 const SECOND: Duration = Duration::from_secs(1);
+
+/// Requires an empty map in which the revision `old` of key 1 matches nothing.
+async fn expect_new_life(map: &Numbers, old: u64) {
+    timeout(20 * SECOND, map.ready()).await.unwrap().unwrap();
+    assert_eq!(map.entries().await, Ok([].into()));
+    assert!(map.put(1, 11).await.unwrap() > old);
+    assert_eq!(map.compare_and_set(1, Some(old), 12).await, Err(Error::Conflict));
+    assert!(matches!(map.watch().after(old).next().await, Ok(Change::Reset { .. })));
+}
+
+/// Replaces the disks of these voters one by one, as the status allows.
+async fn replace_disks(cluster: &Cluster, ids: &[u32]) {
+    for &id in ids {
+        sleep(SECOND).await;
+        assert_eq!(cluster.node(id).status().problems, []);
+        cluster.wipe(id);
+        cluster.start(id).await.ready().await.unwrap();
+    }
+    sleep(SECOND).await;
+}
 
 #[test]
 fn a_rolling_update_adds_a_map() {
@@ -155,7 +175,7 @@ fn only_a_map_without_a_copy_is_forgotten_and_then_begins_empty() {
         let maps = [open(cluster, 1).await, open(cluster, 2).await, open(cluster, 3).await];
         assert!(matches!(maps[0].get(&1).await, Err(Error::Unavailable(_))));
         cluster.node(1).forget("numbers").await.unwrap();
-        assert_eq!(value(&maps[1], 1).await, None);
+        expect_new_life(&maps[1], 1).await;
     });
 }
 
@@ -184,5 +204,92 @@ fn a_rolling_update_brings_back_a_deleted_map() {
             timeout(10 * SECOND, cluster.node(id).ready()).await.unwrap().unwrap();
         }
         assert_eq!(maps[0].put(1, 10).await, Ok(2));
+    });
+}
+
+#[test]
+fn a_rolling_update_brings_back_a_deleted_map_that_has_lost_its_copies() {
+    for wiped in [&[1, 2][..], &[1, 2, 3]] {
+        Simulation::new(3).durable().run(async |cluster| {
+            let maps = open_all(cluster).await;
+            let old = maps[0].put(1, 10).await.unwrap();
+            maps[0].delete().await.unwrap();
+            sleep(SECOND).await;
+            drop(maps);
+            replace_disks(cluster, wiped).await;
+            let mut maps = Vec::new();
+            for id in [3, 2, 1] {
+                maps.push(restart(cluster, id).await);
+                timeout(10 * SECOND, cluster.node(id).ready()).await.unwrap().unwrap();
+            }
+            expect_new_life(&maps[0], old).await;
+            assert_eq!(cluster.node(3).names().await.unwrap().len(), 1);
+        });
+    }
+}
+
+#[test]
+fn the_last_copy_of_a_retired_map_is_kept_until_it_is_forgotten() {
+    Simulation::new(3).durable().run(async |cluster| {
+        let old = open_all(cluster).await[0].put(1, 10).await.unwrap();
+        sleep(SECOND).await;
+        cluster.node(3).retire("numbers").await.unwrap();
+        assert!(matches!(cluster.node(3).forget("numbers").await, Err(Error::Invalid(_))));
+        replace_disks(cluster, &[1, 2]).await;
+        let maps = [open(cluster, 1).await, open(cluster, 2).await, open(cluster, 3).await];
+        sleep(6 * SECOND).await;
+        assert_eq!(maps[0].get(&1).await, Err(Error::Unavailable(Wait::StateLost)));
+        assert_eq!(maps[2].get_local(&1).unwrap().value, 10);
+        // The remedy in the message.
+        cluster.node(1).forget("numbers").await.unwrap();
+        expect_new_life(&maps[2], old).await;
+        assert_eq!(value(&restart(cluster, 3).await, 1).await, Some(11));
+    });
+}
+
+#[test]
+fn a_map_that_a_backup_does_not_know_has_higher_revisions_after_each_restore() {
+    Simulation::new(1).durable().run(async |cluster| {
+        let mut backup = Vec::new();
+        cluster.node(1).backup(&mut backup).await.unwrap();
+        let mut old = open(cluster, 1).await.put(1, 10).await.unwrap();
+        for _ in 0..2 {
+            cluster.restore(1, &backup).await.unwrap();
+            let map = open(cluster, 1).await;
+            expect_new_life(&map, old).await;
+            old = map.put(1, 13).await.unwrap();
+        }
+        // The first command is part of the log that a recovery replays.
+        let map = &super::recover(cluster, &[1]).await[0];
+        assert_eq!(map.get(&1).await.unwrap().unwrap().revision, old);
+    });
+}
+
+#[test]
+fn a_map_that_is_lost_from_memory_is_a_problem_until_it_is_forgotten() {
+    Simulation::new(3).run(async |cluster| {
+        let conditions = |id| {
+            cluster
+                .node(id)
+                .status()
+                .problems
+                .into_iter()
+                .map(|it| it.condition)
+                .collect::<Vec<_>>()
+        };
+        let maps = open_all(cluster).await;
+        let old = maps[0].put(1, 10).await.unwrap();
+        sleep(SECOND).await;
+        assert_eq!(conditions(1), []);
+        let [b, _c] = [restart(cluster, 2).await, restart(cluster, 3).await];
+        sleep(3 * SECOND).await;
+        let _a = restart(cluster, 1).await;
+        expect_new_life(&b, old).await;
+        sleep(3 * SECOND).await;
+        assert!((1..=3).all(|id| conditions(id) == [Condition::Lost]), "{:?}", conditions(1));
+        // The remedy in the message.
+        cluster.node(2).forget("numbers").await.unwrap();
+        sleep(SECOND).await;
+        assert_eq!((conditions(1), value(&b, 1).await), (vec![], Some(11)));
     });
 }

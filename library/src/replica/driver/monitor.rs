@@ -73,11 +73,13 @@ impl<M: Machine> Driver<M> {
         self.shared.listing.publish(replica, conditions, self.missing_copies());
     }
 
-    /// The problems of the closed maps and machines, which the lease table reports.
+    /// The problems of the closed or lost maps and machines, which the lease table reports.
     fn missing_copies(&self) -> Vec<Problem> {
         let overview = &self.place.overview;
-        if self.shared.hooks.is_none() || self.storage.is_none() {
+        if self.shared.hooks.is_none() {
             return Vec::new();
+        } else if self.storage.is_none() {
+            return overview.catalog.losses(self.place.node);
         }
         overview.catalog.missing_copies(self.core.seats(), |it| overview.get(it).is_some())
     }
