@@ -1,5 +1,6 @@
 //! Leader election and locks: the handle of a leader, which ends by the local clock.
 
+mod absence;
 mod announcements;
 mod expiry;
 mod fenced;

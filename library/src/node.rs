@@ -147,7 +147,7 @@ impl Node {
         overview
             .catalog
             .on_started(stored.filter(|it| *it != lease_group && are_related(it, &lease_group)));
-        let leases = Leases::new(Replica::open(place, Some(hooks)).await?);
+        let leases = Leases::new(Replica::open(place, Some(hooks)).await?, options.is_guest);
         if !options.is_guest {
             leases.spawn(guest::admit(Arc::clone(&registry.host), Arc::clone(&overview)));
             leases.spawn(voters::follow(leases.table().clone()));

@@ -12,6 +12,7 @@ use tokio::sync::{Notify, oneshot};
 use tokio::time::{sleep_until, timeout};
 use witness::watch;
 
+use super::absence::Absence;
 use super::announcements::remove_obsolete;
 use super::freshness::Freshness;
 use super::table::{Command, Table, Version};
@@ -36,6 +37,7 @@ struct Shared {
     attempts: Mutex<BTreeMap<String, Attempt>>,
     attempt_ended: Notify,
     freshness: Freshness,
+    absence: Absence,
     metrics: Leadership,
 }
 
@@ -50,17 +52,22 @@ enum Step {
     Receive(oneshot::Receiver<(Leader, Duration)>),
     /// Wait for a change, and at most until this time.
     Wait(Option<Duration>),
-    /// The same, because the name has a holder. The second time is [`Table::renewed_at`].
+    /// The same, because the name has or may have a holder. The second time is [`Table::renewed_at`].
     Held(Option<Duration>, Option<Duration>),
 }
 
 impl Leases {
-    pub(crate) fn new(table: Replica<Table>) -> Self {
+    pub(crate) fn new(table: Replica<Table>, is_guest: bool) -> Self {
         let (attempts, attempt_ended, freshness) = Default::default();
         let metrics = table.instruments().leadership();
-        let shared = Arc::new(Shared { table, attempts, attempt_ended, freshness, metrics });
+        let absence = Absence::new(!is_guest && table.host.storage(table.group()).is_none());
+        let shared =
+            Arc::new(Shared { table, attempts, attempt_ended, freshness, absence, metrics });
         let leases = Self { shared: Arc::clone(&shared), is_leaving: watch::Sender::new(false) };
-        leases.spawn(async move { shared.freshness.follow(&shared.table).await });
+        leases.spawn(async move {
+            let Shared { table, freshness, absence, .. } = &*shared;
+            tokio::join!(freshness.follow(table), absence.settle(table));
+        });
         leases
     }
 
@@ -86,7 +93,7 @@ impl Leases {
         duration: Duration,
         patience: Patience,
     ) -> Result<Leader, Error> {
-        let Shared { table, attempt_ended, .. } = &*self.shared;
+        let Shared { table, attempt_ended, absence, .. } = &*self.shared;
         let (host, tries) = (&table.host, patience == Patience::Try);
         if tries {
             table.read(|_| ()).await?;
@@ -121,7 +128,7 @@ impl Leases {
                     biased;
                     why = table.ended() => return Err(why),
                     grant = grant => match grant {
-                        Ok((leader, start)) if host.now() < start + duration / 2 => {
+                        Ok((leader, start)) if host.now() < start + absence.term(table, duration) / 2 => {
                             return Ok(leader);
                         }
                         // A grant that has arrived late is released again.
@@ -134,7 +141,7 @@ impl Leases {
     }
 
     fn next_step(&self, name: &str, duration: Duration) -> Result<Step, Error> {
-        let Shared { table, attempts, .. } = &*self.shared;
+        let Shared { table, attempts, absence, .. } = &*self.shared;
         let (mut attempts, (caller, grant)) = (lock(attempts), oneshot::channel());
         if *self.is_leaving.borrow() {
             return Err(Error::Stopped);
@@ -148,15 +155,20 @@ impl Leases {
         }
         let (observed, renewed) =
             table.read_local(|table| (table.observe(name, duration), table.renewed_at(name)));
-        match observed {
+        // After a loss in between, the request fails.
+        let uncertain = absence.uncertain_until(table);
+        match observed.map(|(seen, at)| (seen, at.max(uncertain.unwrap_or_default()))) {
             Some((seen, free_at)) if free_at <= table.host.now() => {
                 let (shared, is_leaving) = (Arc::clone(&self.shared), self.is_leaving.subscribe());
                 let task = Task { shared, is_leaving, name: name.to_owned(), duration };
-                table.host.spawn(Box::pin(task.run(seen, table.host.random()?)));
+                let counted = absence.count(seen.loss());
+                table.host.spawn(Box::pin(task.run(seen, table.host.random()?, counted)));
                 attempts.insert(name.to_owned(), Attempt { duration, caller });
                 Ok(Step::Receive(grant))
             }
-            Some((seen, free_at)) if seen.is_held() => Ok(Step::Held(Some(free_at), renewed)),
+            Some((seen, free_at)) if seen.is_held() || uncertain.is_some() => {
+                Ok(Step::Held(Some(free_at), renewed))
+            }
             _ => Ok(Step::Wait(observed.map(|(_, free_at)| free_at))),
         }
     }
@@ -179,7 +191,12 @@ struct Task {
 }
 
 impl Task {
-    async fn run(self, seen: Version, claim: u64) {
+    /// The time for which the holder relies on a grant or a renewal.
+    fn term(&self) -> Duration {
+        self.shared.absence.term(&self.shared.table, self.duration)
+    }
+
+    async fn run(self, seen: Version, claim: u64, counted: Arc<()>) {
         let (table, name, duration) = (&self.shared.table, self.name.clone(), self.duration);
         let (host, start) = (&table.host, table.host.now());
         let command = Command::Acquire { name, node: table.node, duration, seen, claim };
@@ -192,14 +209,14 @@ impl Task {
         let attempt = lock(&self.shared.attempts).remove(&self.name);
         self.shared.attempt_ended.notify_waiters();
         let (Ok(Some(token)), Some(Attempt { caller, .. })) = (result, attempt) else { return };
-        let (leader, term) = Leader::new(Arc::clone(host), token, Some(start + duration));
+        let (leader, term) = Leader::new(Arc::clone(host), token, Some(start + self.term()));
         // Without a caller, this drops the leader.
         drop(caller.send((leader, start)));
         let mut is_leaving = self.is_leaving.clone();
         let held = self.shared.metrics.on_grant();
         let keep = async {
             self.renew(token, seen, start, &term).await;
-            drop(held);
+            drop((held, counted));
             term.abandoned().await;
         };
         tokio::select! {
@@ -232,13 +249,13 @@ impl Task {
         let (table, host) = (&self.shared.table, &self.shared.table.host);
         let is_void = || table.read_local(|table| table.has_loss_since(seen));
         loop {
-            sleep_until(host.instant(start + self.duration / RENEWALS)).await;
+            sleep_until(host.instant(start + self.term() / RENEWALS)).await;
             if !term.is_valid() || is_void() {
                 return term.end();
             }
             start = host.now();
             match table.submit(Command::Renew { name: self.name.clone(), token }).await {
-                Ok(Some(_)) if !is_void() => term.extend(start + self.duration),
+                Ok(Some(_)) if !is_void() => term.extend(start + self.term()),
                 Ok(_) => return term.end(),
                 Err(_) => {}
             }

@@ -13,8 +13,9 @@
 //!
 //! After a loss, the table may lack a lease that is still running. With a disk that needs a
 //! recovery, and in memory it does not. No lease from before a loss is renewed
-//! after it. So candidates wait for their own lease duration, also if the name is free. This is why
-//! all candidates for a name must use the same duration. The first start looks like such a loss.
+//! after it. So candidates wait for their own lease duration, also if the name is free. The first start
+//! looks like such a loss. A longer lease of a voter is safe, too: embedded voters all take part in
+//! the new start, and [`super::absence`] covers those among daemons.
 //!
 //! # Tokens
 //!
@@ -97,6 +98,10 @@ pub(crate) struct Version {
 }
 
 impl Version {
+    pub(super) const fn loss(&self) -> u64 {
+        self.loss
+    }
+
     pub(super) const fn is_held(&self) -> bool {
         self.lease.is_some()
     }
@@ -139,6 +144,16 @@ impl Table {
     pub(super) fn granted_to(&self, name: &str, claim: u64) -> Option<u64> {
         let is_own = self.local.claims.get(name) == Some(&claim);
         self.leases.get(name).filter(|_| is_own).map(|lease| lease.token)
+    }
+
+    pub(super) const fn loss(&self) -> u64 {
+        self.loss
+    }
+
+    /// The end of a wait for unknown leases of this duration; `None` after the first grant since
+    /// the last loss, whose candidate has waited.
+    pub(super) fn first_grant_at(&self, duration: Duration, now: Duration) -> Option<Duration> {
+        self.waited.is_zero().then(|| expiry(self.local.since.unwrap_or(now), duration))
     }
 
     pub(crate) const fn has_loss_since(&self, version: Version) -> bool {

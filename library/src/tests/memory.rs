@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use super::returns::{lead, try_lead};
 use crate::testing::Simulation;
@@ -62,4 +62,30 @@ fn a_shorter_lease_does_not_overlap_a_longer_one() {
         let second = second.await;
         assert!(!first.is_valid() && second.token() > first.token());
     });
+}
+
+#[test]
+fn among_daemons_a_shorter_lease_does_not_overlap_that_of_an_absent_voter() {
+    for heals_after in [2 * SECOND, 60 * SECOND] {
+        super::among_daemons(3).run(async |cluster| {
+            let start = Instant::now();
+            cluster.node(2).lead("other", Safety::Lease(SECOND)).await.unwrap().resign().await;
+            assert!(start.elapsed() < 5 * SECOND, "all voters are present");
+            let first = cluster.node(1).lead("job", Safety::Lease(40 * SECOND)).await.unwrap();
+            cluster.partition(&[1]);
+            for id in [2, 3] {
+                cluster.start(id).await;
+            }
+            let node = cluster.node(2);
+            let mut second = std::pin::pin!(node.lead("job", Safety::Lease(2 * SECOND)));
+            let second = if let Ok(second) = timeout(heals_after, &mut second).await {
+                second
+            } else {
+                assert!(heals_after < 60 * SECOND, "a majority suffices");
+                cluster.heal();
+                second.await
+            };
+            assert!(!first.is_valid() && second.unwrap().is_valid());
+        });
+    }
 }
