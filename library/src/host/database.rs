@@ -25,7 +25,7 @@ mod freeing;
 pub(super) mod offline;
 mod recovery;
 mod salvage;
-mod sharing;
+pub(super) mod sharing;
 mod snapshots;
 
 use std::collections::BTreeMap;
@@ -82,7 +82,7 @@ struct Damaged(String);
 
 /// A [`Write`] without a snapshot, in the journal.
 #[derive(Message)]
-struct JournalEntry {
+pub(super) struct JournalEntry {
     #[prost(string, tag = "1")]
     group: String,
     #[prost(message, required, tag = "2")]
@@ -91,6 +91,12 @@ struct JournalEntry {
     from: u64,
     #[prost(message, repeated, tag = "4")]
     entries: Vec<Entry>,
+}
+
+impl JournalEntry {
+    pub(super) fn new(group: &str, Write { meta, from, entries, .. }: Write) -> Self {
+        Self { group: group.to_owned(), meta, from, entries }
+    }
 }
 
 /// The files, and the changes since the last checkpoint.
@@ -142,7 +148,6 @@ pub(super) struct Database<D = StateDir> {
     dir: D,
     path: PathBuf,
     recent: Mutex<Recent>,
-    queue: sharing::Queue,
     snapshots: Snapshots,
     /// The device and the inode of the database and the journal, as this node has opened them.
     inodes: Option<[(u64, u64); 2]>,
@@ -180,8 +185,8 @@ impl<D: Directory> Database<D> {
             recovery::open(&dir, capacity)?;
         let recent =
             Mutex::new(Recent { file: Some(file), journal, writes, discarded, is_shared: false });
-        let (path, queue) = (dir.path().join(FILE), sharing::Queue::default());
-        let database = Self { path, dir, recent, queue, snapshots, inodes: None, _lock: None };
+        let path = dir.path().join(FILE);
+        let database = Self { path, dir, recent, snapshots, inodes: None, _lock: None };
         database.checkpoint(&mut lock(&database.recent))?;
         Ok(database)
     }
@@ -230,7 +235,16 @@ impl<D: Directory> Database<D> {
     }
 
     pub(super) fn write(&self, group: &str, write: Write) -> Result<(), Error> {
-        self.try_write(group, write).map_err(|why| failed("write", &self.path, &why))?;
+        self.confirm(self.try_write(group, write))
+    }
+
+    /// Stores several writes with one sync. Blocks.
+    pub(super) fn write_all(&self, records: Vec<JournalEntry>) -> Result<(), Error> {
+        self.confirm(self.append(records))
+    }
+
+    fn confirm(&self, result: Result<(), Failure>) -> Result<(), Error> {
+        result.map_err(|why| failed("write", &self.path, &why))?;
         let gone = "it was removed or replaced, and lacks acknowledged writes. Restart this node";
         if self.has_files() { Ok(()) } else { Err(failed("write", &self.path, &gone.into())) }
     }
@@ -321,9 +335,7 @@ impl<D: Directory> Database<D> {
             self.snapshots.keep_only(&self.dir, group, file);
             return Ok(());
         }
-        let Write { meta, from, entries, .. } = write;
-        let record = JournalEntry { group: group.to_owned(), meta, from, entries };
-        Ok(self.queue.submit(record, |all| self.append(all).map_err(|why| why.to_string()))?)
+        self.append(vec![JournalEntry::new(group, write)])
     }
 
     /// Lets an earlier release open the files of a node that has left. Blocks.

@@ -24,8 +24,9 @@ use tokio::time::{Instant, sleep, timeout};
 use tracing::{info, warn};
 
 use super::courier::Courier;
-use super::database::Database;
 pub(crate) use super::database::offline::{read_state_dir, write_state_dir};
+use super::database::sharing::Queue;
+use super::database::{Database, JournalEntry};
 use super::gate::Gate;
 use super::local::{Local, TcpPort};
 use super::opening::{Unopened, when_free};
@@ -104,6 +105,7 @@ pub(crate) struct System {
     /// The file is closed when the node stops, also if handles of the node remain.
     database: Mutex<Option<Arc<Database>>>,
     weak_database: Option<Weak<Database>>,
+    queue: Arc<Queue>,
     /// The task of an embedded node, which leaves the cluster when the sender is dropped.
     shell: Mutex<Option<(oneshot::Sender<()>, JoinHandle<()>)>>,
 }
@@ -224,6 +226,7 @@ impl System {
             endpoint,
             views,
             weak_database: database.as_ref().map(Arc::downgrade),
+            queue: Arc::default(),
             database: Mutex::new(database),
             shell: Mutex::new(None),
         }
@@ -410,7 +413,8 @@ impl Host for System {
     }
 
     fn storage(&self, group: &str) -> Option<Arc<dyn Storage>> {
-        Some(Arc::new(Tables { database: self.weak_database.clone()?, group: group.into() }))
+        let (database, queue) = (self.weak_database.clone()?, Arc::clone(&self.queue));
+        Some(Arc::new(Tables { database, queue, group: group.into() }))
     }
 
     fn stored_groups(&self) -> Task<'_, Result<Vec<String>, Error>> {
@@ -472,24 +476,36 @@ impl Host for System {
 #[derive(Clone)]
 struct Tables {
     database: Weak<Database>,
+    queue: Arc<Queue>,
     group: Arc<str>,
 }
 
 impl Storage for Tables {
     fn load(&self) -> Task<'static, Result<Stored, Error>> {
-        let Self { database, group } = self.clone();
+        let Self { database, group, .. } = self.clone();
         Box::pin(blocking(move || database.upgrade().ok_or(Error::Stopped)?.load(&group)))
     }
 
     fn stage(&self, snapshot: Snapshot) -> Task<'static, Result<Snapshot, Error>> {
-        let Self { database, group } = self.clone();
+        let Self { database, group, .. } = self.clone();
         Box::pin(blocking(move || {
             database.upgrade().ok_or(Error::Stopped)?.stage(&group, snapshot)
         }))
     }
 
     fn write(&self, write: Write) -> Task<'static, Result<(), Error>> {
-        let Self { database, group } = self.clone();
-        Box::pin(blocking(move || database.upgrade().ok_or(Error::Stopped)?.write(&group, write)))
+        let Self { database, queue, group } = self.clone();
+        // The database is released before each reply, so that it is closed when its node has left.
+        let database = move || database.upgrade().ok_or(Error::Stopped);
+        if write.snapshot.is_some() {
+            return Box::pin(blocking(move || database()?.write(&group, write)));
+        }
+        Box::pin(async move {
+            let (outcome, writer) = queue.push(JournalEntry::new(&group, write));
+            if let Some(writer) = writer {
+                tokio::task::spawn_blocking(move || writer.run(|all| database()?.write_all(all)));
+            }
+            outcome.await.unwrap_or(Err(Error::Stopped))
+        })
     }
 }

@@ -1,13 +1,15 @@
 //! Group commit across the replicas of a node: the writes that arrive during one sync share the
-//! next one. Otherwise each busy map would wait for a sync of every other one.
+//! next one. Otherwise each busy map would wait for a sync of every other one. One thread writes for
+//! all of them, and the replicas wait as tasks.
 
-use std::sync::{Arc, Condvar, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use prost::{DecodeError, Message};
+use tokio::sync::oneshot;
 
 use super::JournalEntry;
-use crate::lock;
+use crate::{Error, lock};
 
 /// The first byte of a record with several entries. No message begins with it, so release 0.5
 /// refuses the journal, and cannot overlook them.
@@ -36,60 +38,66 @@ pub(super) fn decode(payload: Bytes) -> Result<Vec<JournalEntry>, DecodeError> {
     Ok(entries)
 }
 
-type Outcome = Result<(), String>;
+type Outcome = Result<(), Error>;
 
-/// One of the waiting threads writes for all of them.
 #[derive(Debug, Default)]
-pub(super) struct Queue {
-    next: Mutex<Round>,
-    ended: Condvar,
-}
+pub(in crate::host) struct Queue(Mutex<Round>);
 
+/// The writes for the next sync.
 #[derive(Debug, Default)]
 struct Round {
     entries: Vec<JournalEntry>,
-    outcome: Arc<OnceLock<Outcome>>,
-    /// Whether the previous round is being written.
-    must_wait: bool,
+    callers: Vec<oneshot::Sender<Outcome>>,
+    has_writer: bool,
 }
 
-/// Ends a round, also after a panic.
-struct Turn<'a>(&'a Queue, Arc<OnceLock<Outcome>>);
+/// The duty to empty a queue. If it is dropped before that, as in a panic, the callers fail.
+pub(in crate::host) struct Writer(Option<Arc<Queue>>);
 
-impl Drop for Turn<'_> {
-    fn drop(&mut self) {
-        self.1.get_or_init(|| Err("another write has panicked".to_owned()));
-        lock(&self.0.next).must_wait = false;
-        self.0.ended.notify_all();
+impl Queue {
+    /// Returns the result of the round with this entry, and a writer if the queue has none.
+    pub(in crate::host) fn push(
+        self: &Arc<Self>,
+        entry: JournalEntry,
+    ) -> (oneshot::Receiver<Outcome>, Option<Writer>) {
+        let (mut next, (caller, outcome)) = (lock(&self.0), oneshot::channel());
+        next.entries.push(entry);
+        next.callers.push(caller);
+        let had_writer = std::mem::replace(&mut next.has_writer, true);
+        (outcome, (!had_writer).then(|| Writer(Some(Arc::clone(self)))))
     }
 }
 
-impl Queue {
-    /// Returns the result of the call of `write` that has included this entry. Blocks.
-    pub(super) fn submit(
-        &self,
-        entry: JournalEntry,
-        write: impl FnOnce(Vec<JournalEntry>) -> Outcome,
-    ) -> Outcome {
-        let mut next = lock(&self.next);
-        next.entries.push(entry);
-        let outcome = Arc::clone(&next.outcome);
-        let waits = |next: &mut Round| next.must_wait && outcome.get().is_none();
-        let mut next = self.ended.wait_while(next, waits).unwrap_or_else(PoisonError::into_inner);
-        if let Some(result) = outcome.get() {
-            return result.clone();
+impl Writer {
+    /// Calls `write` for each round, until no entry waits.
+    pub(in crate::host) fn run(mut self, mut write: impl FnMut(Vec<JournalEntry>) -> Outcome) {
+        while let Some(queue) = &self.0 {
+            let round = {
+                let mut next = lock(&queue.0);
+                let has_writer = !next.entries.is_empty();
+                std::mem::replace(&mut *next, Round { has_writer, ..Round::default() })
+            };
+            if round.entries.is_empty() {
+                self.0 = None;
+                return;
+            }
+            let outcome = write(round.entries);
+            round.callers.into_iter().for_each(|caller| drop(caller.send(outcome.clone())));
         }
-        let own = std::mem::replace(&mut *next, Round { must_wait: true, ..Round::default() });
-        drop(next);
-        let _turn = Turn(self, own.outcome);
-        outcome.get_or_init(|| write(own.entries)).clone()
+    }
+}
+
+impl Drop for Writer {
+    fn drop(&mut self) {
+        if let Some(queue) = &self.0 {
+            *lock(&queue.0) = Round::default();
+        }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::sync::mpsc::channel;
-    use std::thread::{scope, yield_now};
+    use tokio::sync::oneshot::error::TryRecvError;
 
     use super::*;
 
@@ -99,27 +107,32 @@ mod tests {
 
     #[test]
     fn the_writes_during_one_sync_share_the_next_record_and_its_result() {
-        let (queue, (sender, records)) = (Queue::default(), channel());
-        let write = |entries: Vec<JournalEntry>| {
-            sender.send(encode(&entries)).unwrap();
-            Err("full".to_owned())
-        };
-        scope(|threads| {
-            let (queue, mut others) = (&queue, Vec::new());
-            let first = queue.submit(entry(1), |_| {
-                others.extend(
-                    [2, 3, 4].map(|it| threads.spawn(move || queue.submit(entry(it), write))),
-                );
-                while lock(&queue.next).entries.len() < 3 {
-                    yield_now();
-                }
-                Ok(())
-            });
-            assert_eq!(first, Ok(()));
-            assert!(others.into_iter().all(|it| it.join().unwrap() == Err("full".to_owned())));
+        let (queue, full) = (Arc::<Queue>::default(), Err(Error::Io("full".to_owned())));
+        let ((mut first, writer), mut others, mut records) = (queue.push(entry(1)), vec![], vec![]);
+        writer.unwrap().run(|entries| {
+            records.push(encode(&entries));
+            if records.len() > 1 {
+                return full.clone();
+            }
+            others.extend([2, 3, 4].map(|it| queue.push(entry(it))));
+            Ok(())
         });
-        let [record] = &records.try_iter().collect::<Vec<_>>()[..] else { panic!("several syncs") };
+        assert_eq!(first.try_recv(), Ok(Ok(())));
+        for (mut outcome, writer) in others {
+            assert!(writer.is_none() && outcome.try_recv() == Ok(full.clone()));
+        }
+        let [_, record] = &records[..] else { panic!("several syncs") };
         assert!(JournalEntry::decode(&record[..]).is_err());
         assert_eq!(decode(record.clone().into()).unwrap().iter().map(|it| it.from).sum::<u64>(), 9);
+        assert!(queue.push(entry(5)).1.is_some());
+    }
+
+    #[test]
+    fn a_writer_that_ends_early_fails_its_callers_and_has_a_successor() {
+        let queue = Arc::<Queue>::default();
+        let (mut outcome, writer) = queue.push(entry(1));
+        drop(writer);
+        assert_eq!(outcome.try_recv(), Err(TryRecvError::Closed));
+        assert!(queue.push(entry(2)).1.is_some());
     }
 }
