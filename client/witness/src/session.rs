@@ -82,6 +82,8 @@ pub struct State {
     keys: Vec<Key>,
     /// Number of keys that are not dropped.
     present: usize,
+    /// Whether any of those signs if the record has it.
+    follows_record: bool,
     /// The key of the last record that was read or written.
     signer: Option<Key>,
     cluster: Option<u128>,
@@ -93,6 +95,12 @@ impl State {
     #[must_use]
     pub fn is_key_current(&self) -> bool {
         self.keys.len() == self.present && self.signer.as_ref() == self.keys.first()
+    }
+
+    fn follow_signer(&mut self) {
+        let mut present = self.keys[..self.present].iter();
+        let index = present.position(|key| self.signer.as_ref() == Some(key));
+        self.keys.swap(0, index.filter(|_| self.follows_record).unwrap_or(0));
     }
 
     fn set_keys(&mut self, signing: Key, others: Vec<Key>) {
@@ -190,6 +198,7 @@ impl Session {
             consent: None,
             keys,
             present: 0,
+            follows_record: false,
             signer: None,
             cluster,
             is_watched: false,
@@ -255,6 +264,12 @@ impl Session {
             self.0.work.notify_one();
             self.0.changes.send_replace(());
         }
+    }
+
+    /// Lets the node sign with the key of the record, if that is one of its keys. A rotation then
+    /// has only two steps, because a peer that has dropped the old key never meets it again.
+    pub fn follow_key_of_record(&self) {
+        self.lock().follows_record = true;
     }
 
     /// Returns a receiver that is notified of each change of the state.
@@ -352,6 +367,7 @@ impl Session {
             let mut state = self.lock();
             let Memory { id, generation } = state.arbiter.memory();
             state.signer = found.as_ref().map(|it| it.key.clone());
+            state.follow_signer();
             state.split.on_read(&expected, record.as_ref(), generation);
             state.check_split()?;
             state.arbiter.on_read(record, random);

@@ -128,6 +128,7 @@ impl Client {
         });
         let session = Session::new(node, saved.await?.as_deref(), key.clone(), host.random()?);
         session.set_keys(key, next.into_iter().collect());
+        session.follow_key_of_record();
         let run = session.clone().run(store, Disk(file));
         host.spawn(Box::pin(serve(run, host.views().subscribe())));
         Ok(Access { session, address })

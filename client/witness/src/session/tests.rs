@@ -420,6 +420,22 @@ async fn no_fault_of_a_single_store_is_a_split() {
     }
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_node_that_follows_the_record_does_not_lock_out_a_peer_with_only_the_new_key() {
+    let [a, b] = cluster().await;
+    a.session.follow_key_of_record();
+    a.session.set_keys(key("old"), vec![key("new")]);
+    seconds(1).await;
+    b.session.set_keys(key("new"), Vec::new());
+    seconds(1).await;
+    a.session.probe();
+    seconds(1).await;
+    a.task.abort();
+    b.claim(2, &[&b]);
+    seconds(1).await;
+    assert_eq!(b.standing(), Standing::Granted);
+}
+
 /// Rotates the key in six steps: both nodes accept the new key, sign with it, and drop the old one.
 /// The bits of `order` select the first node of each phase. Before step `late`, a write of node 2
 /// stays in transit; it arrives after the last step. Node 1 restarts after step `restart`.
