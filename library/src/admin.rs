@@ -42,6 +42,9 @@ pub enum Request {
     Forget {
         name: String,
     },
+    Retire {
+        name: String,
+    },
     Map {
         name: String,
         query: Query,
@@ -73,8 +76,9 @@ pub struct Health {
     pub is_ready: bool,
     /// Everything that forbids the stop of a voter.
     pub problems: Vec<String>,
-    /// The names that this voter has not opened. They forbid only the stop of another one.
-    pub unopened: Vec<String>,
+    /// The names that this voter has not opened, and those that another one only has on its disk.
+    /// That is normal while an update adds or drops them.
+    pub unopened: Vec<(u32, String)>,
     pub replicas: BTreeMap<String, Figures>,
 }
 

@@ -9,6 +9,7 @@
 //! | `copy NODE ID KIND NAME` | the disk of that node has it; `ID` is the seat in the lease table |
 //! | `retired KIND NAME` | the program no longer needs it |
 //! | `deleted map NAME`, `forgotten map NAME` | it is retired, and may begin empty |
+//! | `closed NODE KIND NAME` | the program on that node does not use it |
 //! | `history ID KIND NAME` | in memory: the id of its last first start |
 //! | `lost KIND NAME` | that id has changed, and nobody has confirmed the loss |
 //! | `raised revisions` | a new map may have the name of a lost one |
@@ -51,6 +52,10 @@ pub(crate) fn forgetting(group: &str) -> String {
 
 pub(crate) fn loss(group: &str) -> String {
     record("lost", group)
+}
+
+pub(crate) fn closure(node: u32, group: &str) -> String {
+    record(&format!("closed {node}"), group)
 }
 
 fn copy(node: u32, seat: u64, group: &str) -> String {
@@ -120,6 +125,17 @@ impl Catalog {
     pub(crate) fn is_given_up(&self, group: &str) -> bool {
         let Facts { records, is_current, .. } = &*lock(&self.0);
         *is_current && (records.contains(&deletion(group)) || records.contains(&forgetting(group)))
+    }
+
+    /// Whether the program on a node does not use a group: it is neither loading nor has failed.
+    pub(crate) fn is_closed_on(&self, node: u32, group: &str) -> bool {
+        self.is_recorded(&closure(node, group))
+    }
+
+    /// Whether a node does not use a group, and has a copy with its seat.
+    pub(crate) fn is_stored_on(&self, node: u32, seats: &Seats, group: &str) -> bool {
+        self.is_closed_on(node, group)
+            && holders(&lock(&self.0).records, seats, group).contains(&node)
     }
 
     /// A problem of this node for each group that was lost from memory.

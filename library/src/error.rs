@@ -150,10 +150,10 @@ pub enum Wait {
     /// also lack quorum, or be outside of the fence domain. The log has the reason.
     #[error("fenced grants no lock now: a node is not fenced yet, or this one cannot take part")]
     Fencing,
-    /// The cluster has never had this map or machine, and no majority of the voters has opened it.
-    /// That is normal during the update of a program, so it does not count for
+    /// The map or machine is new, retired or not used on the other voters, and too few have opened
+    /// it. That is normal during the update of a program, so it does not count for
     /// [`Node::ready`](crate::Node::ready).
-    #[error("this name is new, and begins when a majority of the voters has opened it")]
+    #[error("this name is new or unused, and begins when enough voters have opened it")]
     NewName,
     /// The call needs a kind of command that release 0.5 cannot apply.
     #[error("this call needs release 0.6 on all voters and guests: finish the upgrade")]

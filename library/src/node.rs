@@ -2,6 +2,7 @@
 
 mod admin;
 mod backup;
+mod closed;
 mod founding;
 mod members;
 mod names;
@@ -22,7 +23,7 @@ pub use self::members::MemberInfo;
 pub(crate) use self::members::{RELEASE, require_release};
 use crate::configuration::DEFAULT_FAILURE_TIMEOUT;
 use crate::founding::Founding;
-use crate::group::{LEASES, MACHINE, MAP, are_related, group};
+use crate::group::{LEASES, MACHINE, MAP, are_related, group, short_name};
 use crate::host::Host;
 use crate::leader::table::Table;
 use crate::leader::{Leases, Patience};
@@ -75,6 +76,8 @@ struct Inner {
     founding_code: OnceLock<String>,
 }
 
+type Locks = BTreeMap<String, Weak<tokio::sync::Mutex<()>>>;
+
 /// Ensures that a process has one replica under each name.
 struct Registry {
     host: Arc<dyn Host>,
@@ -84,10 +87,22 @@ struct Registry {
     witness: Option<Access>,
     guest_timeout: Option<Duration>,
     /// Each replica holds the lock of its group until its last write has completed.
-    groups: Mutex<BTreeMap<String, Weak<tokio::sync::Mutex<()>>>>,
+    groups: Arc<Mutex<Locks>>,
 }
 
 impl Registry {
+    fn record_closed(&self, table: Replica<Table>) -> impl Future<Output = ()> + use<> {
+        let (overview, groups) = (Arc::clone(&self.overview), Arc::clone(&self.groups));
+        async move {
+            // A replica that has stopped has only its row.
+            let is_in_use = |group: &str| {
+                lock(&groups).get(group).is_some_and(|it| it.strong_count() > 0)
+                    || overview.rows.borrow().contains_key(short_name(group))
+            };
+            closed::record(&table, &overview, is_in_use).await;
+        }
+    }
+
     async fn reserve(&self, kind: &str, name: &str, owner: Option<&Node>) -> Result<Place, Error> {
         let group = group(&self.application, kind, name)?;
         let mutex = {
@@ -137,7 +152,7 @@ impl Node {
         let failure_timeout = options.failure_timeout.unwrap_or(DEFAULT_FAILURE_TIMEOUT);
         let listens_until = host.now() + 2 * failure_timeout + DISCOVERY_MARGIN;
         let overview = Arc::new(Overview::new(Founding::new(listens_until, options.is_join_only)));
-        let (witness, groups) = (options.witness.clone(), Mutex::default());
+        let (witness, groups) = (options.witness.clone(), Arc::default());
         let guest_timeout = options.is_guest.then_some(failure_timeout);
         let registry = Registry { host, id, application, overview, witness, guest_timeout, groups };
         let place = registry.reserve(LEASES, "all", None).await?;
@@ -154,6 +169,7 @@ impl Node {
             leases.spawn(names::record(leases.table().clone(), Arc::clone(&overview)));
             leases.spawn(members::publish(leases.table().clone(), Arc::clone(&overview)));
             leases.spawn(leader::remove_expired(leases.table().clone()));
+            leases.spawn(registry.record_closed(leases.table().clone()));
         }
         if !options.is_guest && registry.host.storage(&lease_group).is_some() {
             let table = leases.table().clone();

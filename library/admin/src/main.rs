@@ -78,6 +78,7 @@ fn run(command: Command) -> Result<(), Failure> {
         }
         Command::AddVoter { node, id, host } => ask(node, Request::AddVoter { id, host })?.result(),
         Command::RemoveVoter { node, id } => ask(node, Request::RemoveVoter { id })?.result(),
+        Command::Retire { node, name } => ask(node, Request::Retire { name })?.result(),
         Command::Forget { node, name } => ask(node, Request::Forget { name })?.result(),
     }
 }
@@ -139,8 +140,8 @@ fn status(health: &Health, json: bool) -> Result<(), Failure> {
             print(&format!("{name}: {}, entry {}{keys}{order}", state(it.is_ready), it.applied))?;
         }
         health.problems.iter().try_for_each(|it| print(&format!("PROBLEM {it}")))?;
-        for name in &health.unopened {
-            print(&format!("PROBLEM {name} is not open on this node: open it, or retire it"))?;
+        for (node, name) in &health.unopened {
+            print(&format!("PROBLEM {name} is not open on node {node}: open it, or retire it"))?;
         }
     }
     if health.is_ready && health.problems.is_empty() && health.unopened.is_empty() {

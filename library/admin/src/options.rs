@@ -46,7 +46,7 @@ pub(crate) enum Command {
     Status {
         #[command(flatten)]
         node: Target,
-        /// Only check that this node may stop: it need not have all maps open, as before its update
+        /// Only check that this node may stop: the voters need not use all maps, as during an update
         #[arg(long)]
         before_stop: bool,
         /// Print JSON
@@ -133,6 +133,13 @@ pub(crate) enum Command {
         node: Target,
         /// The id of the voter
         id: u32,
+    },
+    /// Declare that the program no longer needs a map or machine that is closed on all voters
+    Retire {
+        #[command(flatten)]
+        node: Target,
+        /// The name of the map or machine
+        name: String,
     },
     /// Give up a lost map or machine, so that it begins empty
     Forget {

@@ -131,6 +131,8 @@ async fn an_operator_founds_inspects_and_watches_a_cluster() {
     until(dir, "status one --before-stop", "ready").await;
     limited(async { while run(dir, "status one").await.is_ok() {} }).await;
     refuses(dir, "status one", "map/stock is not open").await;
+    run(dir, "retire one stock").await.unwrap();
+    until(dir, "status one", "ready").await;
     let _stock = node.map::<String, u32>("stock").await.unwrap();
     until(dir, "status one", "map/stock: ready").await;
     node.leave().await;

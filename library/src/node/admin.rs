@@ -21,7 +21,7 @@ use crate::admin::{Figures, Health, Participant, Query, Reply, Request, SOCKET, 
 use crate::group::{MAP, group, short_name};
 use crate::map::to_json;
 use crate::replication::REQUEST_TIMEOUT;
-use crate::{Condition, Error, ReplicaStatus, Risk};
+use crate::{Condition, Error, Problem, ReplicaStatus, Risk};
 
 /// Maximum size of a request, bytes.
 const MAX_REQUEST: u64 = 1 << 20;
@@ -73,16 +73,27 @@ impl Node {
             Request::AddVoter { id, host } => self.add_voter(id, &host).await,
             Request::RemoveVoter { id } => self.remove_voter(id).await,
             Request::Forget { name } => self.forget(&name).await,
+            Request::Retire { name } => self.retire(&name).await,
             Request::Map { name, query } => forward(self, &name, query, output).await,
         }
     }
 
-    fn health(&self) -> Health {
+    pub(crate) fn health(&self) -> Health {
         let mut status = self.status();
         status.problems.retain(|it| it.node != self.id() || it.condition != Condition::Closed);
         let needed = self.0.registry.overview.catalog.needed_groups();
         let mut unopened: Vec<_> = needed.iter().map(|it| short_name(it).to_owned()).collect();
         unopened.retain(|name| !status.replicas.contains_key(name));
+        let overview = &self.0.registry.overview;
+        let seats = overview.get(&self.0.lease_group).unwrap_or_default().seats;
+        let is_stored = |it: &mut Problem| {
+            let group = needed.iter().find(|group| short_name(group) == it.replica);
+            it.condition == Condition::Missing
+                && group.is_some_and(|group| overview.catalog.is_stored_on(it.node, &seats, group))
+        };
+        let unopened = unopened.into_iter().map(|name| (self.id(), name));
+        let elsewhere = status.problems.extract_if(.., is_stored).map(|it| (it.node, it.replica));
+        let unopened = unopened.chain(elsewhere).collect();
         let risk = status.risk.filter(|it| *it != Risk::Unused).map(|it| it.to_string());
         let figures = |it: ReplicaStatus| Figures {
             is_ready: it.status.waiting.is_none() && it.status.stopped.is_none(),

@@ -27,7 +27,9 @@ use crate::founding::Founder;
 use crate::host::{Event, Link, Task, compute};
 use crate::overview::Summary;
 use crate::replication::wire::{Claim, Position, Seats};
-use crate::replication::{Action, Core, FirstStart, Input, Notice, Outcome, Output, Rule, Setup};
+use crate::replication::{
+    Action, Core, FirstStart, Input, Notice, Outcome, Output, Rule, Setup, is_majority,
+};
 use crate::witness::Risks;
 use crate::{Error, Member, Risk, View, Views, Wait, lock};
 
@@ -267,15 +269,24 @@ impl<M: Machine> Driver<M> {
         overview.founding.first_start(&founder, &overview.catalog)
     }
 
-    /// Whether only a majority is missing for the first start of a map or machine, or for the
-    /// return of a retired one.
+    /// Whether a map or machine only waits for programs to open it: it is new or retired, or the
+    /// other voters do not use it.
     fn is_new_name(&self, waiting: Option<Wait>) -> bool {
-        let needs_all = matches!(waiting, Some(Wait::FirstStart | Wait::StateLost))
-            && self.place.overview.catalog.is_given_up(&self.place.group);
-        (needs_all || waiting == Some(Wait::Majority))
-            && (self.core.first_start().is_some_and(|it| it.rule == Rule::Majority)
-                || self.place.overview.catalog.is_recorded(&retirement(&self.place.group)))
-            && self.place.host.now() >= self.opened_at + NEW_NAME_DELAY
+        let Place { overview, group, host, .. } = &self.place;
+        let is_unused = |view: &View| {
+            let voters: Vec<u32> = view.voters.iter().map(|it| it.id).collect();
+            let is_closed = |node: &u32| overview.catalog.is_closed_on(*node, group);
+            voters.iter().any(is_closed) && !is_majority(&voters, |node| !is_closed(node))
+        };
+        let waits_for_programs = if waiting == Some(Wait::Majority) {
+            self.core.first_start().is_some_and(|it| it.rule == Rule::Majority)
+                || overview.catalog.is_recorded(&retirement(group))
+                || self.view.as_ref().is_some_and(is_unused)
+        } else {
+            matches!(waiting, Some(Wait::FirstStart | Wait::StateLost))
+                && overview.catalog.is_given_up(group)
+        };
+        waits_for_programs && host.now() >= self.opened_at + NEW_NAME_DELAY
     }
 
     fn on_event(&mut self, event: Event) {

@@ -328,8 +328,8 @@ impl<S: State> Core<S> {
                     !best.voters.has_majority_without(has_promised)
                         || planted(Bug::SeatsIgnoreConfiguration)
                 });
-            let may_lose = is_volatile || is_given_up(&election.promises);
-            obstacle == Wait::StateLost && may_lose && is_complete && is_alone
+            let may_lose = (is_volatile && is_alone) || is_given_up(&election.promises);
+            obstacle == Wait::StateLost && may_lose && is_complete
         } else {
             self.may_start(election, is_complete)
         };

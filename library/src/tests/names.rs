@@ -293,3 +293,58 @@ fn a_map_that_is_lost_from_memory_is_a_problem_until_it_is_forgotten() {
         assert_eq!((conditions(1), value(&b, 1).await), (vec![], Some(11)));
     });
 }
+
+#[test]
+fn rolling_updates_drop_a_map_and_open_it_again() {
+    Simulation::new(3).durable().run(async |cluster| {
+        let mut maps = Vec::from(open_all(cluster).await);
+        maps[0].put(1, 10).await.unwrap();
+        sleep(SECOND).await;
+        for is_opened in [false, true] {
+            for id in [3, 2, 1] {
+                let health = cluster.node(id).health();
+                assert!(health.is_ready && health.problems.is_empty(), "{is_opened} {health:?}");
+                cluster.start(id).await;
+                if is_opened {
+                    maps.push(open(cluster, id).await);
+                }
+                sleep(5 * SECOND).await;
+                if (id, is_opened) == (3, false) {
+                    assert_eq!(cluster.node(2).health().problems.len(), 1, "it may still open it");
+                }
+                sleep(10 * SECOND).await;
+                assert!(cluster.node(id).status().is_ready, "{is_opened} {id}");
+            }
+        }
+        assert_eq!(value(&maps[5], 1).await, Some(10));
+    });
+}
+
+#[test]
+fn a_deleted_map_is_no_problem_on_a_voter_that_has_closed_it() {
+    Simulation::new(3).run(async |cluster| {
+        let [a, _b, c] = open_all(cluster).await;
+        a.delete().await.unwrap();
+        drop(c);
+        sleep(SECOND).await;
+        assert_eq!(cluster.node(1).status().problems, []);
+    });
+}
+
+#[test]
+fn a_deleted_map_begins_again_after_most_voters_were_replaced() {
+    Simulation::new(3).durable().run(async |cluster| {
+        open_all(cluster).await[0].delete().await.unwrap();
+        for (old, new) in [(1, 4), (2, 5)] {
+            sleep(SECOND).await;
+            cluster.node(3).add_voter(new, &format!("node{new}")).await.unwrap();
+            cluster.set_voters(new, &(old..=new).collect::<Vec<_>>());
+            cluster.start(new).await.ready().await.unwrap();
+            cluster.crash(old);
+            sleep(SECOND).await;
+            cluster.node(3).remove_voter(old).await.unwrap();
+        }
+        let maps = [open(cluster, 3).await, open(cluster, 4).await, open(cluster, 5).await];
+        expect_new_life(&maps[1], 1).await;
+    });
+}

@@ -7,6 +7,8 @@ use std::time::Duration;
 use tracing::warn;
 
 use super::{Driver, LOG_DELAY, TICK};
+use crate::catalog::retirement;
+use crate::replica::Place;
 use crate::replication::{Input, Progress};
 use crate::{Condition, Machine, Problem, ReplicaStatus, Status, Wait};
 
@@ -87,9 +89,14 @@ impl<M: Machine> Driver<M> {
     /// The problem of each node that has one. Later ones in this function replace earlier ones.
     fn conditions(&self, status: &Status, behind: &[u32]) -> BTreeMap<u32, Condition> {
         let (own, mut all) = (self.place.node, BTreeMap::new());
-        if status.waiting == Some(Wait::NewName) {
+        let Place { overview, group, .. } = &self.place;
+        let is_needed = overview.catalog.is_recorded(group)
+            && !overview.catalog.is_recorded(&retirement(group));
+        let is_new = status.waiting == Some(Wait::NewName);
+        if is_new && !is_needed {
             return all;
         }
+        let may_be_closed = overview.catalog.is_given_up(group);
         all.extend(behind.iter().filter(|it| **it != own).map(|it| (*it, Condition::Behind)));
         all.extend(status.unresponsive.iter().map(|node| (*node, Condition::Unresponsive)));
         all.extend(status.differing.iter().map(|node| (*node, Condition::Differs)));
@@ -98,12 +105,14 @@ impl<M: Machine> Driver<M> {
             for voter in view.voters.iter().filter(|voter| voter.id != own) {
                 if !view.members.contains(voter) {
                     all.insert(voter.id, Condition::Unreachable);
-                } else if is_in_group && !self.members.contains(&voter.id) {
+                } else if is_in_group && !self.members.contains(&voter.id) && !may_be_closed {
                     all.insert(voter.id, Condition::Missing);
                 }
             }
         }
-        all.extend(status.waiting.map(|reason| (own, Condition::Waiting(reason))));
+        all.extend(
+            status.waiting.filter(|_| !is_new).map(|reason| (own, Condition::Waiting(reason))),
+        );
         all
     }
 
