@@ -79,6 +79,8 @@ pub struct Health {
     /// The names that this voter has not opened, and those that another one only has on its disk.
     /// That is normal while an update adds or drops them.
     pub unopened: Vec<(u32, String)>,
+    /// Whether there are two voters without a witness, so that neither continues alone.
+    pub is_indispensable: bool,
     pub replicas: BTreeMap<String, Figures>,
 }
 

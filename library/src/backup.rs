@@ -44,6 +44,9 @@ pub(crate) struct Header {
     /// The id of the cluster; 0 in release 0.5.
     #[prost(fixed64, tag = "20")]
     pub(crate) cluster: u64,
+    /// The ids of the clusters from which that one descends by recoveries.
+    #[prost(fixed64, repeated, tag = "21")]
+    pub(crate) ancestors: Vec<u64>,
 }
 
 /// A map or machine.

@@ -192,8 +192,8 @@ impl Catalog {
         facts.is_current |= is_ready;
     }
 
-    /// The next change of the records. `seat` is that of this node, if it has a disk. `open` has the
-    /// history of each ready replica.
+    /// The next change of the records. `seat` is that of this node, if it has a disk. `open` has
+    /// the history of each ready replica.
     pub(crate) fn correction(
         &self,
         node: u32,

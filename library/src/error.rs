@@ -77,7 +77,8 @@ pub enum Wait {
     /// This replica has another [cluster id](crate::ClusterId) or first start than other voters.
     #[error(
         "the voters have states from two first starts, and this one may be the only copy: compare \
-         them, stop the nodes with the unwanted one, and move their state_dir aside"
+         them, stop the nodes with the unwanted one, and move their state_dir aside. Restore \
+         only one voter"
     )]
     OtherHistory,
     /// This replica is receiving the state, or the vote of its node.

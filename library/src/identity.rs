@@ -4,7 +4,8 @@
 //! it on each new ring, and all nodes compute the same result from these claims:
 //!
 //! 1. Nodes with different ids ignore each other. An empty node joins the cluster that lists it.
-//! 2. A cluster stops when it meets the one that was recovered from it.
+//! 2. A cluster stops when it meets one that descends from it by recoveries, and
+//!    [remembers that](crate::replacement).
 //! 3. A cluster also stops beside one that works and has all its voters, as after the founder has
 //!    lost its disk. One without a majority only learns the reason.
 //! 4. Within a cluster, the highest version of the voters counts, because the log has committed it.
@@ -76,8 +77,8 @@ impl Side<'_> {
     }
 
     fn succeeds(&self, other: &Self) -> bool {
-        let Claim { seats, predecessor, .. } = &self.claim;
-        !seats.is_empty() && *predecessor != 0 && *predecessor == other.claim.history
+        let Claim { seats, ancestors, .. } = &self.claim;
+        !seats.is_empty() && ancestors.contains(&other.claim.history)
     }
 
     fn concerns(&self, other: &Self) -> bool {

@@ -52,6 +52,7 @@ mod node;
 mod overview;
 mod planted;
 mod recovery;
+mod replacement;
 mod replica;
 mod replication;
 mod status;

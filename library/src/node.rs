@@ -33,7 +33,7 @@ use crate::replication::REQUEST_TIMEOUT;
 use crate::witness::Access;
 use crate::{
     Builder, ClusterId, Connector, Data, Error, Holder, Leader, Machine, Map, Replica, Safety,
-    Views, Wait, guest, leader, lock,
+    Views, Wait, guest, leader, lock, replacement,
 };
 
 /// A node makes no first start until twice the failure timeout and this time have passed. By then a
@@ -91,6 +91,23 @@ struct Registry {
 }
 
 impl Registry {
+    /// The maps and machines on the disk. Fails if that has only the state of another application.
+    async fn stored_names(&self, lease_group: &str) -> Result<Vec<String>, Error> {
+        let stored = self.host.stored_groups().await?.into_iter();
+        let (mut own, others): (Vec<_>, Vec<_>) =
+            stored.partition(|it| are_related(it, lease_group));
+        if let Some(other) = others.first().filter(|_| own.is_empty()) {
+            let other = text::printable(other.split('/').nth(2).unwrap_or_default());
+            return Err(Error::Invalid(format!(
+                "the state_dir belongs to {other}, not {}: use another one, or restore it again \
+                 with this name",
+                self.application
+            )));
+        }
+        own.retain(|group| group != lease_group);
+        Ok(own)
+    }
+
     fn record_closed(&self, table: Replica<Table>) -> impl Future<Output = ()> + use<> {
         let (overview, groups) = (Arc::clone(&self.overview), Arc::clone(&self.groups));
         async move {
@@ -158,10 +175,11 @@ impl Node {
         let place = registry.reserve(LEASES, "all", None).await?;
         let hooks = LeaseHooks { on_loss: Table::after_loss, on_applied: Table::stamp };
         let (lease_group, overview) = (place.group.clone(), Arc::clone(&place.overview));
-        let stored = registry.host.stored_groups().await?.into_iter();
-        overview
-            .catalog
-            .on_started(stored.filter(|it| *it != lease_group && are_related(it, &lease_group)));
+        overview.catalog.on_started(registry.stored_names(&lease_group).await?);
+        let mark = replacement::storage(&*registry.host, &registry.application);
+        if let Some(mark) = &mark {
+            overview.replacement.load(&**mark).await?;
+        }
         let leases = Leases::new(Replica::open(place, Some(hooks)).await?, options.is_guest);
         if !options.is_guest {
             leases.spawn(guest::admit(Arc::clone(&registry.host), Arc::clone(&overview)));
@@ -171,9 +189,11 @@ impl Node {
             leases.spawn(leader::remove_expired(leases.table().clone()));
             leases.spawn(registry.record_closed(leases.table().clone()));
         }
-        if !options.is_guest && registry.host.storage(&lease_group).is_some() {
+        if let Some(mark) = mark.filter(|_| !options.is_guest) {
             let table = leases.table().clone();
-            leases.spawn(async move { check_files(&table).await });
+            leases.spawn(async move {
+                tokio::join!(overview.replacement.store(&*table.host, &*mark), check_files(&table));
+            });
         }
         if let Some(witness) = options.witness.clone() {
             let (table, overview) = (leases.table().clone(), Arc::clone(&registry.overview));

@@ -12,6 +12,7 @@ use crate::founding::Founding;
 use crate::group::{LEASES, short_name};
 use crate::guest::Relays;
 use crate::map::Maps;
+use crate::replacement::Replacement;
 use crate::replication::wire::{Ballot, Seats};
 use crate::replication::{Identity, Seating};
 use crate::status::listing::Rows;
@@ -23,6 +24,8 @@ pub(crate) struct Summary {
     pub(crate) is_ready: bool,
     /// Only the lease table has one.
     pub(crate) identity: Option<Identity>,
+    /// The clusters from which that one descends.
+    pub(crate) ancestors: Vec<u64>,
     /// The random id of the first start of this replica; 0 before it.
     pub(crate) history: u64,
     /// Whether the replica waits with [`Wait::NewName`](crate::Wait::NewName).
@@ -40,6 +43,7 @@ pub(crate) struct Summary {
 pub(crate) struct Overview {
     pub(crate) founding: Founding,
     pub(crate) catalog: Catalog,
+    pub(crate) replacement: Replacement,
     /// The open replicas, for the status of the node.
     pub(crate) rows: watch::Sender<Rows>,
     pub(crate) relays: Relays,
@@ -63,6 +67,7 @@ impl Overview {
         Self {
             founding,
             catalog,
+            replacement: Replacement::default(),
             rows,
             relays,
             guests,

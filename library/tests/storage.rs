@@ -200,6 +200,19 @@ fn verify_and_recover_do_not_change_their_source() {
     }
 }
 
+#[tokio::test]
+async fn a_state_that_was_restored_under_another_name_is_refused() {
+    let dir = written_by("0.5");
+    let own = dir.path().join("1");
+    let start = async || builder(&own, [(1, host(3, 4))]).start(1).await;
+    clusterd::recover("mistyped", &own, &own).unwrap();
+    assert!(start().await.unwrap_err().to_string().contains("belongs to mistyped"));
+    // The remedy in the message. The node releases its files in the background.
+    until(async || clusterd::recover("tests", &own, &own).ok()).await;
+    let node = start().await.unwrap();
+    assert_eq!(get(&node.map("words").await.unwrap(), 1).await.as_deref(), Some("in a batch"));
+}
+
 /// Only nodes 1 and 2 have a write, and then node 2 loses it.
 async fn lose_a_write(test: u32, name: &str, damage: fn(&mut Vec<u8>)) {
     let dir = written_by("0.4");

@@ -48,6 +48,10 @@ fn run(command: Command) -> Result<(), Failure> {
         Command::Status { node, before_stop, json } => {
             let mut health: Health = ask(node, Request::Status)?.result()?;
             health.unopened.retain(|_| !before_stop);
+            if before_stop && health.is_indispensable {
+                let text = "the other voter cannot continue alone: add a third one, or a witness";
+                health.problems.push(text.to_owned());
+            }
             status(&health, json)
         }
         Command::Members { node, json } => members(ask(node, Request::Members)?.result()?, json),

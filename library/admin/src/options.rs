@@ -46,7 +46,8 @@ pub(crate) enum Command {
     Status {
         #[command(flatten)]
         node: Target,
-        /// Only check that this node may stop: the voters need not use all maps, as during an update
+        /// Only check that this node may stop: the voters need not use all maps, as during an
+        /// update
         #[arg(long)]
         before_stop: bool,
         /// Print JSON

@@ -27,6 +27,9 @@ use crate::replication::{Seeds, Write};
 /// two million writes in each second.
 const BLIND_SKIP: u64 = 1 << 46;
 
+/// Maximum number of earlier clusters that a new one names. They are part of each promise.
+const MAX_ANCESTORS: usize = 32;
+
 /// Makes the first writes of one new cluster.
 pub(crate) struct Seeder {
     pub(crate) raise: Raise,
@@ -50,15 +53,22 @@ impl Seeder {
 
     /// Adds a replica that applies these commands to a state, or else to the default one.
     pub(crate) fn add(&mut self, group: String, state: Option<Bytes>, commands: Vec<Bytes>) {
-        let write = self.seed(0, state, commands);
+        let write = self.seed(Vec::new(), state, commands);
         self.seeds.push((group, write));
     }
 
-    fn seed(&mut self, predecessor: u64, state: Option<Bytes>, commands: Vec<Bytes>) -> Write {
+    fn seed(&mut self, ancestors: Vec<u64>, state: Option<Bytes>, commands: Vec<Bytes>) -> Write {
         let nonce = self.random.u64(2..);
         let founded = Ballot { number: self.raise.floor.max(1), nonce };
-        let voters =
-            Voters { lineage: nonce, origin: nonce, founded, predecessor, ..Voters::default() };
+        let predecessor = ancestors.last().copied().unwrap_or(0);
+        let voters = Voters {
+            lineage: nonce,
+            origin: nonce,
+            founded,
+            predecessor,
+            ancestors,
+            ..Voters::default()
+        };
         // Each real epoch is later. Only the end of the log has the nonce, so that a part of it
         // allows no first start.
         let last = Ballot { number: 0, nonce };
@@ -87,14 +97,16 @@ impl Seeder {
         mut self,
         application: &str,
         last_token: u64,
-        predecessor: u64,
+        mut ancestors: Vec<u64>,
         mut records: Vec<String>,
     ) -> Result<Seeds, Error> {
         // The old cluster may have had maps that the source does not name.
         records.push(RAISED.to_owned());
         records.extend(self.seeds.iter().map(|(group, _)| group.clone()));
         let table = encode(&Table::restored(self.raise.apply(last_token), &records))?;
-        let write = self.seed(predecessor, Some(table), Vec::new());
+        ancestors.retain(|id| *id != 0);
+        ancestors.drain(..ancestors.len().saturating_sub(MAX_ANCESTORS));
+        let write = self.seed(ancestors, Some(table), Vec::new());
         self.seeds.push((group(application, LEASES, "all")?, write));
         Ok(self.seeds)
     }
@@ -119,7 +131,8 @@ impl Backup {
             seeder.add(group_of(section)?, Some(state), Vec::new());
         }
         let omitted = header.omitted.iter().map(group_of).collect::<Result<_, _>>()?;
-        seeder.finish(application, header.last_token, header.cluster, omitted)
+        let ancestors = [header.ancestors, vec![header.cluster]].concat();
+        seeder.finish(application, header.last_token, ancestors, omitted)
     }
 }
 

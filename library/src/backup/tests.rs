@@ -5,7 +5,8 @@ use super::*;
 fn backup() -> Backup {
     let section = |name: &str, size| Section { kind: "machine".into(), name: name.into(), size };
     let (sections, omitted) = (vec![section("a", 3), section("b", 4)], vec![section("c", 0)]);
-    let header = Header { wall: 7, last_token: 8, sections, omitted, cluster: 9 };
+    let header =
+        Header { wall: 7, last_token: 8, sections, omitted, cluster: 9, ancestors: vec![3] };
     Backup { header, states: vec!["one".into(), "four".into()] }
 }
 

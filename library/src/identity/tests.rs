@@ -72,7 +72,7 @@ fn a_cluster_stops_beside_one_that_works_and_has_all_its_voters() {
 #[test]
 fn a_cluster_stops_beside_its_successor() {
     for seats in [&[1][..], &[1, 2, 3], &[1, 4, 5]] {
-        let successor = Claim { predecessor: 7, ..claim(8, seats) };
+        let successor = Claim { ancestors: vec![7, 6], ..claim(8, seats) };
         let sides = [side(&[2, 3], &claim(7, &[1, 2, 3]), 9), side(&[1], &successor, 1)];
         assert_eq!(members(sides), [1]);
     }

@@ -1,9 +1,10 @@
 //! Protects the lease of an absent voter when a table in memory starts again without it.
 //!
 //! That happens only among daemons. The new table does not know the duration of such a lease, and a
-//! candidate may use a shorter one. So there, a holder relies on a renewal for at most [`MAX_TERM`],
-//! and the first candidate after a loss waits that long. It need not wait if each voter has the
-//! record `settled NODE LOSS`, which says that all its leases from before that loss have ended.
+//! candidate may use a shorter one. So there, a holder relies on a renewal for at most
+//! [`MAX_TERM`], and the first candidate after a loss waits that long. It need not wait if each
+//! voter has the record `settled NODE LOSS`, which says that all its leases from before that loss
+//! have ended.
 
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;

@@ -52,7 +52,8 @@ enum Step {
     Receive(oneshot::Receiver<(Leader, Duration)>),
     /// Wait for a change, and at most until this time.
     Wait(Option<Duration>),
-    /// The same, because the name has or may have a holder. The second time is [`Table::renewed_at`].
+    /// The same, because the name has or may have a holder. The second time is
+    /// [`Table::renewed_at`].
     Held(Option<Duration>, Option<Duration>),
 }
 
@@ -103,6 +104,7 @@ impl Leases {
         let deadline = tries.then(|| host.now() + REQUEST_TIMEOUT);
         loop {
             let (changed, ended, now) = (table.changed(), attempt_ended.notified(), host.now());
+            let term = absence.term(table, duration);
             table.check()?;
             match self.next_step(name, duration)? {
                 Step::Held(_, renewed) if tries && renewed > fresh_since => {
@@ -128,7 +130,7 @@ impl Leases {
                     biased;
                     why = table.ended() => return Err(why),
                     grant = grant => match grant {
-                        Ok((leader, start)) if host.now() < start + absence.term(table, duration) / 2 => {
+                        Ok((leader, start)) if host.now() < start + term / 2 => {
                             return Ok(leader);
                         }
                         // A grant that has arrived late is released again.

@@ -13,9 +13,9 @@
 //!
 //! After a loss, the table may lack a lease that is still running. With a disk that needs a
 //! recovery, and in memory it does not. No lease from before a loss is renewed
-//! after it. So candidates wait for their own lease duration, also if the name is free. The first start
-//! looks like such a loss. A longer lease of a voter is safe, too: embedded voters all take part in
-//! the new start, and [`super::absence`] covers those among daemons.
+//! after it. So candidates wait for their own lease duration, also if the name is free. The first
+//! start looks like such a loss. A longer lease of a voter is safe, too: embedded voters all take
+//! part in the new start, and [`super::absence`] covers those among daemons.
 //!
 //! # Tokens
 //!

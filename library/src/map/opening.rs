@@ -1,13 +1,13 @@
 //! The first command of a map that may have had an earlier life under its name.
 //!
 //! Clients can still have revisions of that life, so the new ones begin at the Unix time in
-//! microseconds, like those after a [recovery](crate::backup::seed). Each replica offers the command
-//! with its promise, and a forced epoch has it in its first entry. So no write can precede it.
+//! microseconds, like those after a [recovery](crate::backup::seed). Each replica offers the
+//! command with its promise, and a forced epoch has it in its first entry. So no write can precede
+//! it.
 
 use std::sync::Mutex;
 
 use super::{Command, Entries};
-use crate::backup::seed::micros;
 use crate::catalog::{RAISED, deletion, forgetting};
 use crate::leader::table::Table;
 use crate::node::RELEASE;
@@ -33,7 +33,8 @@ pub(super) fn opener<K, V>(table: Replica<Table>, group: String) -> Opener<Entri
         let is_current = table.status().waiting.is_none();
         let replaces_state = is_current && (is_forgotten || (is_deleted && is_empty()));
         // The tokens are ahead of the clock after a recovery that could not use it.
-        let revision = micros(table.host.wall()).max(table.read_local(Table::last_token));
+        let now = u64::try_from(table.host.wall().as_micros()).unwrap_or(0);
+        let revision = now.max(table.read_local(Table::last_token));
         let command = Command::<(), ()>::Begin { revision, is_deleted: is_deleted || is_forgotten };
         Some(Opening { command: encode(&command).ok()?, replaces_state })
     })

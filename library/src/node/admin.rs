@@ -94,6 +94,8 @@ impl Node {
         let unopened = unopened.into_iter().map(|name| (self.id(), name));
         let elsewhere = status.problems.extract_if(.., is_stored).map(|it| (it.node, it.replica));
         let unopened = unopened.chain(elsewhere).collect();
+        let has_witness = self.0.registry.witness.is_some() && status.risk != Some(Risk::Unused);
+        let is_indispensable = seats.len() == 2 && !has_witness;
         let risk = status.risk.filter(|it| *it != Risk::Unused).map(|it| it.to_string());
         let figures = |it: ReplicaStatus| Figures {
             is_ready: it.status.waiting.is_none() && it.status.stopped.is_none(),
@@ -106,6 +108,7 @@ impl Node {
             cluster: self.cluster_id().map(|it| it.to_string()),
             is_ready: status.is_ready,
             unopened,
+            is_indispensable,
             problems: status.problems.iter().map(ToString::to_string).chain(risk).collect(),
             replicas: status.replicas.into_iter().map(|(name, it)| (name, figures(it))).collect(),
         }

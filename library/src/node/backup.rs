@@ -66,7 +66,9 @@ impl Node {
         let mut groups = overview.catalog.started_groups();
         groups.extend(catalog::groups(&records).cloned());
         groups.retain(|group| !records.contains(&catalog::retirement(group)));
-        groups.extend(overview.sources.running().into_keys());
+        // A name that waits for an update of the other voters has no state.
+        let has_begun = |group: &String| overview.get(group).is_none_or(|it| !it.is_new);
+        groups.extend(overview.sources.running().into_keys().filter(has_begun));
         groups.remove(&self.0.lease_group);
         Ok(groups)
     }
@@ -75,6 +77,7 @@ impl Node {
         let (Registry { host, overview, .. }, table) = (&self.0.registry, self.0.leases.table());
         let mut header = Header { wall: micros(host.wall()), ..Header::default() };
         header.cluster = self.cluster_id().map_or(0, |id| id.0);
+        header.ancestors = overview.get(table.group()).unwrap_or_default().ancestors;
         let (mut running, mut sources) = (overview.sources.running(), Vec::new());
         for (group, section) in groups.iter().filter_map(|it| Some((it, section(it)?))) {
             if names.contains(&section.name.as_str()) {
@@ -101,7 +104,7 @@ fn section(group: &str) -> Option<Section> {
 fn not_open(Section { kind, name, .. }: &Section) -> Error {
     Error::Invalid(format!(
         "the {kind} {name:?} is not open on this node, or has stopped: open it, retire it, or \
-         leave it out with backup_without"
+         leave it out with backup_without or --without"
     ))
 }
 

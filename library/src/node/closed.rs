@@ -1,5 +1,6 @@
 //! Records the names that the program on this voter does not use, so that a rolling update can add
-//! or drop a map. The other voters could not tell that from a replica that is loading or has failed.
+//! or drop a map. The other voters could not tell that from a replica that is loading or has
+//! failed.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

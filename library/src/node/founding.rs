@@ -1,5 +1,5 @@
-//! The one act that founds a cluster. A program could repeat it after the loss of its disks, so only
-//! the tool of an operator reaches these calls.
+//! The one act that founds a cluster. A program could repeat it after the loss of its disks, so
+//! only the tool of an operator reaches these calls.
 
 use std::time::Duration;
 

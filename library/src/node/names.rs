@@ -13,7 +13,7 @@ use crate::group::{MACHINE, MAP, group, short_name};
 use crate::leader::table::Table;
 use crate::overview::Overview;
 use crate::replication::REQUEST_TIMEOUT;
-use crate::{Error, Replica};
+use crate::{Error, Replica, Wait};
 
 /// Minimum time between two scans of the records for a change of the leases (rate limit).
 const SCAN_INTERVAL: Duration = Duration::from_millis(50);
@@ -92,7 +92,7 @@ impl Node {
     ///
     /// # Errors
     /// [`Error::Invalid`] in other cases. Those of [`Replica::submit`], and
-    /// [`Wait::Release`](crate::Wait::Release) during an upgrade.
+    /// [`Wait::Release`] during an upgrade.
     pub async fn forget(&self, name: &str) -> Result<(), Error> {
         self.check_is_voter()?;
         let (registry, table) = (&self.0.registry, self.0.leases.table());
@@ -108,7 +108,10 @@ impl Node {
             if records.contains(&loss(&group)) {
                 remove_record(table, &loss(&group)).await?;
             } else if let Some(node) = holders.first() {
-                if !is_retired_map || 2 * holders.len() > seats.len() {
+                // The map can have further seats, on voters that were removed since.
+                let own = self.status().replicas.remove(short_name(&group));
+                let is_lost = own.is_some_and(|it| it.status.waiting == Some(Wait::StateLost));
+                if !is_retired_map || (2 * holders.len() > seats.len() && !is_lost) {
                     let text = format!(
                         "node {node} has a copy of {kind}/{name}, so it is not lost. To give up \
                          that copy, let that node catch up from an empty state_dir, and repeat \

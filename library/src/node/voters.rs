@@ -11,6 +11,7 @@ use tracing::{debug, warn};
 
 use super::{Node, Registry};
 use crate::configuration::{self, Configuration, DEFAULT_FAILURE_TIMEOUT, InUse, Proposal};
+use crate::group::short_name;
 use crate::leader::table::Table;
 use crate::overview::Summary;
 use crate::replication::wire::Seats;
@@ -96,8 +97,8 @@ impl Node {
     /// [`crate::NodeStatus::risk`] is `None` or [`crate::Risk::Unused`].
     ///
     /// # Errors
-    /// [`Error::Invalid`] if that node runs, or a remaining voter lacks a
-    /// [closed](crate::Condition::Closed) map or machine. Those of [`Node::add_voter`].
+    /// [`Error::Invalid`] if that node runs, or a map or machine is closed and not
+    /// [retired](Node::retire). Those of [`Node::add_voter`].
     pub async fn remove_voter(&self, id: u32) -> Result<(), Error> {
         self.set_voter(id, None).await?;
         if let Registry { witness: Some(witness), host, .. } = &self.0.registry {
@@ -173,8 +174,7 @@ impl Node {
         if seats.contains_key(&id) { Err(Error::Unavailable(Wait::Change)) } else { Ok(()) }
     }
 
-    /// Fails if the removal of node `id` could take a copy of a closed group that another seat
-    /// lacks.
+    /// Fails if a group is closed. Its seats could not follow the removal of node `id`.
     fn check_copies(&self, id: u32, mut seats: Seats) -> Result<(), Error> {
         let overview = &self.0.registry.overview;
         if self.0.registry.host.storage(&self.0.lease_group).is_none() {
@@ -182,7 +182,15 @@ impl Node {
         }
         seats.remove(&id);
         let missing = overview.catalog.missing_copies(&seats, |it| overview.get(it).is_some());
-        missing.first().map_or(Ok(()), |problem| Err(Error::Invalid(problem.to_string())))
+        missing.first().map_or(Ok(()), |problem| Err(Error::Invalid(problem.to_string())))?;
+        let needed = overview.catalog.needed_groups();
+        needed.iter().find(|it| overview.get(it).is_none()).map_or(Ok(()), |group| {
+            Err(Error::Invalid(format!(
+                "{} is closed, and would still count the vote of node {id}: open it on all \
+                 voters, or retire the name",
+                short_name(group)
+            )))
+        })
     }
 
     async fn view(&self) -> View {

@@ -28,6 +28,8 @@ pub(crate) struct Survivor {
     /// The id of the cluster and its last token; 0 without a lease table.
     cluster: u64,
     last_token: u64,
+    /// The clusters from which the stored one descends.
+    ancestors: Vec<u64>,
     /// A Unix time in microseconds at which the voter has run.
     since: u64,
     pub(super) is_damaged: bool,
@@ -72,6 +74,7 @@ impl Survivor {
                 if it.current.is_empty() { it.predecessor } else { Identity::of(it).id }
             }),
             last_token: table.last_token(),
+            ancestors: voters.map(|it| it.ancestors.clone()).unwrap_or_default(),
             since,
             is_damaged,
         })
@@ -120,6 +123,8 @@ impl Survivor {
         }
         let mut records = self.missing.iter().map(group_of).collect::<Result<Vec<_>, _>>()?;
         records.extend(self.retired);
-        seeder.finish(application, self.last_token, self.cluster, records)
+        let mut ancestors = [self.ancestors, vec![self.cluster]].concat();
+        ancestors.dedup();
+        seeder.finish(application, self.last_token, ancestors, records)
     }
 }

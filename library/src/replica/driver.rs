@@ -31,7 +31,7 @@ use crate::replication::{
     Action, Core, FirstStart, Input, Notice, Outcome, Output, Rule, Setup, is_majority,
 };
 use crate::witness::Risks;
-use crate::{Error, Member, Risk, View, Views, Wait, lock};
+use crate::{Error, Member, Risk, View, Views, Wait, lock, replacement};
 
 /// Resolution of the timeouts, and delay before the next attempt to join the group.
 const TICK: Duration = Duration::from_millis(100);
@@ -131,7 +131,7 @@ impl<M: Machine> Driver<M> {
             views: host.views().subscribe(),
             view: None,
             members: Vec::new(),
-            link: Some(host.join(&place.group)),
+            link: (!place.overview.replacement.is_known()).then(|| host.join(&place.group)),
             mesh: Mesh::new(&place),
             relay: Relay::new(&place, Replica::<M>::check_command),
             outside: None,
@@ -244,9 +244,12 @@ impl<M: Machine> Driver<M> {
         self.place.overview.catalog.is_recorded(&self.place.group)
     }
 
-    /// Keeps the replica in its group, except while its disk fails.
+    /// Keeps the replica in its group, except while its disk fails, and in a replaced cluster.
     fn join_or_leave(&mut self) {
-        let Place { host, group, .. } = &self.place;
+        let Place { host, group, overview, .. } = &self.place;
+        if overview.replacement.is_known() {
+            return self.close_link(Wait::OtherHistory, replacement::REASON.to_owned());
+        }
         let Some(why) = self.storage.as_ref().and_then(|it| it.failure()) else {
             self.link.get_or_insert_with(|| host.join(group));
             return;
@@ -412,6 +415,7 @@ impl<M: Machine> Driver<M> {
                 );
             }
             Notice::BeganEmpty => {}
+            Notice::Replaced => self.place.overview.replacement.on_met(),
             Notice::Forgotten(node) => error!(
                 group,
                 "the state_dir lacks writes that this node has acknowledged to node {node}: it is \
@@ -517,6 +521,7 @@ impl<M: Machine> Driver<M> {
             is_ready: waiting.is_none(),
             is_new: waiting == Some(Wait::NewName),
             identity: core.identity().filter(|_| self.shared.hooks.is_some()),
+            ancestors: self.claim.as_ref().map(|it| it.ancestors.clone()).unwrap_or_default(),
             history: core.identity().map_or(0, |it| it.id),
             // Only the seats of the lease table are used.
             seats: if self.shared.hooks.is_some() { core.seats().clone() } else { Seats::new() },

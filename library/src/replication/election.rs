@@ -143,6 +143,9 @@ impl<S: State> Core<S> {
         if self.has_forgotten(&report) && self.evidence.must_notify() {
             self.outputs.push_back(Output::Notice(Notice::Forgotten(from)));
         }
+        if report.log.voters.succeeds(self.latest_voters()) {
+            self.outputs.push_back(Output::Notice(Notice::Replaced));
+        }
         let was_admitted = self.ballots.reports.get(from).is_some();
         self.ballots.reports.insert(from, report);
         // A node learns late that it is outside, and may have started this epoch before.

@@ -46,6 +46,11 @@ impl Voters {
         self.current.is_empty() && self.origin != 0
     }
 
+    /// Whether this cluster has started, and descends from the other one by recoveries.
+    pub(super) fn succeeds(&self, other: &Self) -> bool {
+        !self.current.is_empty() && self.ancestors.contains(&other.first_epoch().nonce)
+    }
+
     /// Whether both logs go back to one first start. After a loss, release 0.4 has left no proof.
     pub(super) const fn has_same_history(&self, other: &Self) -> bool {
         let (own, others) = (self.first_epoch(), other.first_epoch());
@@ -181,6 +186,7 @@ impl Epoch {
             witness: 0,
             unseated: Vec::new(),
             predecessor: best.voters.predecessor,
+            ancestors: best.voters.ancestors.clone(),
         };
         let (epoch, entry) = Self::begin(ballot, donor, best.last, voters);
         let begins = best.last.index == 0 || (force.is_restart && is_given_up(promises));
@@ -236,7 +242,7 @@ impl Epoch {
             let witness = if current.len() == 2 { self.voters.witness } else { 0 };
             self.alone.take_if(|_| witness == 0);
             let (next, unseated) = (Seats::new(), self.voters.next_unseated());
-            self.set_voters(Voters { current, next, witness, unseated, ..self.voters })
+            self.set_voters(Voters { current, next, witness, unseated, ..self.voters.clone() })
         })
     }
 

@@ -119,6 +119,8 @@ pub(crate) enum Outcome<R> {
 /// An event for the log.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Notice {
+    /// Another node belongs to a cluster that was recovered from this one.
+    Replaced,
     /// A history has begun without a state.
     BeganEmpty,
     /// This node has seen an acknowledgement of entries that the disk of this replica lacks.

@@ -119,7 +119,7 @@ impl<S: State> Core<S> {
         let (seats, has_witness) = (seats.into_iter().collect(), voters.witness != 0);
         let ids = voters.current.values().chain(voters.next.values()).chain([&voters.lineage]);
         let ids = ids.copied().filter(|id| history == 0 && *id != 0).collect();
-        Claim { history, seats, ids, predecessor: voters.predecessor, has_witness }
+        Claim { history, seats, ids, ancestors: voters.ancestors.clone(), has_witness }
     }
 
     /// The cluster, if this is a lease table that has had its first start.

@@ -58,6 +58,9 @@ pub(crate) struct Voters {
     /// In the lease table: the id of the cluster from which this one was recovered, or 0.
     #[prost(fixed64, tag = "9")]
     pub(crate) predecessor: u64,
+    /// That id, after those of the clusters before it.
+    #[prost(fixed64, repeated, tag = "20")]
+    pub(crate) ancestors: Vec<u64>,
 }
 
 /// A request of an application.
@@ -475,8 +478,9 @@ pub(crate) struct Claim {
     /// If `history` is 0: the ids of the replicas with a seat, and that of the last loss.
     #[prost(fixed64, repeated, tag = "5")]
     pub(crate) ids: Vec<u64>,
-    #[prost(fixed64, tag = "6")]
-    pub(crate) predecessor: u64,
+    /// The clusters from which this one descends by recoveries.
+    #[prost(fixed64, repeated, tag = "6")]
+    pub(crate) ancestors: Vec<u64>,
     #[prost(bool, tag = "7")]
     pub(crate) has_witness: bool,
 }

@@ -44,6 +44,7 @@ fn a_rolling_update_adds_a_map() {
                 if id == 3 {
                     assert_eq!(added[0].status().waiting, Some(Wait::NewName));
                     assert_eq!(node.status().problems, []);
+                    node.backup(Vec::new()).await.unwrap();
                 } else if id == 2 {
                     added[0].put(1, 10).await.unwrap();
                 }
@@ -346,5 +347,20 @@ fn a_deleted_map_begins_again_after_most_voters_were_replaced() {
         }
         let maps = [open(cluster, 3).await, open(cluster, 4).await, open(cluster, 5).await];
         expect_new_life(&maps[1], 1).await;
+    });
+}
+
+#[test]
+fn a_voter_is_not_removed_while_a_closed_map_would_keep_its_seat() {
+    Simulation::new(3).durable().run(async |cluster| {
+        open_all(cluster).await[0].put(1, 10).await.unwrap();
+        sleep(SECOND).await;
+        cluster.crash(3);
+        sleep(SECOND).await;
+        let why = cluster.node(1).remove_voter(3).await.unwrap_err().to_string();
+        assert!(why.starts_with("map/numbers is closed"), "{why}");
+        let maps = [open(cluster, 1).await, open(cluster, 2).await];
+        maps[0].ready().await.unwrap();
+        cluster.node(1).remove_voter(3).await.unwrap();
     });
 }

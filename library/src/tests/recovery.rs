@@ -138,3 +138,33 @@ fn a_guest_refuses_the_recovered_cluster_also_for_a_map_that_it_opens_later() {
         assert_eq!(value(&open(cluster, 100).await, 1).await, Some(10));
     });
 }
+
+#[test]
+fn an_old_cluster_that_has_met_any_successor_stays_stopped_without_it() {
+    Simulation::new(3).durable().run(async |cluster| {
+        open_all(cluster).await[0].put(1, 10).await.unwrap();
+        sleep(SECOND).await;
+        (2..=3).for_each(|id| cluster.crash(id));
+        let mut backup = Vec::new();
+        for _ in 0..2 {
+            let maps = recover(cluster, &[1]).await;
+            maps[0].ready().await.unwrap();
+            backup.clear();
+            cluster.node(1).backup(&mut backup).await.unwrap();
+        }
+        cluster.restore(1, &backup).await.unwrap().ready().await.unwrap();
+        for _ in 0..2 {
+            let old = [restart(cluster, 2).await, restart(cluster, 3).await];
+            sleep(3 * SECOND).await;
+            cluster.crash(1);
+            sleep(3 * SECOND).await;
+            assert_eq!(old[0].put(1, 12).await, Err(Error::Unavailable(Wait::OtherHistory)));
+            assert!(try_lead(cluster, 2).await.is_none());
+        }
+        // Its state can still be recovered.
+        cluster.crash(3);
+        cluster.set_voters(2, &[2]);
+        cluster.recover(2).await.unwrap();
+        assert_eq!(value(&open(cluster, 2).await, 1).await, Some(10));
+    });
+}

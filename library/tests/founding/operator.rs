@@ -15,6 +15,7 @@ fn request(dir: &Path, code: Option<String>) -> Option<Reply> {
 }
 
 /// Starts a thread that waits for the node in this directory, and ends when that has a cluster.
+#[expect(clippy::disallowed_methods, reason = "nothing announces the socket")]
 pub(crate) fn found(state_dir: &Path) {
     std::fs::create_dir_all(state_dir).expect("the directory is writable");
     let dir = state_dir.to_owned();

@@ -2,8 +2,8 @@
 //!
 //! A replica that may have forgotten a promise or an acknowledgement must not keep its vote. With a
 //! damaged journal, each replica keeps the earlier state that can still be read, and gets a new id.
-//! With a damaged database or snapshot, the replicas that cannot be [salvaged](salvage) start empty.
-//! The damaged files are set aside. Each step can be repeated after a power failure.
+//! With a damaged database or snapshot, the replicas that cannot be [salvaged](salvage) start
+//! empty. The damaged files are set aside. Each step can be repeated after a power failure.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;

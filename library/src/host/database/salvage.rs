@@ -60,8 +60,8 @@ fn without_panic<T>(read: impl FnOnce() -> Result<T, Failure>) -> Result<T, Fail
 }
 
 fn copy_groups(source: &ReadTransaction, target: &WriteTransaction) -> Result<(), Failure> {
-    let generation = source.open_table(GENERATION)?.get(0)?.ok_or("it has no generation")?;
-    target.open_table(GENERATION)?.insert(0, generation.value())?;
+    let generation = source.open_table(GENERATION)?.get(0)?.map(|it| it.value());
+    target.open_table(GENERATION)?.insert(0, generation.ok_or("it has no generation")?)?;
     // The owner is left out, because it has no checksum. This start stores it again.
     let (seals, mut groups) = (source.open_table(SEALS)?, BTreeSet::new());
     // Either list can have a damaged name. The records of that group must not count as a new one.

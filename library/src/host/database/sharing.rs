@@ -1,6 +1,6 @@
 //! Group commit across the replicas of a node: the writes that arrive during one sync share the
-//! next one. Otherwise each busy map would wait for a sync of every other one. One thread writes for
-//! all of them, and the replicas wait as tasks.
+//! next one. Otherwise each busy map would wait for a sync of every other one. One thread writes
+//! for all of them, and the replicas wait as tasks.
 
 use std::sync::{Arc, Mutex};
 

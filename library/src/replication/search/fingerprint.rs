@@ -90,8 +90,17 @@ impl Digest {
     }
 
     pub(in crate::replication) fn add_voters(&mut self, voters: &Voters) {
-        let Voters { current, next, lineage, origin, founded, witness, unseated, predecessor } =
-            voters;
+        let Voters {
+            current,
+            next,
+            lineage,
+            origin,
+            founded,
+            witness,
+            unseated,
+            predecessor,
+            ancestors: _,
+        } = voters;
         self.add_seats(current);
         self.add_seats(next);
         for number in [*lineage, *origin, founded.nonce, *predecessor] {
