@@ -170,7 +170,8 @@ fn judge(me: u32, ring: &Ring) -> Option<Roles> {
     let cluster = select(ring, |node, it| {
         home(&sides, node, &it.configured).is_some_and(|home| related.contains(&home))
     });
-    for Side { nodes, claim, .. } in sides.iter().filter(|side| *side != own) {
+    // The replicas of a cluster that is replaced log that.
+    for Side { nodes, claim, .. } in sides.iter().filter(|it| *it != own && !it.succeeds(own)) {
         warn!(
             "nodes {nodes:?} are refused, because they belong to cluster {} and this one is {}: \
              stop the unwanted nodes, and move their state_dir aside",
