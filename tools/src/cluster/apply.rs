@@ -166,7 +166,7 @@ impl Session<'_, '_, '_> {
             let (_, able) = alert::check_new(testers, &Tree::new(CONF), &new.tree);
             plan.steps.extend((!able.is_empty()).then(|| alert::start(&able)));
         }
-        let joins = self.plan_joins(draft, &old, &new, &mut plan.findings)?;
+        let joins = self.plan_joins(draft, &old, &new, &mut plan)?;
         // The cluster does not match while the lock-out of an earlier run is incomplete.
         self.follow_nodes(draft, &mut plan, joins, AccessList::of(&old).pending())?;
         plan.steps.extend(await_services(&new));
@@ -179,7 +179,7 @@ impl Session<'_, '_, '_> {
         draft: &Draft,
         old: &Configuration,
         new: &Configuration,
-        findings: &mut Vec<Finding>,
+        update: &mut Plan,
     ) -> Checked<Vec<Step>> {
         let mut absent = node_names(new);
         absent.retain(|name| !draft.here.members().contains(name));
@@ -191,7 +191,7 @@ impl Session<'_, '_, '_> {
             absent.into_iter().partition(|it| old.cluster.node(it).is_none() || is_blank(it));
         if !stopped.is_empty() {
             let remedy = "cluster check finds the problem";
-            findings.push(Finding::warning(&stopped, "it is not a member", remedy));
+            update.findings.push(Finding::warning(&stopped, "it is not a member", remedy));
         }
         if joining.is_empty() {
             return Ok(Vec::new());
@@ -205,7 +205,11 @@ impl Session<'_, '_, '_> {
             }
             plan::change::add(&here, hosts, false)
         })?;
-        findings.extend(plan.findings);
+        update.findings.extend(plan.findings);
+        // After the activation, this and a repeated command take the new hosts for nodes.
+        let added = Vec::from_iter(hosts.iter().filter(|it| old.cluster.node(&it.name).is_none()));
+        let at = update.steps.iter().rposition(|it| matches!(it, Step::Activate(_))).unwrap_or(0);
+        update.steps.splice(at..at, plan::join::set_foreign_state_aside(&added, &old.cluster));
         plan.steps.push(stop::start_managers(&hosts));
         Ok(plan.steps)
     }

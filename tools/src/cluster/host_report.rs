@@ -58,6 +58,9 @@ pub(super) struct HostReport {
     /// Whether the host has stored a register.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(super) has_register: bool,
+    /// Whether it has stored that, promotions, or versions of files.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) has_history: bool,
     /// Whether it is the copy of an LDAP directory.
     pub(super) in_directory: bool,
     /// Whether the daemon uses exactly this content.

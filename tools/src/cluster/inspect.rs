@@ -56,6 +56,7 @@ pub(super) fn inspect(request: &ReportRequest, environment: &Environment) -> Hos
         conf_path: Some(path.display().to_string()),
         state_dir: super::access::inventory::moved_state_dir(),
         has_register: super::access::inventory::has_register(),
+        has_history: super::access::inventory::has_history(),
         in_directory: environment.uses_directory(),
         next_key: request.next_key.as_deref().map(|path| key_file(path).unwrap_or_default()),
         edited_keys: request.next_key.iter().chain([&key_path]).filter_map(edited_key).collect(),

@@ -1,5 +1,6 @@
 //! The inventory of the secrets on a node. `cluster remove` and `cluster destroy` erase them by
 //! this table, and `docs/security.md` shows it. They also erase the stored state of the cluster.
+//! A host that joins only sets the state of a former cluster aside.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -9,6 +10,7 @@ use confdb::edit::own_file;
 use text::secrets::Secrets;
 
 use super::ssh;
+use crate::cluster::command::Step;
 use crate::cluster::finding::Finding;
 use crate::cluster::host_report::Host;
 use crate::cluster::key::{agreed, usual_file};
@@ -123,6 +125,9 @@ const STATE: [&str; 11] = [
     "key_holders.json",
 ];
 
+/// The beginning of the names of the directories with state that was set aside.
+const FORMER: &str = "former.";
+
 /// The directory of the state on this host, unless [`STATE_DIR`] finds it without help.
 pub(in crate::cluster) fn moved_state_dir() -> Option<String> {
     let is_inherited = std::env::var_os("CLUSTER_LIB_DIR").is_some_and(|it| !it.is_empty());
@@ -135,6 +140,13 @@ pub(in crate::cluster) fn has_register() -> bool {
     Environment::from_env().directory_copy.with_file_name("register").exists()
 }
 
+/// Whether this host has stored a register, promotions, or versions of files.
+pub(in crate::cluster) fn has_history() -> bool {
+    let path = |name| Environment::from_env().directory_copy.with_file_name(name);
+    let mut files = path("files").read_dir().into_iter().flatten().flatten();
+    has_register() || path("promotions.json").exists() || files.any(|it| it.path().is_dir())
+}
+
 /// A shell command in which [`STATE_DIR`] is the directory that the daemon of `host` uses.
 pub(in crate::cluster) fn with_state_dir(host: &Host, line: &str) -> String {
     let set = |directory: &str| format!("CLUSTER_LIB_DIR={} && {line}", shell_quote(directory));
@@ -142,11 +154,37 @@ pub(in crate::cluster) fn with_state_dir(host: &Host, line: &str) -> String {
 }
 
 /// Erases the state of a cluster on a host whose daemon does not run.
-pub(in crate::cluster) fn erase_state(host: &Host) -> HostTask {
-    let line = format!("if cd {STATE_DIR} 2>/dev/null; then rm -rf {}; fi", STATE.join(" "));
+fn erase_state(host: &Host) -> HostTask {
+    let state = STATE.join(" ");
+    let line = format!("if cd {STATE_DIR} 2>/dev/null; then rm -rf {state} {FORMER}*; fi");
     let line = with_state_dir(host, &line);
     let purpose = "erase the stored register, and the state of files and services".to_owned();
     HostTask { host: host.name.clone(), action: Action::Script { purpose, line } }
+}
+
+/// Moves the state of a former cluster to a new directory, on hosts whose daemon does not run. It
+/// may have the only copy of earlier versions of files, so it is reported and never erased.
+pub(in crate::cluster) fn set_state_aside(hosts: &[&Host]) -> Vec<Step> {
+    let line = format!(
+        "if cd {STATE_DIR} 2>/dev/null; then d=; for f in {}; do test -e \"$f\" || continue; \
+         d=${{d:-$(mktemp -d {FORMER}XXXXXX)}} && mv \"$f\" \"$d\" && sync . || exit; done; fi",
+        STATE.join(" ")
+    );
+    let task = |host: &&Host| {
+        let purpose = "set the stored state of a former cluster aside".to_owned();
+        let action = Action::Script { purpose, line: with_state_dir(host, &line) };
+        HostTask { host: host.name.clone(), action }
+    };
+    let warning = |host: &&Host| {
+        let directory = host.report.state_dir.as_deref().unwrap_or("/var/lib/cluster");
+        let what = format!(
+            "its stored state is that of a former cluster or node, and moves to {directory}/{FORMER}*"
+        );
+        let remedy = "delete that directory if you need none of its versions of files";
+        Step::Warn(Finding::warning([&host.name], what, remedy))
+    };
+    let warnings = hosts.iter().filter(|it| it.report.has_history).map(warning);
+    warnings.chain([Step::Tasks(hosts.iter().map(task).collect())]).collect()
 }
 
 impl Location {

@@ -424,8 +424,8 @@ impl<'a> Running<'a> {
         let [before, after] =
             store.map_or([None, None], |it| vote::admit(&it, self.here, hosts).map(Some));
         // After the activation, a repeated command would take these hosts for nodes.
-        let erasure = Step::Tasks(join::erase_foreign_state(hosts, &self.conf.cluster));
-        let first = before.into_iter().chain([erasure]).chain(activation);
+        let aside = join::set_foreign_state_aside(hosts, &self.conf.cluster);
+        let first = before.into_iter().chain(aside).chain(activation);
         Ok(first.chain(Step::stages(stages)).chain(after).collect())
     }
 }

@@ -8,6 +8,7 @@ use confdb::{Cluster, Configuration};
 use super::{Action, CONF_MODE, HostTask, KEY_MODE, Stages, wait_for_members, witness};
 use crate::cluster::CONF;
 use crate::cluster::access::inventory;
+use crate::cluster::command::Step;
 use crate::cluster::elements::find;
 use crate::cluster::finding::Finding;
 use crate::cluster::host_report::{Daemon, Host, QdeviceState};
@@ -82,15 +83,15 @@ fn is_same_cluster(one: &Cluster, other: &Cluster) -> bool {
     (&one.name, one.uuid) == (&other.name, other.uuid)
 }
 
-/// Erases the state of those joining hosts that are no nodes of this `cluster`, or have been in
+/// Sets the state of those joining hosts aside that are no nodes of this `cluster`, or have been in
 /// another one. A node that has only lost its configuration may have the newest register.
-pub(super) fn erase_foreign_state(hosts: &[&Host], cluster: &Cluster) -> Vec<HostTask> {
+pub(in crate::cluster) fn set_foreign_state_aside(hosts: &[&Host], cluster: &Cluster) -> Vec<Step> {
     let is_foreign = |host: &Host| {
         cluster.node(&host.name).is_none()
             || host.conf().is_some_and(|it| !is_same_cluster(&it.cluster, cluster))
     };
-    let foreign = hosts.iter().filter(|it| it.report.daemon.is_none() && is_foreign(it));
-    foreign.map(|host| inventory::erase_state(host)).collect()
+    let foreign = hosts.iter().copied().filter(|it| it.report.daemon.is_none() && is_foreign(it));
+    inventory::set_state_aside(&Vec::from_iter(foreign))
 }
 
 /// Steps that make configured hosts members. `all` are the nodes of the cluster afterwards.

@@ -9,7 +9,7 @@ use confdb::load::configuration;
 
 use super::config::{NewCluster, cluster_conf};
 use super::join::{self, Admission, key_and_witness};
-use super::{Action, CONF_MODE, HostTask, Stages};
+use super::{Action, CONF_MODE, HostTask};
 use crate::cluster::access::inventory::{self, STATE_DIR};
 use crate::cluster::command::{Checked, Step};
 use crate::cluster::finding::Finding;
@@ -68,18 +68,28 @@ pub(in crate::cluster) fn setup(new_cluster: &NewCluster, hosts: &[Host]) -> Che
     if !objections.is_empty() {
         return Err(objections);
     }
+    let aside = former_state(new_cluster, &hosts, configured);
     let mut stages = Vec::new();
     if first.report.key.is_none() {
         let line = if renews { "cman_keygen -f" } else { "cman_keygen" };
         stages.push(vec![HostTask::run(&first.name, line)]);
     }
     if configured.is_none() {
-        stages.extend(new_cluster.uuid.into_iter().flat_map(|it| founding(&hosts, first, it)));
+        stages.extend(new_cluster.uuid.map(|it| vec![founding(first, it)]));
         let action = Action::Write { path: first.conf_path().to_owned(), mode: CONF_MODE, text };
         stages.push(vec![HostTask { host: first.name.clone(), action }]);
     }
     stages.extend(join::stages(&hosts, &admission, &new_cluster.nodes));
-    Ok(Step::stages(stages).collect())
+    Ok(aside.into_iter().chain(Step::stages(stages)).collect())
+}
+
+/// Sets the state of former clusters aside. `configured` is a host that has this cluster already.
+fn former_state(new_cluster: &NewCluster, hosts: &[&Host], configured: Option<&Host>) -> Vec<Step> {
+    match configured.and_then(Host::conf) {
+        Some(conf) => join::set_foreign_state_aside(hosts, &conf.cluster),
+        None if new_cluster.uuid.is_some() => inventory::set_state_aside(hosts),
+        None => Vec::new(),
+    }
 }
 
 /// Whether the configuration of a host is the generated one, with any uuid.
@@ -88,16 +98,15 @@ fn has_first_version(host: &Host, new_cluster: &NewCluster) -> bool {
     cluster_conf(&NewCluster { uuid, ..new_cluster.clone() }).ok() == host.report.conf
 }
 
-/// Erases the state of former clusters, and lets the daemon of the `first` host found the register.
-fn founding(hosts: &[&Host], first: &Host, uuid: Uuid) -> Stages {
+/// Lets the daemon of the `first` host found the register.
+fn founding(first: &Host, uuid: Uuid) -> HostTask {
     let line = format!(
         "mkdir -p {STATE_DIR} && echo {uuid} >{STATE_DIR}/register.consent && sync \
          {STATE_DIR}/register.consent {STATE_DIR}"
     );
     let line = inventory::with_state_dir(first, &line);
     let action = Action::Script { purpose: "permit the first register".to_owned(), line };
-    let erase = hosts.iter().map(|host| inventory::erase_state(host));
-    vec![erase.collect(), vec![HostTask { host: first.name.clone(), action }]]
+    HostTask { host: first.name.clone(), action }
 }
 
 /// The objection to hosts that have used this cluster, and have no quorum. They may be the only

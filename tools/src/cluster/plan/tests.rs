@@ -88,33 +88,36 @@ fn setup_copies_key_and_configuration_and_starts_the_daemons() {
     );
 }
 
-const ERASE: &str = "erase the stored register, and the state of files and services";
+const ASIDE: &str = "set the stored state of a former cluster aside";
 
 #[test]
 fn a_new_cluster_gets_its_uuid_and_one_founder_only_once() {
     let with = |uuid| NewCluster { uuid: Some(Uuid(uuid)), ..new_cluster(2) };
     let steps = texts(setup(&with(7), &[blank(1), blank(2)]));
-    assert_eq!(steps[1], format!("iscsi1 iscsi2: {ERASE}"));
+    assert_eq!(steps[0], format!("iscsi1 iscsi2: {ASIDE}"));
     assert_eq!(steps[2], "iscsi1: permit the first register");
     assert!(steps[3].contains(&format!(" uuid=\"{}\"", Uuid(7))), "{steps:?}");
 
     let mut hosts = nodes(2, 0, &cluster_conf(&with(7)).unwrap());
     hosts[1] = blank(2);
     let steps = texts(setup(&with(8), &hosts)).concat();
-    assert!(!steps.contains("register") && !steps.contains("uuid"), "{steps}");
+    assert!(
+        !steps.contains("register") && !steps.contains(ASIDE) && !steps.contains("uuid"),
+        "{steps}"
+    );
 }
 
 #[test]
 fn a_joining_host_keeps_its_state_only_if_it_may_be_that_of_this_cluster() {
     let text = |uuid| cluster_conf(&NewCluster { uuid: Some(Uuid(uuid)), ..new_cluster(3) });
     let here = nodes(3, 2, &text(7).unwrap()).remove(0);
-    for (number, uuid, is_erased) in
+    for (number, uuid, is_moved) in
         [(3, None, false), (3, Some(7), false), (3, Some(8), true), (4, None, true)]
     {
         let mut host = blank(number);
         host.report.conf = uuid.map(|it| text(it).unwrap());
         let steps = done(replace(&here, "iscsi3", &host, true));
-        assert_eq!(steps[0].ends_with(ERASE), is_erased, "{steps:?}");
+        assert_eq!(steps[0].ends_with(ASIDE), is_moved, "{steps:?}");
     }
 }
 
@@ -387,12 +390,30 @@ fn a_new_cluster_takes_no_key_from_a_host_that_has_missed_a_change() {
 }
 
 #[test]
-fn the_state_is_erased_in_the_directory_that_the_host_reports() {
-    let mut host = blank(1);
-    host.report.state_dir = Some("/srv/the state".to_owned());
-    let task = crate::cluster::access::inventory::erase_state(&host);
-    let super::Action::Script { line, .. } = task.action else { panic!("it is no script") };
-    assert!(line.starts_with("CLUSTER_LIB_DIR='/srv/the state' && if cd "), "{line}");
+fn setup_sets_each_former_state_aside_in_the_directory_that_the_host_reports() {
+    let scratch = tempfile::tempdir().unwrap();
+    let (directory, mut host) = (scratch.path().join("the state"), blank(1));
+    host.report.state_dir = Some(directory.display().to_string());
+    host.report.has_history = true;
+    let cluster = NewCluster { uuid: Some(Uuid(7)), ..new_cluster(1) };
+    let steps = setup(&cluster, &[host]).unwrap();
+    let [Step::Warn(warning), Step::Tasks(tasks), ..] = &steps[..] else { panic!("no warning") };
+    assert!(warning.what.ends_with("/the state/former.*"), "{warning:?}");
+    let super::Action::Script { line, .. } = &tasks[0].action else { panic!("it is no script") };
+    let run = |script: String| {
+        let mut shell = std::process::Command::new("sh");
+        let ran = shell.args(["-c", &script]).current_dir(scratch.path()).output().unwrap();
+        assert!(ran.status.success(), "{script}: {ran:?}");
+        String::from_utf8(ran.stdout).unwrap()
+    };
+    run(line.clone());
+    for text in ["first", "second"] {
+        run(format!("mkdir -p 'the state/files' && cd the* && echo {text} | tee files/a register"));
+        run(format!("touch 'the state/ringid_1' && {line}"));
+    }
+    run(line.clone());
+    let left = run("cd the* && ls | cut -d . -f 1 && sort former.*/files/a".to_owned());
+    assert_eq!(left, "former\nformer\nringid_1\nfirst\nsecond\n");
 }
 
 #[test]

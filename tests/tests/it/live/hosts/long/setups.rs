@@ -100,3 +100,27 @@ fn a_host_in_fips_mode_gets_another_type_of_key() {
     site.ok(1, "cluster setup web node1 node2");
     site.ok(2, "grep ^ecdsa /etc/cluster/ssh_key.pub && cluster check");
 }
+
+#[test]
+#[ignore = "root"]
+fn setup_add_and_apply_set_the_state_of_a_former_cluster_aside() {
+    let _alone = lab::alone();
+    let site = Site::new(4);
+    site.authorize(1, &[2, 3, 4]);
+    let store = "mkdir -p /var/lib/cluster/files/old && cd /var/lib/cluster && touch files/old/log";
+    (2..=4).for_each(|host| drop(site.ok(host, store)));
+    let describe = "cluster config show | \
+                    sed 's,</clusternodes>,<clusternode name=\"node4\" nodeid=\"4\"/>&,' >/run/four";
+    for (host, line) in [
+        (2, "cluster setup web node1 node2"),
+        (3, "cluster add node3"),
+        (4, &format!("{describe} && cluster apply /run/four")),
+    ] {
+        let output = site.ok(1, line);
+        assert!(output.contains(&format!("WARNING node{host}: its stored state")), "{output}");
+        assert!(!output.contains("node1: its stored state"), "{output}");
+        site.ok(host, "cd /var/lib/cluster && test -e former.*/files/old/log && ! test -e files");
+    }
+    site.ok(1, "cluster remove node4");
+    site.ok(4, "! ls /var/lib/cluster | grep former");
+}
