@@ -286,7 +286,8 @@ impl Session<'_, '_, '_> {
         let nodes = if named.is_empty() { all.clone() } else { named.to_vec() };
         let remote = self.remote(&all).with_addresses(&conf.cluster.nodes);
         if only_here {
-            let request = ReportRequest { probe_witness: true, ..collect::request(&conf) };
+            let request =
+                ReportRequest { probe_witness: true, register: true, ..collect::request(&conf) };
             let report = inspect::inspect(&request, &Environment::from_env());
             let here = Host { report, ..here };
             return Ok(self.report(nodes.len(), |show| check::here(&remote, here, &conf, show))?);
@@ -301,9 +302,16 @@ impl Session<'_, '_, '_> {
         check: impl FnOnce(&mut dyn FnMut(News<'_>)) -> Vec<Finding>,
     ) -> io::Result<u8> {
         if self.options.json {
-            let findings = check(&mut |_| {});
+            let mut object = json!({});
+            let findings = check(&mut |news| {
+                if let News::Register(copies) = news {
+                    object["register"] = json!(copies);
+                }
+            });
             let wrong = any_problem(&findings);
-            writeln!(self.streams.out, "{}", json!({ "works": !wrong, "findings": findings }))?;
+            object["works"] = json!(!wrong);
+            object["findings"] = json!(findings);
+            writeln!(self.streams.out, "{object}")?;
             return Ok(if wrong { EXIT_PROBLEM } else { 0 });
         }
         let (out, err) = (&mut *self.streams.out, &mut *self.streams.err);
@@ -311,6 +319,9 @@ impl Session<'_, '_, '_> {
         let findings = check(&mut |news| {
             let now = match news {
                 News::Progress(what) => writeln!(err, "{NAME}: {what}"),
+                News::Register(copies) => {
+                    writeln!(out, "{}", printable(&diagnosis::register::line(copies)))
+                }
                 News::Findings(findings) => {
                     finding::print(findings, out).and_then(|()| out.flush())
                 }

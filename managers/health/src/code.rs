@@ -188,6 +188,8 @@ codes! {
     FilesEdited, "files_edited", Waiting, Note, "a node has changes that it has not pushed";
     RegisterSetAside, "register_set_aside", Waiting, Note,
         "a node keeps a record that was damaged, given up, or of another cluster";
+    RegisterIdle, "register_idle", Waiting, Note,
+        "the register waits or is damaged, and no files or clones need it";
     Maintenance, "maintenance", Maintenance, Note, "the maintenance mode is on";
     NodeStandby, "node_standby", NodeStandby, Note, "a node is in standby";
     NoMulticast, "no_multicast", NoMulticast, Note, "a member gets unicast copies";

@@ -24,6 +24,8 @@ pub struct Facts<'a> {
     pub faults: &'a [NodeFaults],
     /// The register, without its entries.
     pub register: Option<&'a View>,
+    /// It is known that no member has a group of files, and that no clone is promotable.
+    pub is_register_idle: bool,
     /// Nodes of the fence domain.
     pub fencing: Option<&'a [FencedNode]>,
     /// The services.

@@ -79,6 +79,11 @@ pub fn problems(facts: &Facts<'_>) -> Vec<Problem> {
         list.extend(faults::problems(picture, facts.faults));
         list.extend(access::problems(picture));
         list.extend(facts.register.and_then(|view| register::wait(picture, view)));
+        if facts.is_register_idle {
+            for (code, found) in &mut list {
+                register::make_note(code, found);
+            }
+        }
     }
     let missing = |name: &str| times.of_node(name);
     for node in facts.fencing.unwrap_or_default() {

@@ -12,6 +12,9 @@ use crate::problem::Found;
 
 const CONSEQUENCE: &str = "pushes of files and promotions wait, and other services run";
 
+const IDLE_CONSEQUENCE: &str =
+    "no files or clones need it, but a change of the configuration may need --force";
+
 /// The wait of this side. Without a quorum, that is the problem.
 pub(crate) fn wait(picture: &Picture, view: &View) -> Option<(Code, Found)> {
     let Standing::Waiting { why, needs } = &view.standing else { return None };
@@ -49,6 +52,16 @@ pub(crate) fn wait(picture: &Picture, view: &View) -> Option<(Code, Found)> {
     };
     let found = Found { predicate, why: CONSEQUENCE.to_owned(), remedy, ..Found::default() };
     Some((Code::RegisterWaits, found))
+}
+
+/// Turns a problem of a register that nothing needs into a note. A disk that fails stays a problem.
+pub(crate) fn make_note(code: &mut Code, found: &mut Found) {
+    if *code == Code::RegisterWaits {
+        IDLE_CONSEQUENCE.clone_into(&mut found.why);
+    }
+    if matches!(code, Code::RegisterWaits | Code::RegisterDamaged) {
+        *code = Code::RegisterIdle;
+    }
 }
 
 fn names(picture: &Picture, ids: &BTreeSet<u32>) -> String {

@@ -5,7 +5,7 @@
 
 use std::thread::{self, ScopedJoinHandle};
 
-use client::faults::NodeFaults;
+use client::faults::{FaultKind, NodeFaults};
 use client::map::{FENCE_DEVICES, SERVICES};
 use client::register::View;
 use client::{Connection, Error, HistoryEvent};
@@ -122,7 +122,17 @@ impl Facts {
     /// Judges the facts at the Unix time `now`.
     #[must_use]
     pub fn assess(&self, now: i64) -> Assessment {
-        let sources = Sources {
+        Assessment::of(&self.sources(), now)
+    }
+
+    /// Whether it is known that no group of files and no clone needs the register.
+    #[must_use]
+    pub fn is_register_idle(&self) -> bool {
+        is_register_idle(&self.sources())
+    }
+
+    fn sources(&self) -> Sources<'_> {
+        Sources {
             away: None,
             picture: Some(&self.picture),
             history: &self.history,
@@ -135,9 +145,20 @@ impl Facts {
             files: &self.files,
             pacemaker: &self.pacemaker,
             witness: self.witness.as_ref(),
-        };
-        Assessment::of(&sources, now)
+        }
     }
+}
+
+fn is_register_idle(sources: &Sources<'_>) -> bool {
+    let has_no_files =
+        |it: &NodeFaults| it.is_complete() && it.of_kind(FaultKind::NeedsFiles).next().is_none();
+    let has_no_primary = |view: &ServiceView| {
+        let policies = view.services.policies();
+        !policies.nodes.is_empty() && policies.clones.values().all(|it| it.primary.is_none())
+    };
+    !sources.faults.is_empty()
+        && sources.faults.iter().all(has_no_files)
+        && (!sources.required.rgmanager || sources.services.is_ok_and(has_no_primary))
 }
 
 fn joined<T>(thread: ScopedJoinHandle<'_, T>) -> T {
@@ -233,6 +254,7 @@ impl Assessment {
             history: sources.history,
             faults: sources.faults,
             register: sources.register,
+            is_register_idle: is_register_idle(sources),
             fencing: fencing.as_deref(),
             services: services.as_deref(),
             missing_programs: &missing,

@@ -50,6 +50,14 @@ impl Report<'_> {
         self.add(diagnosis::files::files(hosts));
     }
 
+    fn add_register(&mut self, hosts: &[Host], nodes: &[String]) {
+        self.add(diagnosis::register::findings(hosts));
+        let copies = diagnosis::register::copies(hosts, nodes);
+        if !copies.is_empty() {
+            (self.show)(News::Register(&copies));
+        }
+    }
+
     /// The last checks: would the cluster survive a failure?
     fn finish(mut self, remote: &Remote, hosts: &mut [Host], conf: &Configuration) -> Vec<Finding> {
         self.add(diagnosis::memory_root(hosts));
@@ -85,6 +93,7 @@ pub(super) fn all(
     let comparable = comparable(&hosts, &report.findings);
     report.add(collect::network_findings(remote, &comparable, &conf.cluster));
     report.add(diagnosis::members::members(&hosts, &configured, &report.findings));
+    report.add_register(&hosts, nodes);
     report.add(diagnosis::clocks(&hosts));
     let is_complete = nodes.len() == configured.len();
     report.add(access::check::findings(remote, &hosts, &silent, conf, is_complete));
@@ -94,7 +103,7 @@ pub(super) fn all(
 /// Collects the reports. If this host has missed the version that names the next key of the
 /// cluster, a second round asks for that key.
 fn reports(remote: &Remote, nodes: &[String], conf: &Configuration) -> (Vec<Host>, Vec<Unreached>) {
-    let request = ReportRequest { probe_witness: true, ..request(conf) };
+    let request = ReportRequest { probe_witness: true, register: true, ..request(conf) };
     let (hosts, unreached) = collect::replies(remote, nodes, &request);
     let next_key = diagnosis::files::next_key_of_cluster(&hosts);
     if next_key.is_none() || next_key == request.next_key {
@@ -120,6 +129,7 @@ pub(super) fn here(
     report.add(diagnosis::engines::broken_links(own));
     report.add(diagnosis::members::others(own, &configured));
     report.add(diagnosis::members::releases(own));
+    report.add_register(&hosts, std::slice::from_ref(&own.name));
     report.add(access::check::findings(remote, &hosts, &[], conf, false));
     report.finish(remote, &mut hosts, conf)
 }

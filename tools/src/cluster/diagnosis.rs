@@ -10,6 +10,7 @@ pub(super) mod files;
 pub(super) mod members;
 pub(super) mod names;
 pub(super) mod network;
+pub(super) mod register;
 pub(super) mod safety;
 pub(super) mod witness;
 

@@ -123,6 +123,7 @@ pub(super) enum News<'a> {
     /// A check that takes a while has started.
     Progress(&'a str),
     Findings(&'a [Finding]),
+    Register(&'a super::diagnosis::register::Copies),
 }
 
 /// The remedy for an unknown name: a similar one, or else `otherwise`.

@@ -29,6 +29,8 @@ pub(super) struct ReportRequest {
     pub(super) stored_keys: bool,
     /// Whether to access the witness again, instead of reporting the last result.
     pub(super) probe_witness: bool,
+    /// Whether to report the register.
+    pub(super) register: bool,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
@@ -87,6 +89,9 @@ pub(super) struct HostReport {
     pub(super) device: QdeviceState,
     /// `None` unless the daemon runs with a witness of `cluster-witness`.
     pub(super) witness: Option<WitnessReport>,
+    /// The copy of the register, if requested.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) register: Option<RegisterReport>,
     /// Whether `fenced` runs.
     pub(super) fenced: bool,
     pub(super) fenced_installed: bool,
@@ -236,6 +241,18 @@ pub(super) struct PeerPath {
     pub(super) unheard: bool,
     /// Path MTU in bytes; 0 if unknown.
     pub(super) fits: u32,
+}
+
+/// The register as one host sees it.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct RegisterReport {
+    /// The state of its copy, such as "current".
+    pub(super) state: String,
+    /// Whether files or clones may need the register.
+    pub(super) is_needed: bool,
+    /// The affected members, or none for the reporting host; the problem; and its remedy.
+    pub(super) problems: Vec<(Vec<String>, String, String)>,
 }
 
 /// The witness as one host sees it.

@@ -16,6 +16,7 @@ use confdb::load::corosync;
 use control::{FenceRequest, Managers, ServiceRequest};
 
 use super::access::ring::stored_keys;
+use super::diagnosis::register;
 use super::host_report::{
     HostReport, KeyFile, QdeviceState, ReportRequest, Unwritable, fingerprint, key_fingerprint,
 };
@@ -69,6 +70,7 @@ pub(super) fn inspect(request: &ReportRequest, environment: &Environment) -> Hos
         daemon,
         device: device(),
         witness: super::diagnosis::witness::report(environment, request.probe_witness),
+        register: request.register.then(|| register::report(environment)).flatten(),
         fenced: managers.is_running::<FenceRequest>(),
         fenced_installed: is_installed("fenced"),
         rgmanager: engine::will_run("rgmanager.service") || managers.is_running::<ServiceRequest>(),

@@ -5,7 +5,7 @@ use client::faults::{DAEMON, Fault, FaultKind, NodeFaults};
 use super::*;
 
 /// The reports of three nodes, of which one has these faults.
-fn reports(node: u32, program: &str, faults: &[Fault]) -> Vec<NodeFaults> {
+pub(super) fn reports(node: u32, program: &str, faults: &[Fault]) -> Vec<NodeFaults> {
     let report = |id: u32| {
         let mut report = NodeFaults { node: id, able: true, ..NodeFaults::default() };
         report.started = Some(NOW - i64::from(id) * 1000);

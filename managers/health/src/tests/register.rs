@@ -1,5 +1,6 @@
 //! A register that waits is one problem with its remedy.
 
+use client::faults::{DAEMON, Fault, FaultKind};
 use client::register::{Standing, View, Why};
 
 use super::*;
@@ -29,4 +30,25 @@ fn an_unused_register_and_one_without_quorum_add_no_problem() {
     assert_eq!(judged(&picture(|_, _| {}), Why::Unused, &[]), []);
     let inquorate = picture(|status, _| status.quorum.as_mut().unwrap().quorate = false);
     assert_eq!(judged(&inquorate, Why::Voters, &[3]), []);
+}
+
+#[test]
+fn a_register_that_nothing_needs_gives_only_a_note() {
+    let healthy = picture(|_, _| {});
+    let waiting = Standing::Waiting { why: Why::Lost, needs: [].into() };
+    let waiting = View { standing: waiting, ..View::default() };
+    let report = |kind| faults::reports(2, DAEMON, &[Fault::new(kind, "x")]);
+    for (register, faults, when_idle) in [
+        (Some(&waiting), Vec::new(), Severity::Note),
+        (None, report(FaultKind::RegisterDamaged), Severity::Note),
+        (None, report(FaultKind::RegisterDisk), Severity::Warning),
+    ] {
+        let facts =
+            Facts { picture: Some(&healthy), register, faults: &faults, ..Facts::default() };
+        let severities = [false, true].map(|is_register_idle| {
+            let found = problems(&Facts { is_register_idle, ..facts });
+            Vec::from_iter(found.iter().map(|it| it.severity))
+        });
+        assert_eq!(severities, [[Severity::Warning], [when_idle]]);
+    }
 }

@@ -183,6 +183,11 @@ mod long {
             site.shell("echo damage >iscsi3/lib/register");
             site.until_complete();
             site.until(0, "cluster status --json | grep -q register_damaged");
+            let checked = site.run(2, "cluster check --here").stdout;
+            for part in ["WARNING iscsi3: iscsi3 is without the", "register: damaged on iscsi3\n"] {
+                assert!(checked.contains(part), "{checked}");
+            }
+            site.until(0, "cluster check --json | grep '\"current\":..iscsi1.]'");
             let version = site.run(2, "cman_tool version").stdout;
             follow(site, 2, "its record is damaged", "A record is damaged");
             assert_eq!(site.run(2, "cman_tool version").stdout, version);

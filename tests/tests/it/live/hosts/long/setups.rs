@@ -109,8 +109,8 @@ fn setup_add_and_apply_set_the_state_of_a_former_cluster_aside() {
     site.authorize(1, &[2, 3, 4]);
     let store = "mkdir -p /var/lib/cluster/files/old && cd /var/lib/cluster && touch files/old/log";
     (2..=4).for_each(|host| drop(site.ok(host, store)));
-    let describe = "cluster config show | \
-                    sed 's,</clusternodes>,<clusternode name=\"node4\" nodeid=\"4\"/>&,' >/run/four";
+    let describe = "cluster config show | sed 's,</clusternodes>,\
+                    <clusternode name=\"node4\" nodeid=\"4\"/>&,' >/run/four";
     for (host, line) in [
         (2, "cluster setup web node1 node2"),
         (3, "cluster add node3"),
@@ -123,4 +123,22 @@ fn setup_add_and_apply_set_the_state_of_a_former_cluster_aside() {
     }
     site.ok(1, "cluster remove node4");
     site.ok(4, "! ls /var/lib/cluster | grep former");
+}
+
+#[test]
+#[ignore = "root"]
+fn a_register_that_waits_is_a_warning_only_if_files_need_it() {
+    let _alone = lab::alone();
+    let mut site = Site::new(2);
+    site.authorize(1, &[2]);
+    site.ok(1, "cluster setup web node1 node2");
+    site.switch_off(2);
+    site.until(1, "cluster status --full | grep 'NOTE .*the register waits for a proof'");
+    site.ok(1, "! cluster check --here | grep register");
+    let files = "<files><group name=\"a\"><include path=\"/srv/a\"/></group></files>";
+    site.ok(1, &format!("cluster config show | sed 's,</cluster>,{files}&,' >/run/new"));
+    site.ok(1, "cluster config restore --force /run/new");
+    site.until(1, "cluster status --json | grep '\"code\":\"register_waits\"'");
+    site.shows(1, "cluster check --here", "WARNING node1: the register waits for a proof");
+    site.shows(1, "cluster check", "register: possibly behind on node1; unknown on node2\n");
 }
