@@ -33,6 +33,9 @@ pub(super) fn pending(facts: &Facts) -> Result<Vec<Finding>, Finding> {
     let (environment, variables) = (Environment::from_env(), Defaults::read());
     let (mut found, here) = (changes(&conf), [facts.here().to_owned()]);
     found.extend(super::consents::warnings(&conf, conf.cluster.files.is_some()));
+    let absent = facts.picture.nodes.iter().filter(|it| !health::picture::is_there(it));
+    let absent = Vec::from_iter(absent.map(|it| &it.name));
+    found.extend(super::consents::absence(&absent).filter(|_| conf.cluster.files.is_some()));
     if environment.uses_directory() && may_lose_directory(&variables) {
         let what = "the LDAP password goes to another host only with TLS and a trusted \
                     certificate; without them, a node stays with its last good copy";

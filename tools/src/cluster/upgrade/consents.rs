@@ -57,6 +57,14 @@ pub(super) fn warnings(conf: &Configuration, has_files: bool) -> Vec<Finding> {
     found
 }
 
+/// The first register needs all nodes, so pushes also wait for those that the upgrade leaves out.
+pub(super) fn absence(absent: &[&String]) -> Option<Finding> {
+    let what =
+        "after the upgrade, pushes need a consent until this node has joined with release 0.6";
+    let remedy = "to avoid that, start it or remove it before the upgrade";
+    (!absent.is_empty()).then(|| Finding::warning(absent, what, remedy))
+}
+
 const fn has_falling_quorum(conf: &Configuration) -> bool {
     let rules = &conf.cluster.voting.rules;
     rules.last_man_standing.is_some() || rules.allow_downscale

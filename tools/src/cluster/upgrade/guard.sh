@@ -99,6 +99,45 @@ check_votes() {
         }'
 }
 
+# Prints a value from the credentials of the witness, as client/witness/src/credentials.rs reads it.
+credential() {
+    sed -n "s/^[[:space:]]*\(export \)*[[:space:]]*$1[[:space:]]*=[[:space:]]*[\"']\?\([^\"'[:space:]]*\).*/\2/Ip" "$credentials" \
+        2>/dev/null | head -n 1
+}
+
+# Fails if release 0.6 would refuse the store of the witness, and so give this node no vote. The rule is that of
+# client/witness/src/store/transport.rs. The request has no credentials, because a refusal also names the server.
+check_store() {
+    cluster-witness --version 2>/dev/null | grep -q ' 0\.5\.' || return 0
+    witness=/cluster/witness
+    query "$witness/@url" >/dev/null || witness=/cluster/quorum/device/witness
+    endpoint=$(query "$witness/@endpoint") || return 0
+    conf=$(printf '%s\n' "$report" | sed -n 's/.*"conf_path":"\([^"]*\)".*/\1/p')
+    credentials=$(dirname "${conf:-/etc/cluster/cluster.conf}")/witness.credentials
+    [ -n "$endpoint" ] && [ "$(credential assume_synced)" != yes ] || return 0
+    if ! command -v curl >/dev/null; then
+        echo 'the store of the witness cannot be checked without curl'
+        echo 'install the package curl'
+        return 1
+    fi
+    bucket=$(query "$witness/@url" | cut -d / -f 3)
+    url=$(echo "$endpoint" | sed 's,/*$,/,')$bucket
+    [ "$(credential addressing_style)" != virtual ] || url=$(echo "$endpoint" | sed "s,://,://$bucket.,")
+    headers=$(env -i PATH="$PATH" https_proxy="$(credential https_proxy)" no_proxy="$(credential no_proxy)" \
+        curl -q -gs -m 15 -D - -o /dev/null --suppress-connect-headers --url "$url") || true
+    refused=$(printf '%s\n' "$headers" | sed -n 's/^[Ss]erver: *\(SeaweedFS\|MinIO\).*/\1/p')
+    if [ -z "$headers" ]; then
+        echo "the store of the witness cannot be checked, because $endpoint does not reply"
+        echo 'repair the store, or first run: cluster witness remove'
+    elif [ -n "$refused" ]; then
+        echo "the witness is in $refused, which replies before it has synced a write: an upgraded node would get no vote"
+        echo "move it with: cluster witness add URL; or, to accept the risk, add ASSUME_SYNCED=yes to $credentials on each node"
+    else
+        return 0
+    fi
+    return 1
+}
+
 # Prints the obstacle and its remedy, if there is one, and fails if waiting cannot remove it. The running daemons
 # count: with Pacemaker, they can be older than their packages.
 check() {
@@ -116,6 +155,7 @@ check() {
         echo "the release of a running member cannot be read: ${unknown:-this node}"
         echo "if it is older than 0.5, upgrade it to 0.5 first; else try again, $or_stop"
     else
+        check_store || return 1
         case $daemon in '"release":"0.5.'*) check_fencing && check_votes && check_links ;; esac
     fi
 }

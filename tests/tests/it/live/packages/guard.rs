@@ -1,5 +1,7 @@
 //! The guard of `cluster upgrade` and of the packages, beside the real daemons of older releases.
 
+use std::process::{Command, Stdio};
+
 use lab::old_release::{LAST, built};
 use lab::{Lab, Ran, Setup, programs};
 
@@ -97,7 +99,8 @@ fn a_quorum_by_low_expected_votes_prevents_the_upgrade_until_a_majority_runs() {
 #[test]
 #[ignore = "root"]
 fn the_new_command_lists_the_changes_before_it_is_installed() {
-    let mut lab = hosts(CLUSTER_CONF, [LAST; 2]);
+    let files = "<files><group name='a'><include path='/srv/a'/></group></files></cluster>";
+    let mut lab = hosts(&CLUSTER_CONF.replace("</cluster>", files), [LAST; 2]);
     start(&mut lab);
     // The command has no access to the other host.
     stop(&mut lab, 1);
@@ -105,6 +108,7 @@ fn the_new_command_lists_the_changes_before_it_is_installed() {
     assert_allowed(&lab, 0);
     let ran = lab.run(0, &format!("'{}/cluster' upgrade --dry-run", programs().display()));
     assert!(ran.stderr.contains("after the upgrade, the nodes agree on a key"), "{ran:?}");
+    assert!(ran.stderr.contains("iscsi2: after the upgrade, pushes need a consent"), "{ran:?}");
 }
 
 #[test]
@@ -159,4 +163,55 @@ fn a_node_that_would_lose_its_last_fence_method_prevents_the_upgrade() {
     let ran = lab.run(0, &line);
     assert_eq!(ran.code, Some(0), "{ran:?}");
     assert_allowed(&lab, 0);
+}
+
+/// A store that denies each request, and takes its header `Server` from a file.
+const STORE: &str = "import http.server as h, sys
+class Store(h.BaseHTTPRequestHandler):
+    def version_string(self): return open(sys.argv[1]).read()
+    def do_GET(self): self.send_error(403)
+h.HTTPServer(('', 9000), Store).serve_forever()";
+
+#[test]
+#[ignore = "root"]
+fn a_store_that_the_new_release_refuses_prevents_the_upgrade() {
+    let (url, endpoint) = ("s3://bucket/demo", "http://iscsi1:9000");
+    let element = format!("<witness url='{url}' endpoint='{endpoint}'/></cluster>");
+    let section = format!(
+        "votequorum\ndevice {{\nmodel: witness\nvotes: 1\nwitness {{\nurl: {url}\n\
+         endpoint: {endpoint}\n}}\n}}"
+    );
+    for conf in [
+        CLUSTER_CONF.replace("</cluster>", &element),
+        corosync_conf("ring0_addr: 192.168.10.1@").replace("votequorum", &section),
+    ] {
+        let mut lab = hosts(&conf, [LAST; 2]);
+        start(&mut lab);
+        let refusal = |ran: Ran, reason: &str| {
+            assert!(ran.code == Some(3) && ran.stderr.contains(reason), "{reason}: {ran:?}");
+            ran.stderr
+        };
+        refusal(guard(&lab, 1), "http://iscsi1:9000 does not reply");
+        let server = lab.scratch().join("server");
+        let name = |name: &str| std::fs::write(&server, name).expect("it is ours");
+        name("AmazonS3");
+        let mut store = Command::new("python3");
+        let _store = lab.spawn(0, store.args(["-c", STORE]).arg(&server).stderr(Stdio::null()));
+        let wait = format!("curl -s --noproxy '*' --retry 30 --retry-connrefused {endpoint}");
+        assert_eq!(lab.run(1, &wait).code, Some(0));
+        assert_allowed(&lab, 1);
+        name("SeaweedFS 30GB 4.18");
+        refusal(guard(&lab, 1), "the witness is in SeaweedFS");
+        name("MinIO");
+        if conf.starts_with("<cluster") {
+            let upgrade = format!("'{}/cluster' upgrade --force", programs().display());
+            refusal(lab.run(1, &upgrade), "PROBLEM iscsi2: the witness is in MinIO");
+        }
+        let text = refusal(guard(&lab, 1), "the witness is in MinIO");
+        let (_, rest) = text.split_once("add ASSUME_SYNCED=yes to ").expect("it names the remedy");
+        let file = rest.split(' ').next().expect("it names the file");
+        assert!(file.starts_with(&*lab.scratch().to_string_lossy()), "{file}");
+        std::fs::write(file, "ASSUME_SYNCED=yes\n").expect("it is ours");
+        assert_allowed(&lab, 1);
+    }
 }
