@@ -3,9 +3,10 @@
 //!
 //! The command finds the [`Loss`], and prints it. With `--force`, it then restores the quorum
 //! ([`votes`]), keeps the configuration ([`version`]), begins a new era of the register, and
-//! releases the groups of files and the clones. Each step fails if the side is no longer the one
-//! that was shown, and none stays pending.
+//! releases the groups of files and the clones. Each part fails if the side is no longer the one
+//! that was shown, and none stays pending. A failure reports the [`progress`].
 
+mod progress;
 mod version;
 mod votes;
 
@@ -13,6 +14,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use client::Connection;
+use client::faults::FaultKind;
 use client::register::{Standing, View, Why};
 use confdb::Configuration;
 use control::clones::{self, CloneLoss};
@@ -21,6 +23,7 @@ use control::{KeptFiles, Managers, Unknown};
 use health::picture::{Picture, is_there};
 use text::{printable, quote};
 
+use self::progress::{Part, Progress};
 use self::votes::Override;
 use super::backend::RealCluster;
 use super::command::{Checked, Plan, Status, Step};
@@ -28,9 +31,10 @@ use super::elements::promotable_clones;
 use super::finding::{Finding, list};
 use super::flags::StepOptions;
 use super::host_report::ReportRequest;
+use super::outcome::Outcome;
 use super::remote::Remote;
 use super::witness::store;
-use super::{NAME, Session, collect, node_names};
+use super::{EXIT_PROBLEM, NAME, Session, collect, node_names};
 use crate::loader::Environment;
 
 /// Time for the register to notice the quorum, and to end its round.
@@ -68,6 +72,8 @@ struct Loss {
     register: Option<View>,
     is_current: bool,
     files: Vec<KeptFiles>,
+    /// Whether this node is in a group of files, and `cluster-files` does not run.
+    are_files_unknown: bool,
     clones: Vec<CloneLoss>,
     /// The promotable clones that the register does not know.
     unrecorded: Vec<String>,
@@ -81,11 +87,13 @@ impl Session<'_, '_, '_> {
         let loss = Loss::find(&here.name, &conf)?;
         let mut plan = Plan {
             result: "nothing waits for a consent".to_owned(),
-            recovery: format!("to see what is left to accept, {REPEAT} without --force"),
+            recovery: progress::COMPLETE.to_owned(),
             ..Plan::default()
         };
-        // Without a register, nothing shows that an interrupted run has not raised the version.
-        if loss.waits() || force && !loss.is_current && !loss.side.absent.is_empty() {
+        let mut progress = Progress::default();
+        // Without a register, nothing shows that a run on another node has not raised the version.
+        let is_in_doubt = force && !loss.is_current && !loss.side.absent.is_empty();
+        if loss.waits() || progress::is_incomplete(&loss.side) || is_in_doubt {
             loss.require_silence(&remote)?;
             let summary = loss.summary();
             if self.options.json {
@@ -98,15 +106,26 @@ impl Session<'_, '_, '_> {
             plan.findings.extend((!force).then(|| loss.question()));
             plan.findings.extend(loss.unknown_copies());
             plan.result = format!("the loss is accepted, and {} continues", here.name);
-            plan.steps.extend(loss.votes.iter().flat_map(|it| it.steps(&loss.side)));
+            let side = loss.side.clone();
+            let votes = loss.votes.as_ref().map(|it| ("the votes".to_owned(), it.steps(&side)));
+            let mut parts = Vec::from_iter(votes);
             if loss.gives_up_hosts() {
-                plan.steps.extend(version::steps(&loss.side, &here, &conf));
+                parts.push(("the configuration".to_owned(), version::steps(&side, &here, &conf)));
             }
-            plan.steps.extend(loss.into_steps());
+            parts.extend(loss.into_parts());
+            plan.steps = progress.track(&side, parts, dry_run);
         } else if loss.is_current {
             plan.findings.extend(loss.unknown_copies());
         }
-        self.carry_out(&RealCluster::new(remote), StepOptions { dry_run, seconds }, plan)
+        let (cluster, options) = (RealCluster::new(remote), StepOptions { dry_run, seconds });
+        let mut outcome =
+            self.with_runner(&cluster, options, progress::COMPLETE, |it| it.carry_out(plan));
+        if outcome.status == 0 && !dry_run {
+            progress::finish();
+        } else if let Some(result) = progress.failure().filter(|_| !dry_run) {
+            outcome = Outcome { result, changed: true, status: EXIT_PROBLEM, ..outcome };
+        }
+        Ok(outcome.print(self.options.json, self.streams)?)
     }
 }
 
@@ -123,8 +142,26 @@ fn absent(picture: &Picture) -> Vec<String> {
     picture.nodes.iter().filter(|it| !is_there(it)).map(|it| it.name.clone()).collect()
 }
 
+/// Whether this node is in a group of files. A daemon without reports has no register.
+fn needs_files(daemon: &mut Connection, picture: &Picture) -> bool {
+    let own = daemon.faults().into_iter().flatten().find(|it| it.node == picture.status.me.id);
+    own.is_some_and(|it| it.of_kind(FaultKind::NeedsFiles).next().is_some())
+}
+
 impl Side {
-    /// A step that runs only if the members are still the same.
+    fn failure(&self, why: &dyn std::fmt::Display) -> Finding {
+        Finding::problem([&self.here], why.to_string(), REPEAT)
+    }
+
+    fn require_same_members(&self) -> Result<(), Finding> {
+        let picture = connect().and_then(|mut daemon| Picture::take(&mut daemon));
+        if absent(&picture.map_err(|why| self.failure(&why))?) == self.absent {
+            return Ok(());
+        }
+        Err(self.failure(&"the members have changed since the loss was shown"))
+    }
+
+    /// A step with a connection to the daemon.
     fn call(
         &self,
         what: String,
@@ -132,14 +169,8 @@ impl Side {
     ) -> Step {
         let side = self.clone();
         Step::call(what, move || {
-            let failed =
-                |why: String| Finding::problem([&side.here], why, "no consent stays pending");
-            let mut daemon = connect().map_err(|why| failed(why.to_string()))?;
-            let picture = Picture::take(&mut daemon).map_err(|why| failed(why.to_string()))?;
-            if absent(&picture) != side.absent {
-                return Err(failed("the members have changed since then".to_owned()).into());
-            }
-            work(&mut daemon).map_err(failed)?;
+            let mut daemon = connect().map_err(|why| side.failure(&why))?;
+            work(&mut daemon).map_err(|why| side.failure(&why))?;
             Ok(Vec::new())
         })
     }
@@ -162,9 +193,9 @@ impl Loss {
             let remedy = "no consent helps: repair its disk, or run this on another member";
             return Err(refuse("it cannot store the register".to_owned(), remedy).into());
         }
-        let files = match managers().kept_files() {
-            Ok(files) => files,
-            Err(Unknown::NotRunning) => Vec::new(),
+        let (files, are_files_unknown) = match managers().kept_files() {
+            Ok(files) => (files, false),
+            Err(Unknown::NotRunning) => (Vec::new(), needs_files(&mut daemon, &picture)),
             Err(why) => return Err(refuse(format!("cluster-files {why}"), REPEAT).into()),
         };
         // Managers whose state names an earlier register do not ask for a new one.
@@ -183,6 +214,7 @@ impl Loss {
             unrecorded,
             register: view.filter(|_| why.is_some_and(waits)),
             files,
+            are_files_unknown,
         })
     }
 
@@ -263,6 +295,8 @@ impl Loss {
             let what = if it.version == 0 { "no version".to_owned() } else { version };
             (format!("files {}", it.group), what)
         }));
+        let unknown = || ("files".to_owned(), "unknown: cluster-files does not run".to_owned());
+        kept.extend(self.are_files_unknown.then(unknown));
         kept.extend(self.clones.iter().map(|it| {
             let copy = it.keeps.map(|id| format!("the copy on {}", self.name(id)));
             (format!("service {}", it.name), copy.unwrap_or_else(|| "no known copy".to_owned()))
@@ -315,32 +349,41 @@ impl Loss {
         Finding::problem([here], what, remedy)
     }
 
-    /// The steps for the register, the files and the clones.
-    fn into_steps(self) -> Vec<Step> {
-        let (is_repair, mut steps) = (self.is_repair(), Vec::new());
-        let Self { side, register, is_current, files, mut clones, .. } = self;
+    /// The parts for the register, the clones and the files.
+    fn into_parts(self) -> Vec<Part> {
+        let (is_repair, mut parts) = (self.is_repair(), Vec::new());
+        let Self { side, register, is_current, files, are_files_unknown, mut clones, .. } = self;
         let is_used = is_current || register.is_some();
+        let mut add =
+            |subject: &str, work: Box<dyn FnOnce(&mut Connection) -> Result<(), String>>| {
+                let step = side.call(format!("let {subject} continue"), work);
+                parts.push((subject.to_owned(), vec![step]));
+            };
         if let Some(shown) = register {
-            let what = "let the register continue".to_owned();
-            steps.push(side.call(what, move |daemon| accept_register(daemon, &shown)));
+            add("the register", Box::new(move |daemon| accept_register(daemon, &shown)));
         }
         if is_repair || !is_used {
-            return steps;
-        }
-        if !files.is_empty() {
-            steps.push(side.call("let the groups of files continue".to_owned(), move |_| {
-                managers().accept_file_loss(files).map_err(|why| format!("cluster-files {why}"))
-            }));
+            return parts;
         }
         clones.retain(|it| it.needs_consent && it.keeps.is_some());
-        steps.extend(clones.into_iter().map(|clone| {
-            side.call(format!("let {} continue", clone.name), move |daemon| {
-                let swapped = clones::accept(daemon, &clone).map_err(|why| why.to_string())?;
-                swapped.map_err(|why| why.to_string())
-            })
-        }));
-        steps
+        for clone in clones {
+            let subject = format!("service {}", clone.name);
+            add(&subject, Box::new(move |daemon| accept_clone(daemon, &clone)));
+        }
+        // A missing cluster-files fails this part, and must not keep the clones waiting.
+        if !files.is_empty() || are_files_unknown {
+            add("the groups of files", Box::new(move |_| accept_files(files)));
+        }
+        parts
     }
+}
+
+fn accept_clone(daemon: &mut Connection, shown: &CloneLoss) -> Result<(), String> {
+    clones::accept(daemon, shown).map_err(|why| why.to_string())?.map_err(|why| why.to_string())
+}
+
+fn accept_files(shown: Vec<KeptFiles>) -> Result<(), String> {
+    managers().accept_file_loss(shown).map_err(|why| format!("cluster-files {why}"))
 }
 
 /// The view once the register is current, or waits for more than a round.

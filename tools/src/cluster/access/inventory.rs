@@ -111,8 +111,9 @@ pub(in crate::cluster) const STATE_DIR: &str = "\"${CLUSTER_LIB_DIR:-/var/lib/cl
 
 /// The state that is no secret, but that a later cluster would take for its own. Ring sequences and
 /// lock numbers stay, because they must only rise, and so do the logs.
-const STATE: [&str; 11] = [
+const STATE: [&str; 12] = [
     "register*",
+    "incomplete_consent",
     "files",
     "promotions.json",
     "services.*",
@@ -178,7 +179,7 @@ pub(in crate::cluster) fn set_state_aside(hosts: &[&Host]) -> Vec<Step> {
     let warning = |host: &&Host| {
         let directory = host.report.state_dir.as_deref().unwrap_or("/var/lib/cluster");
         let what = format!(
-            "its stored state is that of a former cluster or node, and moves to {directory}/{FORMER}*"
+            "its stored state is from a former cluster or node, and moves to {directory}/{FORMER}*"
         );
         let remedy = "delete that directory if you need none of its versions of files";
         Step::Warn(Finding::warning([&host.name], what, remedy))

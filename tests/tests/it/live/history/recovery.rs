@@ -125,6 +125,45 @@ mod long {
 
     #[test]
     #[ignore = "root"]
+    fn a_consent_that_fails_names_its_parts_and_is_completed() {
+        with_site("half", THREE, |site| {
+            site.set_up(1);
+            push(site, 0, "before");
+            (1..3).for_each(|host| site.off(host));
+            site.until(0, "cluster accept-loss 2>&1 | grep 'only iscsi2 and iscsi3 have'");
+            // The command runs `ssh` between finding the loss and its first step.
+            let home = site.home(0).display();
+            let script = format!(
+                "kill $(cat {home}/cluster-files.process)\n\
+                 until grep -qs cluster-files {home}/ended; do sleep 0.05; done; exit 255"
+            );
+            std::fs::write(site.path("ssh"), script).expect("the lab owns it");
+            let ssh = format!("CLUSTER_SSH='sh {}'", site.path("ssh").display());
+            for (prefix, applied) in [
+                (&*ssh, "the votes, the configuration and the register"),
+                ("", "the configuration"),
+            ] {
+                let ran = site.run(0, &format!("{prefix} cluster accept-loss --force"));
+                let parts =
+                    format!("applied to {applied}; possibly applied to the groups of files");
+                assert!(ran.code == Some(1) && ran.stderr.contains(&parts), "{ran:?}");
+                let shown = site.run(0, "cluster accept-loss");
+                assert!(shown.code == Some(3) && shown.stdout.contains("unknown"), "{shown:?}");
+            }
+            let serve = format!("mount --bind {home}/data /mnt && exec \"$0\" serve");
+            let mut files = std::process::Command::new("unshare");
+            site.lab.home(0).settle(&mut files);
+            files.args(["-m", "sh", "-c", &serve]).arg(lab::programs().join("cluster-files"));
+            let _files = site.lab.spawn(0, &mut files);
+            site.until(0, "cluster accept-loss | grep 'files web'");
+            let again = site.run(0, "cluster accept-loss --force && cluster accept-loss");
+            assert!(again.stdout.ends_with("\nnothing waits for a consent\n"), "{again:?}");
+            push(site, 0, "after");
+        });
+    }
+
+    #[test]
+    #[ignore = "root"]
     fn nodes_that_have_lost_all_state_continue_with_one_consent() {
         with_site("state", THREE, |site| {
             site.set_up(1);

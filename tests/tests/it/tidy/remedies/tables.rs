@@ -81,6 +81,10 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
         &[("health/src/nodes.rs", "cluster accept-loss")],
     ),
     (
+        "a_consent_that_fails_names_its_parts_and_is_completed",
+        &[("loss/progress.rs", "cluster accept-loss")],
+    ),
+    (
         "a_clone_without_a_known_copy_needs_a_choice",
         &[("cluster/loss.rs", "cluster service promote")],
     ),
