@@ -11,6 +11,7 @@ mod cycles;
 mod language;
 mod layers;
 pub(crate) mod limits;
+mod recovery;
 mod remedies;
 
 /// A source file with its path relative to the workspace.

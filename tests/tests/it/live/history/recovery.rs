@@ -6,6 +6,24 @@ use super::site::Site;
 
 const PAGE: &str = include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/recovery.md"));
 
+/// The commands in the console blocks of a section, with the names of the hosts of the lab.
+fn commands(section: &str) -> Vec<String> {
+    let text = PAGE.split("\n## ").find(|it| it.starts_with(section)).expect("it has this section");
+    let lines = text.lines().filter_map(|line| line.strip_prefix("# "));
+    lines.map(|line| line.replace(" node2", " iscsi2")).collect()
+}
+
+/// Runs each command of a section once. `adapt` replaces the arguments that are examples.
+#[track_caller]
+fn run_section(site: &Site<'_>, host: usize, section: &str, adapt: impl Fn(&str) -> String) {
+    let commands = commands(section);
+    assert!(!commands.is_empty(), "{section}");
+    for line in commands {
+        let ran = site.run(host, &adapt(&line));
+        assert_eq!(ran.code, Some(0), "{line}: {ran:?}");
+    }
+}
+
 /// Waits until the status of a host has this text and the remedy, and runs the procedure in this
 /// section. Returns the loss that was shown.
 #[track_caller]
@@ -15,9 +33,8 @@ fn follow(site: &Site<'_>, host: usize, problem: &str, section: &str) -> String 
         let has = |text| status.stdout.contains(text);
         status.code == Some(1) && has(problem) && has("cluster accept-loss")
     });
-    let text = PAGE.split("\n## ").find(|it| it.starts_with(section)).expect("it has this section");
-    let commands = Vec::from_iter(text.lines().filter_map(|line| line.strip_prefix("# ")));
-    let [look, consent] = commands[..] else { panic!("{section}: {commands:?}") };
+    let commands = commands(section);
+    let [look, consent] = &commands[..] else { panic!("{section}: {commands:?}") };
     let version = || site.run(host, "cman_tool version").stdout;
     let (before, mut shown) = (version(), String::new());
     site.wait("the loss is shown", || {
@@ -93,7 +110,9 @@ pub(super) fn give_up_first_host(site: &Site<'_>, changes: u32) {
 
 mod long {
     use super::super::site::{PAIR, THREE, WITNESSED_PAIR, with_site};
-    use super::{follow, give_up_first_host, has_token, push, set_token, until_primary};
+    use super::{
+        follow, give_up_first_host, has_token, push, run_section, set_token, until_primary,
+    };
 
     #[test]
     #[ignore = "root"]
@@ -184,6 +203,48 @@ mod long {
 
     #[test]
     #[ignore = "root"]
+    fn hosts_that_are_all_restored_continue_with_one_consent() {
+        with_site("restored", THREE, |site| {
+            site.set_up(1);
+            push(site, 0, "saved");
+            site.hosts().for_each(|host| site.off(host));
+            for host in site.hosts() {
+                site.back_up(host, "backup");
+                site.restore_all(host, "backup");
+            }
+            site.until_complete();
+            let shown = follow(site, 0, "have lost their state", "The stored state is lost");
+            assert!(shown.contains("files web") && shown.contains("the copy on"), "{shown}");
+            push(site, 0, "after");
+            site.until_healthy();
+            assert_eq!(Vec::from_iter(site.files(2)), ["after", "saved"]);
+        });
+    }
+
+    #[test]
+    #[ignore = "root"]
+    fn a_wrong_configuration_is_undone_and_a_lost_node_is_confirmed() {
+        with_site("confirmed", PAIR, |site| {
+            site.set_up(1);
+            site.until(0, &set_token(1001));
+            run_section(site, 0, "A wrong configuration", |it| {
+                it.replace("restore 7", "restore 1")
+            });
+            site.wait("it is undone", || site.hosts().all(|host| has_token(site, host, 1000)));
+            site.until(0, "cluster service move db iscsi2");
+            site.until_healthy();
+            site.rack.set_device(Some("fails=1"));
+            site.off(1);
+            site.until(0, "cluster status --full | grep 'could not be fenced'");
+            assert_eq!(site.primary(), None);
+            run_section(site, 0, "A node cannot be fenced", str::to_owned);
+            until_primary(site, 0);
+            push(site, 0, "after");
+        });
+    }
+
+    #[test]
+    #[ignore = "root"]
     fn a_clone_without_a_known_copy_needs_a_choice() {
         with_site("choice", PAIR, |site| {
             site.set_up(1);
@@ -204,7 +265,8 @@ mod long {
             site.on(1);
             let shown = follow(site, 1, "no quorum here", "The survivor is outdated");
             assert!(shown.contains("no known copy") && site.primary().is_none(), "{shown}");
-            site.until(1, "cluster service promote db iscsi2");
+            site.until(1, "cluster service show db | grep 'cluster service promote'");
+            run_section(site, 1, "No instance is promoted", str::to_owned);
             until_primary(site, 1);
         });
     }
