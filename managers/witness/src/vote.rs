@@ -310,6 +310,7 @@ impl Node {
     async fn vote(&mut self, is_heartbeat: bool) -> Result<(), Error> {
         let Some(voter) = &mut self.voter else { return Ok(()) };
         voter.policy.set_split(voter.session.read(|it| it.split.peer.is_some()));
+        voter.policy.set_consented(voter.relay.consented());
         voter.session.change(|it| voter.policy.step(self.start.elapsed(), it));
         voter.relay.step(&voter.session);
         let needs_vote = voter.policy.ring().is_some_and(policy::Ring::needs_vote);

@@ -11,6 +11,9 @@
 //!
 //! One member creates a missing record, after all members have read again and found none. Nodes
 //! that reach different stores therefore do not create one each.
+//!
+//! A consent without a reply of the witness lowers the expected votes, and begins an era of the
+//! register. That side replaces the given-up copies in the record as soon as it reaches the store.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -181,6 +184,10 @@ pub(super) struct Policy {
     attempt: Option<Attempt>,
     questions: BTreeMap<u32, Question>,
     is_split: bool,
+    /// The nodes that are current in the register, if a consent has begun its era.
+    consented: BTreeSet<u32>,
+    /// The claim that has got a permit for that reason.
+    overruling: Option<Claim>,
     /// Set while the configuration is not stored.
     withdraw_at: Option<Duration>,
     is_withdrawn: bool,
@@ -208,6 +215,10 @@ impl Policy {
     /// consent of an operator, but the session does not write it.
     pub(super) const fn set_split(&mut self, is_split: bool) {
         self.is_split = is_split;
+    }
+
+    pub(super) fn set_consented(&mut self, side: BTreeSet<u32>) {
+        self.consented = side;
     }
 
     /// Handles a new ring, or a change of the present one.
@@ -337,6 +348,7 @@ impl Policy {
             }
             Some(Standing::Outdated(_) | Standing::Superseded) | None => self.grant = None,
         }
+        self.overrule(&claim, arbiter);
         self.answer(&claim, arbiter);
         self.grant.take_if(|_| self.is_split);
         if let Some(grant) = &mut self.grant {
@@ -345,6 +357,27 @@ impl Policy {
             grant.is_exclusive &= claim.copies.len() == 1 && !has_confirmed;
         }
         self.create(now, claim, arbiter);
+    }
+
+    /// Applies a consent that the witness has missed. Each claim does that at most once, so a later
+    /// consent on the other side is not undone.
+    fn overrule(&mut self, claim: &Claim, arbiter: &mut Arbiter) {
+        let has_consent = self.ring.as_ref().is_some_and(|ring| {
+            ring.members == self.consented && !ring.needs_vote() && !ring.is_majority()
+        });
+        let is_other = |(node, id): (&u32, &u64)| claim.copies.get(node) != Some(id);
+        let is_refused = matches!(
+            arbiter.standing(VOTE, claim),
+            Some(Standing::Outdated(current)) if current.iter().all(is_other)
+        );
+        let is_permitted = self.overruling.as_ref() == Some(claim);
+        if has_consent && is_refused && !is_permitted {
+            self.overruling = Some(claim.clone());
+            arbiter.permit(VOTE, Some(Permit::AcceptLoss));
+        } else if !has_consent && is_permitted {
+            self.overruling = None;
+            arbiter.permit(VOTE, None);
+        }
     }
 
     /// Answers the questions of peers, once the claim has a result.

@@ -1,5 +1,6 @@
 //! Performs the claims of the cluster's register at the witness, and reports the answers.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use client::register::{Answer, Claim, Evidence, Purpose};
@@ -45,6 +46,13 @@ impl Relay {
         if let Update::View(_) = self.link.next().await {
             self.reported = None;
         }
+    }
+
+    /// The side of this node if it is current, and a consent has begun the era.
+    pub(super) fn consented(&self) -> BTreeSet<u32> {
+        let view = self.link.view();
+        let has_consent = view.era.as_ref().is_some_and(|it| it.consented_at.is_some());
+        if has_consent && view.is_current() { view.side } else { BTreeSet::new() }
     }
 
     /// Passes the present claim to the session, and its answer to the daemon.

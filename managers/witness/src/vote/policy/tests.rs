@@ -386,3 +386,22 @@ fn a_member_that_cannot_store_the_configuration_is_not_current() {
     it.receive(2, &withdrawal);
     assert_eq!(it.serve(), Vote::Yes(copies(&[1, 2])), "neither has the configuration");
 }
+
+#[test]
+fn only_a_side_with_a_consent_and_lowered_votes_replaces_the_absent_copies_and_only_once() {
+    for (needed, consented, wins) in [(1, &[1][..], true), (2, &[1], false), (1, &[], false)] {
+        let mut it = Bench::new(2, &[2]);
+        let former = it.record.clone().unwrap().topics;
+        it.ring(4, &[1], &[]);
+        let ring = Ring { needed, ..it.policy.ring().unwrap().clone() };
+        it.policy.on_ring(it.now, ring);
+        it.policy.set_consented(consented.iter().copied().collect());
+        it.wait(GRACE);
+        let expected = if wins { Vote::Yes(copies(&[1])) } else { outdated(&[2], &[]) };
+        assert_eq!(it.serve(), expected);
+        // The other host gets a consent too.
+        it.record.as_mut().unwrap().topics = former;
+        it.arbiter.probe();
+        assert_eq!(it.serve(), outdated(&[2], &[]));
+    }
+}

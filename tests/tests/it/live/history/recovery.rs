@@ -152,10 +152,7 @@ mod long {
             site.until(0, "cluster accept-loss 2>&1 | grep 'only iscsi2 and iscsi3 have'");
             // The command runs `ssh` between finding the loss and its first step.
             let home = site.home(0).display();
-            let script = format!(
-                "kill $(cat {home}/cluster-files.process)\n\
-                 until grep -qs cluster-files {home}/ended; do sleep 0.05; done; exit 255"
-            );
+            let script = format!("mv {home}/files.sock {home}/hidden.sock; exit 255");
             std::fs::write(site.path("ssh"), script).expect("the lab owns it");
             let ssh = format!("CLUSTER_SSH='sh {}'", site.path("ssh").display());
             for (prefix, applied) in [
@@ -169,11 +166,7 @@ mod long {
                 let shown = site.run(0, "cluster accept-loss");
                 assert!(shown.code == Some(3) && shown.stdout.contains("unknown"), "{shown:?}");
             }
-            let serve = format!("mount --bind {home}/data /mnt && exec \"$0\" serve");
-            let mut files = std::process::Command::new("unshare");
-            site.lab.home(0).settle(&mut files);
-            files.args(["-m", "sh", "-c", &serve]).arg(lab::programs().join("cluster-files"));
-            let _files = site.lab.spawn(0, &mut files);
+            site.shell("mv iscsi1/hidden.sock iscsi1/files.sock");
             site.until(0, "cluster accept-loss | grep 'files web'");
             let again = site.run(0, "cluster accept-loss --force && cluster accept-loss");
             assert!(again.stdout.ends_with("\nnothing waits for a consent\n"), "{again:?}");
@@ -329,6 +322,26 @@ mod long {
             site.until(0, "cluster accept-loss --force");
             push(site, 0, "after");
             until_primary(site, 0);
+        });
+    }
+
+    #[test]
+    #[ignore = "root"]
+    fn a_witness_that_returns_after_a_consent_refuses_the_given_up_host() {
+        with_site("late-witness", WITNESSED_PAIR, |site| {
+            super::leave_second_host_behind(site, 0);
+            site.lab.cut(2);
+            site.until(1, "cluster accept-loss | grep 'no witness is asked'");
+            site.until(1, "cluster accept-loss --force");
+            push(site, 1, "kept");
+            site.lab.heal(2);
+            site.until(1, "cluster status | grep 'votes; current: iscsi2$'");
+            site.off(1);
+            site.on(0);
+            site.until(0, "cluster status | grep 'the witness refuses'");
+            assert_eq!(site.primary(), None);
+            site.until_healthy();
+            site.wait("the first host follows", || site.file(0, "kept").exists());
         });
     }
 
