@@ -204,7 +204,8 @@ fn services(view: &ClusterView, times: &Times, now: i64) -> Vec<String> {
         (service.severity(), [service.name.clone(), service.state.clone(), node, lasts])
     };
     if services.is_empty() {
-        return vec!["none configured".to_owned()];
+        let is_loading = view.problems.iter().any(|it| it.code == Code::ServicesLoading);
+        return vec![if is_loading { "not loaded yet" } else { "none configured" }.to_owned()];
     }
     let is_same_clone =
         |a: &Service, b: &Service| a.clone_name().is_some_and(|it| b.clone_name() == Some(it));
