@@ -55,6 +55,8 @@ pub(super) struct LossOptions {
     seconds: u32,
 }
 
+type Work = Box<dyn FnOnce(&mut Connection) -> Result<(), String>>;
+
 /// The members that the consent is for.
 #[derive(Clone, PartialEq, Eq, Debug)]
 struct Side {
@@ -339,13 +341,15 @@ impl Loss {
             let remedy = "to accept that: cluster accept-loss --force";
             return Finding::problem([here], "what is given up never returns", remedy);
         }
+        let (runs, is) =
+            if self.side.absent.len() == 1 { ("runs", "it is") } else { ("run", "they are") };
         let what = format!(
             "{absent} may have continued without it. If {here} continues, the changes of the \
-             configuration and the data since then are lost, and if {absent} still runs, both run \
-             the services"
+             configuration and the data since then are lost, and if {absent} still {runs}, both \
+             run the services"
         );
         let remedy =
-            format!("start {absent}; or make sure that it is off: cluster accept-loss --force");
+            format!("start {absent}; or make sure that {is} off: cluster accept-loss --force");
         Finding::problem([here], what, remedy)
     }
 
@@ -354,11 +358,10 @@ impl Loss {
         let (is_repair, mut parts) = (self.is_repair(), Vec::new());
         let Self { side, register, is_current, files, are_files_unknown, mut clones, .. } = self;
         let is_used = is_current || register.is_some();
-        let mut add =
-            |subject: &str, work: Box<dyn FnOnce(&mut Connection) -> Result<(), String>>| {
-                let step = side.call(format!("let {subject} continue"), work);
-                parts.push((subject.to_owned(), vec![step]));
-            };
+        let mut add = |subject: &str, work: Work| {
+            let step = side.call(format!("let {subject} continue"), work);
+            parts.push((subject.to_owned(), vec![step]));
+        };
         if let Some(shown) = register {
             add("the register", Box::new(move |daemon| accept_register(daemon, &shown)));
         }

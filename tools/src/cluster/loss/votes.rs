@@ -51,6 +51,10 @@ impl Override {
             _ if quorum.quorate => Ok(None),
             Ok(None) if quorum.device > 0 => Ok(Some(Self::LastQuorum)),
             Ok(None) | Err(Lack::Undecided) => refuse(Lack::Undecided, "repeat the command"),
+            Err(Lack::Foreign) => refuse(
+                Lack::Foreign,
+                "unless another cluster uses it, delete the record in the store, and repeat this",
+            ),
             Err(lack) => refuse(lack, "no consent helps: correct that"),
         }
     }

@@ -53,7 +53,7 @@ pub(in crate::cluster) enum Lack {
 impl Lack {
     pub(super) fn finding(&self, node: &str) -> Finding {
         let remedy = match self {
-            Self::Foreign => "choose an address that no cluster has used",
+            Self::Foreign => "delete the record if its cluster is gone, or choose another address",
             Self::Outdated => "if no other host has more, run there: cluster accept-loss",
             Self::NoReply(_)
             | Self::Failing(_)
