@@ -213,8 +213,10 @@ fn an_outdated_node_continues_only_with_consent() {
 fn the_nodes_need_consent_if_the_record_lists_none_of_them() {
     let _alone = lab::alone();
     let site = Site::with_server(2);
-    site.ok(1, &format!("{SETUP} && cluster witness remove"));
-    (1..=2).for_each(|host| drop(site.ok(host, "rm /var/lib/cluster/witness.json")));
+    site.ok(1, SETUP);
+    let forget = "f=/run/cluster/witness.pid; kill $(cat $f) && \
+                  flock $f rm /var/lib/cluster/witness.json";
+    (1..=2).for_each(|host| drop(site.ok(host, forget)));
     let remedy = "cluster accept-loss";
     let failed = site.exits(1, 1, ADD);
     assert!(failed.contains("node1: wait until") && failed.contains(remedy), "{failed}");
