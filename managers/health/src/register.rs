@@ -7,7 +7,7 @@ use text::quote;
 
 use crate::code::Code;
 use crate::nodes::CHECK;
-use crate::picture::{Picture, several};
+use crate::picture::{Picture, is_there, several};
 use crate::problem::Found;
 
 const CONSEQUENCE: &str = "pushes of files and promotions wait, and other services run";
@@ -21,7 +21,12 @@ pub(crate) fn wait(picture: &Picture, view: &View) -> Option<(Code, Found)> {
     if !picture.status.quorum.quorate || !picture.is_settled() {
         return None;
     }
-    let (me, nodes) = (&picture.status.me.name, names(picture, needs));
+    let mut needs = needs.clone();
+    if matches!(why, Why::Lost | Why::Voters) {
+        // A member is needed if it was wiped or restored, and starting it cannot help.
+        needs.retain(|id| !picture.node(*id).is_some_and(is_there));
+    }
+    let (me, nodes) = (&picture.status.me.name, names(picture, &needs));
     let start_or_accept =
         || format!("start {nodes}; if that is lost for good, run here: cluster accept-loss");
     let (predicate, remedy) = match why {

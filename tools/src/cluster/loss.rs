@@ -271,7 +271,11 @@ impl Loss {
         }
         if let Some(Standing::Waiting { needs, .. }) = self.register.as_ref().map(|it| &it.standing)
         {
-            hosts.extend(needs.iter().map(|id| self.name(*id)));
+            // A member that was wiped or restored has nothing more.
+            let has_more = |id: &&u32| {
+                self.why() == Some(Why::Diverged) || !self.picture.node(**id).is_some_and(is_there)
+            };
+            hosts.extend(needs.iter().filter(has_more).map(|id| self.name(*id)));
         }
         hosts.retain(|it| *it != self.side.here);
         hosts.sort();

@@ -22,6 +22,9 @@ fn each_wait_that_a_consent_ends_names_its_nodes_and_the_command() {
         assert!(only.remedy.ends_with(": cluster accept-loss"), "{only:?}");
     }
     assert_eq!(judged(&quorate, Why::Lost, &[]).len(), 1);
+    let [restored, mixed] = [&[1, 2][..], &[2, 3]].map(|it| judged(&quorate, Why::Voters, it));
+    assert!(restored[0].what.ends_with("have lost their state"), "{restored:?}");
+    assert!(mixed[0].what.ends_with("waits for iscsi3"), "{mixed:?}");
     assert_eq!(judged(&quorate, Why::Forming, &[]).len(), 1);
 }
 

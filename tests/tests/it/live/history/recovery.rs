@@ -207,7 +207,9 @@ mod long {
             }
             site.until_complete();
             let shown = follow(site, 0, "have lost their state", "The stored state is lost");
-            assert!(shown.contains("files web") && shown.contains("the copy on"), "{shown}");
+            for part in ["all changes that the members have lost", "files web", "the copy on"] {
+                assert!(shown.contains(part), "{shown}");
+            }
             push(site, 0, "after");
             site.until_healthy();
             assert_eq!(Vec::from_iter(site.files(2)), ["after", "saved"]);
