@@ -82,7 +82,7 @@ pub struct Options {
     /// Directory of the persistent state of this node.
     #[cfg_attr(
         feature = "program",
-        arg(long, env = "CLUSTER_LIB_DIR", default_value = "/var/lib/cluster")
+        arg(long, env = "CLUSTER_LIB_DIR", default_value = os::paths::DEFAULT_LIB_DIR)
     )]
     pub lib_dir: PathBuf,
     /// Directory of the log.

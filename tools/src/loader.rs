@@ -87,7 +87,7 @@ impl Environment {
         let loaders = text("COROSYNC_DEFAULT_CONFIG_IFACE");
         let lib_dir = text("CLUSTER_LIB_DIR")
             .or_else(|| defaults.setting("--lib-dir", &["CLUSTER_LIB_DIR"]))
-            .unwrap_or_else(|| "/var/lib/cluster".to_owned());
+            .map_or_else(os::paths::lib_dir, PathBuf::from);
         let default_loader = defaults.get("CONFIG_LOADER").and_then(|name| match name {
             _ if COROSYNC_LOADERS.contains(&name.as_str()) => Some(name),
             _ => defaults.selects_directory().then(|| DIRECTORY_LOADER.to_owned()),
@@ -101,7 +101,7 @@ impl Environment {
                 .or_else(|| defaults.setting("--node-name", &["CMAN_NODENAME", "NODENAME"])),
             clusterd: daemon.daemon(),
             socket: daemon.socket(),
-            directory_copy: Path::new(&lib_dir).join("cluster.conf"),
+            directory_copy: lib_dir.join("cluster.conf"),
             directory_variables: defaults.for_directory(),
             facts: None,
         }
@@ -110,6 +110,11 @@ impl Environment {
     /// Path of `cluster.conf`.
     pub(crate) fn file(&self) -> &Path {
         self.file.as_deref().unwrap_or(Path::new(DEFAULT_FILE))
+    }
+
+    /// The directory in which the daemon keeps its state.
+    pub(crate) fn lib_dir(&self) -> &Path {
+        self.directory_copy.parent().unwrap_or(Path::new(os::paths::DEFAULT_LIB_DIR))
     }
 
     /// Whether the configuration comes from an LDAP directory.
@@ -339,7 +344,7 @@ pub(crate) fn kept_versions(path: &Path) -> Vec<PathBuf> {
 /// variables.
 fn directory(environment: &Environment) -> Result<Vec<u8>, LoadError> {
     let (program, variables) = (&environment.clusterd, environment.directory_variables.all());
-    let lib_dir = environment.directory_copy.parent().map(|dir| ("CLUSTER_LIB_DIR", dir));
+    let lib_dir = [("CLUSTER_LIB_DIR", environment.lib_dir())];
     let mut command = Command::new(program);
     let run = command.arg("directory").envs(variables).envs(lib_dir).stdin(Stdio::null()).output();
     let run = run.map_err(|error| {

@@ -52,7 +52,8 @@ pub struct DirectoryOptions {
         default_missing_value = "true", hide_possible_values = true)]
     pub starttls: Option<bool>,
     /// Directory in which this node records that TLS has worked.
-    #[arg(long, env = "CLUSTER_LIB_DIR", value_name = "DIR", default_value = "/var/lib/cluster")]
+    #[arg(long, env = "CLUSTER_LIB_DIR", value_name = "DIR")]
+    #[arg(default_value = os::paths::DEFAULT_LIB_DIR)]
     pub lib_dir: PathBuf,
     /// PEM file with trusted certificates; those of the system if not given.
     #[arg(long, env = "COROSYNC_LDAP_CACERT", value_name = "FILE")]

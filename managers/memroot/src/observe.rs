@@ -24,18 +24,9 @@ use crate::OWN_PROGRAM;
 pub(crate) const SUBCOMMAND: &str = "observe";
 
 /// Directories whose files are never copied. The first ones are mounted inside of the root, and the
-/// others have temporary data.
-pub(crate) const VOLATILE: [&str; 9] = [
-    "/proc",
-    "/sys",
-    "/dev",
-    "/run",
-    "/tmp",
-    "/var/tmp",
-    "/var/log",
-    "/var/cache",
-    "/var/lib/cluster",
-];
+/// others have temporary data. The state of the cluster is not copied either.
+pub(crate) const VOLATILE: [&str; 8] =
+    ["/proc", "/sys", "/dev", "/run", "/tmp", "/var/tmp", "/var/log", "/var/cache"];
 
 /// Runs a program, and returns the files that it has opened until its end or its timeout.
 ///
@@ -133,4 +124,5 @@ fn fd_path(file: &std::os::fd::BorrowedFd<'_>) -> String {
 #[must_use]
 pub(crate) fn is_volatile(path: &Path) -> bool {
     VOLATILE.iter().any(|directory| path.starts_with(directory))
+        || path.starts_with(os::paths::lib_dir())
 }

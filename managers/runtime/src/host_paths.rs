@@ -29,7 +29,7 @@ impl HostPaths {
             socket: socket.map_or_else(|| run_dir.join("clusterd.sock"), PathBuf::from),
             run_dir,
             log_dir: path("CLUSTER_LOG_DIR", "/var/log/cluster"),
-            lib_dir: path("CLUSTER_LIB_DIR", "/var/lib/cluster"),
+            lib_dir: os::paths::lib_dir(),
         }
     }
 }

@@ -37,7 +37,7 @@ pub use services::shell::control::{
     Answer as ServiceReply, ControlRequest as ServiceRequest, ServiceView,
 };
 
-pub use self::adoption::{ADOPTION_JOURNAL, unfinished_adoption};
+pub use self::adoption::{adoption_journal, unfinished_adoption};
 pub use self::facts::{Assessment, Facts, Sources, modes};
 pub use self::failures::{
     check_problem, checks_text, missing_part_problem, restarts_text, standby_problems,

@@ -32,8 +32,6 @@ use super::{EXIT_PROBLEM, Session};
 use crate::loader::Environment;
 
 pub(super) const COROSYNC_CONF: &str = "/etc/corosync/corosync.conf";
-/// The journal of an unfinished `cluster adopt`.
-pub(super) const JOURNAL: &str = control::ADOPTION_JOURNAL;
 /// The configuration of Pacemaker.
 const CIB: &str = "/var/lib/pacemaker/cib/cib.xml";
 const AUTHKEY: &str = "/etc/corosync/authkey";
@@ -139,7 +137,9 @@ pub(super) fn report(environment: &Environment, keeps_engine: bool) -> EngineRep
         obstacles: users::obstacles().into_iter().chain(unready).collect(),
         wrong_libraries: running.zip(host::libraries()).is_some_and(|(one, other)| one != other),
         sbd_timeout: users::sbd_timeout(),
-        journal: read(JOURNAL).ok(),
+        journal: fs::read(control::adoption_journal())
+            .ok()
+            .map(|it| String::from_utf8_lossy(&it).into_owned()),
         running: running.map(|engine| engine.name().to_owned()),
         conf: read(COROSYNC_CONF).ok(),
         has_cluster_conf: has_cluster_conf(environment),

@@ -23,9 +23,6 @@ use super::host_report::{
 use super::{KEY, engine};
 use crate::loader::{Environment, interfaces, read_file};
 
-/// Directories that the daemon writes: configuration, state and logs.
-const DIRECTORIES: [&str; 3] = ["/etc/cluster", "/var/lib/cluster", "/var/log/cluster"];
-
 /// A file system with less free space counts as full, bytes. A new configuration must fit.
 const MIN_FREE_SPACE: u64 = 1 << 20;
 
@@ -85,7 +82,10 @@ pub(super) fn inspect(request: &ReportRequest, environment: &Environment) -> Hos
         fencing: Vec::new(),
         memory_root: control::questions::memory_root(),
         engine: request.engine.then(|| engine::report(environment, request.keeps_engine)),
-        unwritable: DIRECTORIES.iter().filter_map(|path| unwritable(path)).collect(),
+        unwritable: ["/etc/cluster", &environment.lib_dir().to_string_lossy(), "/var/log/cluster"]
+            .into_iter()
+            .filter_map(unwritable)
+            .collect(),
         // Read last, because the other values may take a while. The clock offset is measured with
         // it.
         clock: daemon::now(),

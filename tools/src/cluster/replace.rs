@@ -7,7 +7,7 @@ mod machine;
 mod packages;
 
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use clap::Args;
 use confdb::Configuration;
@@ -23,9 +23,6 @@ use super::plan;
 use super::remote::Remote;
 use super::witness::store;
 use super::{Session, node_names};
-
-/// Directory in which `cluster-files` keeps the files of the other hosts.
-const COPIES: &str = "/var/lib/cluster/files/hosts";
 
 #[derive(Clone, PartialEq, Eq, Debug, Args)]
 pub(super) struct ReplaceOptions {
@@ -123,5 +120,5 @@ impl Session<'_, '_, '_> {
 
 /// Directory with the copies that this host keeps of a node: `files` and `state/inventory`.
 fn copies(node: &str) -> PathBuf {
-    Path::new(COPIES).join(node)
+    crate::loader::Environment::from_env().lib_dir().join("files/hosts").join(node)
 }

@@ -132,18 +132,18 @@ const FORMER: &str = "former.";
 /// The directory of the state on this host, unless [`STATE_DIR`] finds it without help.
 pub(in crate::cluster) fn moved_state_dir() -> Option<String> {
     let is_inherited = std::env::var_os("CLUSTER_LIB_DIR").is_some_and(|it| !it.is_empty());
-    let directory = Environment::from_env().directory_copy.parent()?.display().to_string();
-    (!is_inherited && directory != "/var/lib/cluster").then_some(directory)
+    let directory = Environment::from_env().lib_dir().display().to_string();
+    (!is_inherited && directory != os::paths::DEFAULT_LIB_DIR).then_some(directory)
 }
 
 /// Whether this host has stored a register.
 pub(in crate::cluster) fn has_register() -> bool {
-    Environment::from_env().directory_copy.with_file_name("register").exists()
+    Environment::from_env().lib_dir().join("register").exists()
 }
 
 /// Whether this host has stored a register, promotions, or versions of files.
 pub(in crate::cluster) fn has_history() -> bool {
-    let path = |name| Environment::from_env().directory_copy.with_file_name(name);
+    let path = |name| Environment::from_env().lib_dir().join(name);
     let mut files = path("files").read_dir().into_iter().flatten().flatten();
     has_register() || path("promotions.json").exists() || files.any(|it| it.path().is_dir())
 }
@@ -177,7 +177,7 @@ pub(in crate::cluster) fn set_state_aside(hosts: &[&Host]) -> Vec<Step> {
         HostTask { host: host.name.clone(), action }
     };
     let warning = |host: &&Host| {
-        let directory = host.report.state_dir.as_deref().unwrap_or("/var/lib/cluster");
+        let directory = host.report.state_dir.as_deref().unwrap_or(os::paths::DEFAULT_LIB_DIR);
         let what = format!(
             "its stored state is from a former cluster or node, and moves to {directory}/{FORMER}*"
         );

@@ -3,8 +3,8 @@
 use text::quote_for_script as quote;
 
 use super::journal::Journal;
-use crate::cluster::access::inventory::LAST_QUORUM;
-use crate::cluster::engine::{Engine, JOURNAL, stop_line};
+use crate::cluster::access::inventory::{LAST_QUORUM, STATE_DIR};
+use crate::cluster::engine::{Engine, stop_line};
 use crate::cluster::key::agreed;
 
 /// Held by each step. A step outlives a lost connection, and the next run has to wait for it.
@@ -54,19 +54,20 @@ impl Step {
     pub(super) fn line(&self) -> String {
         let words =
             |units: &[String]| units.iter().map(|unit| quote(unit)).collect::<Vec<_>>().join(" ");
+        let journal = format!("{STATE_DIR}/adoption.json");
         let line = match self {
             Self::AwaitIdle => "true".to_owned(),
             // The journal arrives on stdin, and a lost connection may cut it off.
             Self::WriteJournal(_) => format!(
-                "d=$(dirname {JOURNAL}) && mkdir -p $d && cat >{JOURNAL}.new && \
-                 test $(wc -c <{JOURNAL}.new) = {} && sync {JOURNAL}.new && \
-                 mv {JOURNAL}.new {JOURNAL} && \
-                 sync $d $d/..",
+                "mkdir -p {STATE_DIR} && cat >{journal}.new && \
+                 test $(wc -c <{journal}.new) = {} && sync {journal}.new && \
+                 mv {journal}.new {journal} && \
+                 sync {STATE_DIR} {STATE_DIR}/..",
                 self.input().len()
             ),
-            Self::RemoveJournal => format!("rm -f {JOURNAL} && sync $(dirname {JOURNAL})"),
+            Self::RemoveJournal => format!("rm -f {journal} && sync {STATE_DIR}"),
             Self::EraseState => {
-                format!("rm -f {LAST_QUORUM} {} && sync $(dirname {JOURNAL})", agreed::FILES)
+                format!("rm -f {LAST_QUORUM} {} && sync {STATE_DIR}", agreed::FILES)
             }
             Self::QueryMaintenance => format!("{MAINTENANCE} --query --quiet --default {UNSET}"),
             Self::SetMaintenance(Some(value)) => format!("{MAINTENANCE} --update {}", quote(value)),

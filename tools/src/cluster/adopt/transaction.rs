@@ -52,7 +52,7 @@ fn find_journal(reports: &Reports) -> Result<Option<Journal>, Failure> {
         Some((node, _)) => Err(format!(
             "{node}: {} is damaged; delete it on all nodes, and check the maintenance mode of \
              Pacemaker yourself",
-            crate::cluster::engine::JOURNAL
+            control::adoption_journal().display()
         )),
     }
 }

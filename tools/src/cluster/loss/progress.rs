@@ -65,7 +65,7 @@ impl Progress {
 }
 
 fn marker() -> PathBuf {
-    Environment::from_env().directory_copy.with_file_name("incomplete_consent")
+    Environment::from_env().lib_dir().join("incomplete_consent")
 }
 
 /// Whether a consent on this host to the loss of the same hosts has failed, or was interrupted.

@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 
 use crate::cluster::CONF;
+use crate::cluster::access::inventory::STATE_DIR;
 use crate::cluster::finding::Finding;
 use crate::cluster::plan::shell_quote;
 use crate::cluster::remote::Remote;
@@ -12,7 +13,7 @@ use crate::cluster::upgrade::PACKAGES;
 
 /// Directory with the progress, which exists until the replacement is complete. The file `standby`
 /// has the former state of the node, and `adopted` the id of the boot that adopted the files.
-const PROGRESS: &str = "/var/lib/cluster/replacement";
+const PROGRESS: &str = "replacement";
 
 /// Seconds.
 const INSPECTION_TIMEOUT: u32 = 30;
@@ -44,7 +45,8 @@ impl Machine {
             "echo machine $(cat /etc/machine-id); \
              echo boot $(cat /proc/sys/kernel/random/boot_id); \
              test ! -e {CONF} || echo conf yes; \
-             for name in standby adopted; do echo $name $(cat {PROGRESS}/$name); done; \
+             for name in standby adopted; do \
+             echo $name $(cat {STATE_DIR}/{PROGRESS}/$name); done; \
              dpkg-query -W -f '${{db:Status-Status}} ${{Package}}\\n' {PACKAGES}; :"
         );
         let output = remote.run_idempotent(node, &script, INSPECTION_TIMEOUT);
@@ -93,16 +95,17 @@ impl Machine {
 
 /// Shell command that records the begin of the replacement.
 pub(super) fn record_begin(was_standby: bool) -> String {
-    format!("mkdir -p {PROGRESS} && {}", record("standby", &was_standby.to_string()))
+    format!("mkdir -p {STATE_DIR}/{PROGRESS} && {}", record("standby", &was_standby.to_string()))
 }
 
 /// Shell command that records the end of the replacement.
 pub(super) fn record_end() -> String {
-    format!("rm -rf {PROGRESS}")
+    format!("rm -rf {STATE_DIR}/{PROGRESS}")
 }
 
 fn record(name: &str, value: &str) -> String {
-    format!("echo {} >{PROGRESS}/{name} && sync -f {PROGRESS}", shell_quote(value))
+    let directory = format!("{STATE_DIR}/{PROGRESS}");
+    format!("echo {} >{directory}/{name} && sync -f {directory}", shell_quote(value))
 }
 
 #[cfg(test)]

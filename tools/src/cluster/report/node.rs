@@ -27,14 +27,13 @@ const MAX_NODE: usize = 8 << 20;
 const TIMEOUT: &str = "20";
 
 /// Files whose passwords are removed from all texts. They may have been used in the past.
-const SECRET_FILES: [&str; 7] = [
+const SECRET_FILES: [&str; 6] = [
     "/etc/cluster/witness.credentials",
     "/etc/default/cman",
     "/etc/sysconfig/cman",
     "/etc/default/cluster-monitor",
     "/etc/sysconfig/cluster-monitor",
     "/etc/corosync/corosync.conf",
-    "/var/lib/cluster/cluster.conf",
 ];
 
 /// Variable that names a file with a password.
@@ -144,7 +143,11 @@ pub(in crate::cluster) fn gather(
     let (mut files, mut secrets) = (NodeFiles::default(), Secrets::default());
     let configuration = configuration(environment);
     let old = files_in(Path::new("/etc/cluster"), |name| name.contains(".conf"));
-    let more = SECRET_FILES.iter().map(PathBuf::from).chain(old);
+    let more = SECRET_FILES
+        .iter()
+        .map(PathBuf::from)
+        .chain(old)
+        .chain([environment.directory_copy.clone()]);
     for text in more.filter_map(|path| read_end(&path).ok()) {
         redact::learn(&text, &mut secrets);
         let password_files = text.lines().filter_map(|line| line.split_once(PASSWORD_FILE));
