@@ -10,6 +10,7 @@
 //! | 4 | length of the content |
 //! | 16 | `uuid` of the cluster or, without one, the beginning of the SHA-256 of its name |
 //! | 4 + 8 + 16 | node id, and inode and creation time of this file, which a restore changes |
+//! | 8 | Unix time of this write, ms. A restore into the same file changes its inode much later |
 //! | … | the content, see [`Disk::encode`] |
 //! | 32 | SHA-256 of all bytes before |
 
@@ -17,12 +18,12 @@ use std::fs::{self, File, OpenOptions};
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
-use std::time::UNIX_EPOCH;
+use std::time::{Duration, UNIX_EPOCH};
 
 use confdb::cluster::identity::Uuid;
 use os::file::{PRIVATE, replace, replace_with, with_suffix};
 use quorum::register::{Disk, Loaded};
-use ring::digest::{SHA256, SHA256_OUTPUT_LEN, digest};
+use ring::digest::{SHA256, digest};
 use totem::NodeId;
 use tracing::warn;
 
@@ -34,24 +35,28 @@ const SLOT: u32 = 512 << 10;
 /// Length of the identity of a file, bytes.
 const IDENTITY: usize = 28;
 
+/// Longest time from the clock reading in a slot to the change of the inode by its write, ms.
+const MAX_WRITE_DELAY: i64 = 2000;
+
 #[derive(Debug)]
 pub(super) struct RegisterFile {
+    clock: fn() -> Duration,
     path: PathBuf,
     cluster: u128,
     me: NodeId,
     /// The identity of the file, if its slots are known to be intact.
     own: Option<Vec<u8>>,
-    /// The first slot, until the second one has it too.
-    unmirrored: Option<(File, Vec<u8>)>,
+    /// The content of the first slot, until the second one has it too.
+    unmirrored: Option<(File, Disk)>,
     /// The request for the first record may still exist.
     may_have_consent: bool,
 }
 
 /// An intact slot.
 struct Slot<'a> {
-    bytes: &'a [u8],
     cluster: u128,
     identity: &'a [u8],
+    written_at: i64,
     disk: Disk,
 }
 
@@ -61,7 +66,8 @@ impl RegisterFile {
         let named = hash.as_ref().first_chunk().map_or(0, |it| u128::from_be_bytes(*it));
         let cluster = uuid.map_or(named, |it| it.0);
         let path = dir.join("register");
-        Self { path, cluster, me, own: None, unmirrored: None, may_have_consent: true }
+        let clock = crate::shell::clock::wall;
+        Self { clock, path, cluster, me, own: None, unmirrored: None, may_have_consent: true }
     }
 
     pub(super) fn path(&self) -> PathBuf {
@@ -74,6 +80,11 @@ impl RegisterFile {
     /// # Errors
     /// A write has failed. A file that cannot be read is damaged.
     pub(super) fn load(&mut self) -> io::Result<Loaded> {
+        self.load_file(false)
+    }
+
+    /// `was_moved` says that this daemon has changed the inode.
+    fn load_file(&mut self, was_moved: bool) -> io::Result<Loaded> {
         let path = self.path.display().to_string();
         let bytes = match self.read() {
             Ok(Some(bytes)) => bytes,
@@ -93,23 +104,28 @@ impl RegisterFile {
                 warn!(target: "QUORUM", "{path} is of another cluster");
                 self.set_aside()?;
             } else if self.take_back()? {
-                return self.load();
+                return self.load_file(true);
             }
             return Ok(Loaded::Blank);
         }
         let file = OpenOptions::new().write(true).open(&self.path)?;
-        if slot.identity != self.identity(&file)? {
+        let written_at = Slot::parse(second).map_or(0, |it| it.written_at).max(slot.written_at);
+        let found = file.metadata()?;
+        let changed_at = found.ctime().saturating_mul(1000) + found.ctime_nsec() / 1_000_000;
+        let is_overwritten = changed_at > written_at.saturating_add(MAX_WRITE_DELAY) && !was_moved;
+        if slot.identity != self.identity(&file)? || is_overwritten {
             warn!(target: "QUORUM", "{path} was restored or copied, and may be outdated");
             return Ok(Loaded::Restored(slot.disk));
         }
         // The last daemon may have ended before its sync.
         file.sync_data()?;
         for (old, offset) in [(first, 0), (second, SLOT)] {
-            if Slot::parse(old).is_none() {
+            let old = Slot::parse(old);
+            if old.is_none() {
                 warn!(target: "QUORUM", "repairing one slot of {path} from the other one");
             }
-            if !old.starts_with(slot.bytes) {
-                put(&file, slot.bytes, offset)?;
+            if was_moved || old.is_none_or(|it| it.disk != slot.disk) {
+                put(&file, &self.slot(&file, &slot.disk)?, offset)?;
             }
         }
         self.own = Some(slot.identity.to_vec());
@@ -145,9 +161,8 @@ impl RegisterFile {
         // The file may have been deleted or replaced since the last write.
         let is_own = |file: &File| self.own.is_some() && self.identity(file).ok() == self.own;
         if let Some(file) = open.filter(is_own) {
-            let slot = self.slot(&file, disk)?;
-            put(&file, &slot, 0)?;
-            self.unmirrored = Some((file, slot));
+            put(&file, &self.slot(&file, disk)?, 0)?;
+            self.unmirrored = Some((file, disk.clone()));
         } else {
             self.create(disk)?;
         }
@@ -176,7 +191,9 @@ impl RegisterFile {
 
     /// Copies the last write to the second slot.
     pub(super) fn mirror(&mut self) -> io::Result<()> {
-        self.unmirrored.iter().try_for_each(|(file, slot)| put(file, slot, SLOT))?;
+        if let Some((file, disk)) = &self.unmirrored {
+            put(file, &self.slot(file, disk)?, SLOT)?;
+        }
         self.unmirrored = None;
         Ok(())
     }
@@ -218,8 +235,9 @@ impl RegisterFile {
     fn slot(&self, file: &File, disk: &Disk) -> io::Result<Vec<u8>> {
         let content = disk.encode();
         let length = u32::try_from(content.len()).map_err(io::Error::other)?.to_be_bytes();
-        let cluster = self.cluster.to_be_bytes();
-        let mut slot = [&FORMAT[..], &length, &cluster, &self.identity(file)?, &content].concat();
+        let (cluster, identity) = (self.cluster.to_be_bytes(), self.identity(file)?);
+        let now = i64::try_from((self.clock)().as_millis()).unwrap_or(i64::MAX).to_be_bytes();
+        let mut slot = [&FORMAT[..], &length, &cluster, &identity, &now, &content].concat();
         slot.extend(digest(&SHA256, &slot).as_ref());
         Ok(slot)
     }
@@ -230,12 +248,13 @@ impl<'a> Slot<'a> {
         let (length, rest) = bytes.strip_prefix(&FORMAT)?.split_first_chunk()?;
         let (cluster, rest) = rest.split_first_chunk()?;
         let (identity, rest) = rest.split_at_checked(IDENTITY)?;
+        let (written_at, rest) = rest.split_first_chunk()?;
         let (content, rest) = rest.split_at_checked(size(u32::from_be_bytes(*length)))?;
         let summed = bytes.len() - rest.len();
         rest.starts_with(digest(&SHA256, &bytes[..summed]).as_ref()).then_some(())?;
-        let (bytes, cluster) =
-            (&bytes[..summed + SHA256_OUTPUT_LEN], u128::from_be_bytes(*cluster));
-        Some(Self { bytes, cluster, identity, disk: Disk::decode(content)? })
+        let (cluster, written_at) =
+            (u128::from_be_bytes(*cluster), i64::from_be_bytes(*written_at));
+        Some(Self { cluster, identity, written_at, disk: Disk::decode(content)? })
     }
 }
 

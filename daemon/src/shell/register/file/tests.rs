@@ -2,6 +2,9 @@ use quorum::register::{Inputs, Node};
 use testbed::scratch::Scratch;
 
 use super::*;
+use crate::shell::clock::wall;
+
+const HOUR: Duration = Duration::from_secs(3600);
 
 /// The writes of a node that founds a register alone: its promise, and the first record.
 fn writes() -> [Disk; 2] {
@@ -24,7 +27,13 @@ fn writes() -> [Disk; 2] {
 }
 
 fn open(dir: &Scratch, cluster: u128) -> RegisterFile {
-    RegisterFile::new(dir.path(), Some(Uuid(cluster)), "prod", NodeId::new(1).unwrap())
+    open_named(dir, Some(Uuid(cluster)), "prod")
+}
+
+/// The clock is an hour ahead, so that no slow disk makes a file look overwritten.
+fn open_named(dir: &Scratch, uuid: Option<Uuid>, name: &str) -> RegisterFile {
+    let file = RegisterFile::new(dir.path(), uuid, name, NodeId::new(1).unwrap());
+    RegisterFile { clock: || wall() + HOUR, ..file }
 }
 
 /// A directory with both writes. The second one is not mirrored yet.
@@ -84,6 +93,19 @@ fn a_restore_is_noticed_unless_the_running_daemon_has_written_since() {
 }
 
 #[test]
+fn a_restore_into_the_same_file_is_noticed() {
+    let dir = Scratch::new("register").unwrap();
+    let mut earlier = RegisterFile { clock: || wall().saturating_sub(HOUR), ..open(&dir, 1) };
+    earlier.write(&writes()[0]).unwrap();
+    let backup = fs::read(&earlier.path).unwrap();
+    let mut file = RegisterFile { own: earlier.own, ..open(&dir, 1) };
+    file.write(&writes()[1]).unwrap();
+    assert_eq!(open(&dir, 1).load().unwrap(), Loaded::Intact(writes()[1].clone()));
+    fs::write(&file.path, backup).unwrap();
+    assert_eq!(open(&dir, 1).load().unwrap(), Loaded::Restored(writes()[0].clone()));
+}
+
+#[test]
 fn the_record_of_another_cluster_is_set_aside() {
     let (dir, _) = written();
     let mut file = open(&dir, 2);
@@ -94,7 +116,7 @@ fn the_record_of_another_cluster_is_set_aside() {
 #[test]
 fn without_a_uuid_the_name_identifies_the_cluster() {
     let dir = Scratch::new("register").unwrap();
-    let named = |name| RegisterFile::new(dir.path(), None, name, NodeId::new(1).unwrap());
+    let named = |name| open_named(&dir, None, name);
     named("test").write(&writes()[1]).unwrap();
     assert_eq!(named("test").load().unwrap(), Loaded::Intact(writes()[1].clone()));
     assert_eq!(named("prod").load().unwrap(), Loaded::Blank);
