@@ -2153,7 +2153,7 @@ pub struct RegisterEra {
     /// Eras that consents have replaced.
     #[prost(uint64, repeated, tag = "3")]
     pub ancestors: ::prost::alloc::vec::Vec<u64>,
-    /// Unix time of the consent; absent if it was assumed.
+    /// Unix time of the consent to a loss; absent for a founding.
     #[prost(int64, optional, tag = "4")]
     pub consented_at: ::core::option::Option<i64>,
     /// Nodes of the first era that still are the same copy.

@@ -62,7 +62,7 @@ pub struct Era {
     pub origin: u64,
     /// The last eras that consents have replaced.
     pub ancestors: BTreeSet<u64>,
-    /// Unix time of the consent; `None` if it was assumed, as after an upgrade.
+    /// Unix time of the consent to a loss; `None` for a founding.
     pub consented_at: Option<i64>,
     /// Nodes of the first era that still are the same copy.
     pub founders: BTreeSet<u32>,

@@ -48,6 +48,15 @@ pub type Copies = alloc::collections::BTreeMap<u32, u64>;
 /// A set of node ids.
 pub type Nodes = alloc::collections::BTreeSet<u32>;
 
+/// A digest of the name of each node, by node id.
+pub type Names = alloc::collections::BTreeMap<u32, u64>;
+
+/// The digest of a name, for [`Names`].
+#[must_use]
+pub fn name_digest(name: &str) -> u64 {
+    derive(name.bytes().map(u64::from))
+}
+
 /// Derives an id from numbers of which at least one is random. Never 0.
 fn derive(numbers: impl IntoIterator<Item = u64>) -> u64 {
     let mut digest = crate::digest::Digest::default();

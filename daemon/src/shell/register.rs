@@ -4,9 +4,10 @@
 //! node out of the rounds in the meantime.
 
 mod file;
+mod trace;
 
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Mutex;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::time::Duration;
@@ -18,8 +19,10 @@ use totem::Instant;
 use tracing::{info, warn};
 
 use self::file::RegisterFile;
+use self::trace::Trace;
 use super::{Shell, clock};
 use crate::net::identity::random;
+use crate::options::Options;
 use crate::settings::Settings;
 
 /// Delay before a failed access is retried.
@@ -35,7 +38,7 @@ static ACCESS: Mutex<()> = Mutex::new(());
 /// The end of an access.
 #[derive(Debug)]
 pub(super) enum Done {
-    Loaded { loaded: Loaded, has_consent: bool, has_aside: bool },
+    Loaded { loaded: Loaded, has_consent: bool, has_trace: bool },
     Written,
 }
 
@@ -61,20 +64,23 @@ pub(super) struct RegisterStore {
 
 struct Worker {
     file: RegisterFile,
+    /// `None` with a `uuid`, and once it is written.
+    trace: Option<Trace>,
     jobs: Receiver<Write>,
     done: mpsc::Sender<Done>,
     health: watch::Sender<Health>,
 }
 
 impl RegisterStore {
-    /// Starts to read the file in this directory.
-    pub(super) fn open(dir: &Path, settings: &Settings) -> io::Result<Self> {
-        let id = settings.cluster.uuid;
-        let file = RegisterFile::new(dir, id, &settings.cluster.name, settings.me);
+    /// Starts to read the file in the state directory.
+    pub(super) fn open(options: &Options, settings: &Settings) -> io::Result<Self> {
+        let (id, name) = (settings.cluster.uuid, &settings.cluster.name);
+        let file = RegisterFile::new(&options.lib_dir, id, name, settings.me);
+        let trace = id.is_none().then(|| Trace::beside(&options.config, name));
         let (path, seed) = (file.path(), u64::from(random()?) << 32 | u64::from(random()?));
         let ((jobs, queue), (done, results)) = (channel(), mpsc::channel(1));
         let (report, health) = watch::channel(Health::default());
-        let worker = Worker { file, jobs: queue, done, health: report };
+        let worker = Worker { file, trace, jobs: queue, done, health: report };
         let thread = std::thread::Builder::new().name("register".to_owned()).stack_size(256 << 10);
         thread.spawn(move || worker.run())?;
         let logged = (Some(Why::Forming), None);
@@ -96,8 +102,10 @@ impl Worker {
     /// Ends when the shell is gone.
     fn run(mut self) -> Option<()> {
         let loaded = self.retry(RegisterFile::load)?;
-        let (has_consent, has_aside) = (self.file.has_consent(), self.file.has_aside());
-        self.done.blocking_send(Done::Loaded { loaded, has_consent, has_aside }).ok()?;
+        // A record that was set aside may be of this cluster, under another id or name.
+        let has_trace = self.file.has_aside() || self.trace.as_ref().is_some_and(Trace::exists);
+        let has_consent = self.file.has_consent();
+        self.done.blocking_send(Done::Loaded { loaded, has_consent, has_trace }).ok()?;
         loop {
             let has_aside = self.file.has_aside();
             self.health.send_modify(|it| it.has_aside = has_aside);
@@ -116,6 +124,9 @@ impl Worker {
             self.retry(|file| file.write(&write.disk))?;
             self.done.blocking_send(Done::Written).ok()?;
             self.retry(RegisterFile::mirror)?;
+            if let Some(trace) = self.trace.take_if(|_| write.disk.record().is_some()) {
+                trace.leave();
+            }
         }
     }
 
@@ -152,10 +163,9 @@ impl Shell {
         let now = self.clock.now();
         self.set_unix_time();
         match done {
-            Done::Loaded { loaded, has_consent, has_aside } => {
-                // The record may be of this cluster, whose configuration has lost its id or name.
-                if let Some(store) = self.sources.register.as_ref().filter(|_| has_aside) {
-                    self.stack.start_register(now, store.seed, true);
+            Done::Loaded { loaded, has_consent, has_trace } => {
+                if has_trace {
+                    self.stack.note_register_trace();
                 }
                 self.stack.register_loaded(now, loaded, has_consent);
             }

@@ -480,7 +480,7 @@ fn open(
         ),
     };
     let is_daemon = !embedded && !options.no_config;
-    let register = is_daemon.then(|| RegisterStore::open(&options.lib_dir, &settings));
+    let register = is_daemon.then(|| RegisterStore::open(options, &settings));
     let sources = Sources {
         net,
         ipc,

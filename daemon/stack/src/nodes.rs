@@ -293,6 +293,11 @@ impl Nodes {
         self.entries.iter().map(|(&id, entry)| entry.row(id, quorum)).collect()
     }
 
+    /// The names of the nodes in the configuration.
+    pub(crate) fn names(&self) -> impl Iterator<Item = (NodeId, &str)> {
+        self.configured().map(|id| (id, self.entries[&id].name.as_str()))
+    }
+
     /// The nodes in the configuration, by ascending id.
     pub(crate) fn configured(&self) -> impl Iterator<Item = NodeId> {
         self.entries.iter().filter(|(_, entry)| entry.configured).map(|(&id, _)| id)

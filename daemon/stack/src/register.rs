@@ -70,6 +70,8 @@ struct Timers {
 pub(super) struct Register {
     node: Node,
     is_on: bool,
+    /// The configuration has a cluster id.
+    has_id: bool,
     ring: Option<OnRing>,
     /// The state of the members from which the inputs were computed.
     basis: Option<(u64, Tally, bool)>,
@@ -147,6 +149,7 @@ impl Register {
             shown: RegisterView { serial: 1, view: node.view(), ..RegisterView::default() },
             node,
             is_on: false,
+            has_id: false,
             ring: None,
             basis: None,
             is_dirty: false,
@@ -247,7 +250,7 @@ impl Register {
         // Between the exchange and the admission, the members are those of no ring.
         if self.basis != basis && members.sync.is_done() {
             self.basis = basis;
-            let has_changed = self.node.set_inputs(inputs::of(members));
+            let has_changed = self.node.set_inputs(inputs::of(members, self.has_id));
             self.is_dirty |= has_changed;
         }
         self.is_dirty |= members.is_leave_delayed();
@@ -312,8 +315,14 @@ impl Stack {
     pub fn start_register(&mut self, now: Instant, seed: u64, has_id: bool) {
         let register = &mut self.services.register;
         register.touch().start(seed, has_id);
+        (register.has_id, register.basis) = (has_id, None);
         (register.is_on, register.timers.disk) = (true, Some(now + DISK_TIMEOUT));
         self.settle(now);
+    }
+
+    /// Notes that this host has had a register, before [`Stack::register_loaded`].
+    pub const fn note_register_trace(&mut self) {
+        self.services.register.node.note_trace();
     }
 
     /// Passes the content of the disk. `has_consent` says that an operator has asked for the first

@@ -147,12 +147,12 @@ pointers!(Arc, Box);
 structs! {
     Stamp { era, term, number }
     Entry { stamp, value }
-    Era { id, origin, ancestors, consented_at, founders, base }
+    Era { id, origin, ancestors, consented_at, emptied_at, is_assumed, founders, base }
     Set { voters, list }
     Member { copy, watchdog, term, number }
-    Record { era, term, number, changed_at, sets, members, entries }
-    Disk { copy, promised, has_trace, record }
-    Inputs { is_member, is_quorate, is_leaving, has_witness, needs_most, configured, voting }
+    Record { era, term, number, changed_at, sets, members, names, entries }
+    Disk { copy, promised, era, has_trace, record }
+    Inputs { is_member, is_quorate, is_leaving, has_witness, needs_most, configured, voting, names }
     Founding { has_consent, at }
     Stance { inputs, watchdog, founding, has_trace }
     Report { stance, disk, current_in, spare }

@@ -40,7 +40,8 @@ impl Log {
     /// Writes the record with the term of the side.
     pub(super) fn new(base: &Record, side: &Side) -> Self {
         let list = base.sets.last().and_then(|it| it.list).filter(|_| side.policy.has_witness);
-        let mut first = Record { term: side.term, number: 0, ..base.clone() };
+        let names = side.policy.names.clone();
+        let mut first = Record { term: side.term, number: 0, names, ..base.clone() };
         let voters = first.voters();
         first.members.retain(|node, _| voters.contains(node));
         let (newest, uncommitted, pending) = Default::default();

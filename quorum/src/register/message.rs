@@ -5,9 +5,9 @@ use alloc::string::String;
 
 use bytes::Bytes;
 
-use super::Nodes;
 use super::list::{Answer, Purpose};
 use super::record::{Disk, Entry, Stamp};
+use super::{Names, Nodes};
 
 /// The state of the cluster as one node sees it. A change begins a round.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
@@ -27,6 +27,8 @@ pub struct Inputs {
     pub configured: Nodes,
     /// The nodes that have a vote.
     pub voting: Nodes,
+    /// The names of all configured nodes. Empty if an id in the configuration names the cluster.
+    pub names: Names,
 }
 
 /// A request to set or delete a key.
@@ -72,7 +74,7 @@ pub(super) struct Stance {
     pub(super) inputs: Inputs,
     pub(super) watchdog: Option<u64>,
     pub(super) founding: Option<Founding>,
-    /// The configuration names a cluster that has had a register.
+    /// The configuration or the host shows that the cluster has had a register.
     pub(super) has_trace: bool,
 }
 

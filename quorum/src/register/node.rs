@@ -12,7 +12,11 @@ use super::log::Log;
 use super::message::{Body, Failure, Founding, Inputs, Message, Outcome, Report, Stance, Swap};
 use super::record::{Disk, Record, Stamp};
 use super::round::{Round, refusal};
+use super::view::Why;
 use super::{Nodes, derive};
+
+/// Names the loss of a damaged record alone.
+pub(super) const REPAIR: u64 = 1;
 
 /// What a node has found on its disk.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -85,6 +89,14 @@ struct Sent {
     open: bool,
 }
 
+/// A consent on a node whose record was damaged. It waits until that node has joined the side.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+struct Consent {
+    id: u64,
+    seen: u64,
+    at: i64,
+}
+
 /// The state that ends with a ring.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 pub(super) struct Ring {
@@ -96,6 +108,7 @@ pub(super) struct Ring {
     pub(super) queue: VecDeque<Message>,
     /// Requests of this node without a reply.
     requests: BTreeSet<u64>,
+    consent: Option<Consent>,
     /// Proofs about absent nodes: `None` for a stop, or the id of the last expired watchdog.
     pub(super) proofs: BTreeSet<(u32, Option<u64>)>,
 }
@@ -141,6 +154,11 @@ impl Node {
     /// cluster id. [`Node::on_loaded`] must follow.
     pub fn start(&mut self, seed: u64, has_trace: bool) {
         (self.seed, self.storage, self.stance.has_trace) = (seed, Storage::Loading, has_trace);
+    }
+
+    /// Notes a trace of an earlier register beside the disk (rule 9).
+    pub const fn note_trace(&mut self) {
+        self.stance.has_trace = true;
     }
 
     /// Handles the content of the disk.
@@ -189,7 +207,8 @@ impl Node {
         }
         let gives_up = |old: &Record| record.is_none_or(|new| old.is_given_up_by(new));
         let sets_aside = synced.record().is_some_and(gives_up) || self.replaces_damage;
-        let disk = Disk { copy, promised: side.term, record: record.cloned(), ..*synced };
+        let era = newest.or(side.histories.only()).map_or(synced.era, |it| it.era.id);
+        let disk = Disk { copy, promised: side.term, era, record: record.cloned(), ..*synced };
         self.current_in.take_if(|_| copy != synced.copy);
         (*writing, self.replaces_damage) = (Some(disk.clone()), false);
         Some(Write { disk, sets_aside })
@@ -266,6 +285,7 @@ impl Node {
 
     /// Returns the next message for all nodes of the ring.
     pub fn poll_message(&mut self) -> Option<Message> {
+        self.continue_consent();
         if let Some(message) = self.ring.queue.pop_front() {
             return Some(message);
         }
@@ -357,18 +377,41 @@ impl Node {
     }
 
     /// Starts a consent to the loss that a view has shown (rule 10). With a damaged record, the
-    /// node only becomes a new copy.
+    /// node first becomes a new copy, whatever has happened to the others since.
     pub fn accept_loss(&mut self, id: u64, seen: u64, at: i64) {
-        if seen == 0 || seen != self.view().seen {
-            self.replies.push_back((id, Err(Failure::Changed)));
-        } else if self.is_damaged() {
+        if seen != 0 && self.is_damaged() {
             let disk = Disk { has_trace: true, ..Disk::default() };
             self.on_loaded(Loaded::Restored(disk));
             self.replaces_damage = true;
-            self.replies.push_back((id, Ok(Stamp::default())));
+            if seen == REPAIR {
+                self.replies.push_back((id, Ok(Stamp::default())));
+            } else {
+                self.ring.requests.insert(id);
+                self.ring.consent = Some(Consent { id, seen, at });
+            }
+        } else if seen == 0 || seen != self.view().seen {
+            self.replies.push_back((id, Err(Failure::Changed)));
         } else {
             self.ring.requests.insert(id);
             self.send(Body::Consent { id, seen, at });
+        }
+    }
+
+    /// Decides the consent of a repaired node in its first round.
+    fn continue_consent(&mut self) {
+        let Some(Consent { id, seen, at }) = self.ring.consent else { return };
+        let view = self.view();
+        if view.waiting == Some(Why::Forming) {
+            return;
+        }
+        self.ring.consent = None;
+        let loss = self.ring.round.as_ref().map(|it| it.side.seen_without(self.me));
+        if view.seen != 0 && loss == Some(seen) {
+            self.send(Body::Consent { id, seen: view.seen, at });
+        } else {
+            self.ring.requests.remove(&id);
+            let outcome = view.waiting.map_or(Ok(Stamp::default()), |_| Err(Failure::Changed));
+            self.replies.push_back((id, outcome));
         }
     }
 

@@ -8,7 +8,7 @@ use core::cmp::Ordering;
 
 use bytes::Bytes;
 
-use super::{Copies, Nodes};
+use super::{Copies, Names, Nodes};
 
 /// Maximum length of a key, bytes.
 pub const MAX_KEY: usize = 255;
@@ -51,8 +51,13 @@ pub struct Era {
     pub origin: u64,
     /// The eras that consents have replaced, each with the Unix time of that consent.
     pub ancestors: BTreeMap<u64, i64>,
-    /// Unix time of the consent; `None` if it was assumed.
+    /// Unix time of the consent to a loss; `None` for a founding.
     pub consented_at: Option<i64>,
+    /// Unix time of a consent that has begun the first era without a record. It has given up all
+    /// that this cluster had before. `None` without a cluster id, where other records may be foreign.
+    pub(super) emptied_at: Option<i64>,
+    /// No operator has asked for the first era.
+    pub(super) is_assumed: bool,
     /// The copies that began the first era.
     pub founders: Copies,
     /// The record that the consent has kept.
@@ -92,6 +97,8 @@ pub struct Record {
     /// One set, or the old and the new one during a change.
     pub(super) sets: Vec<Set>,
     pub(super) members: BTreeMap<u32, Member>,
+    /// The configured nodes in the round that has written it.
+    pub(super) names: Names,
 }
 
 /// All that one node stores.
@@ -101,6 +108,8 @@ pub struct Disk {
     pub(super) copy: u64,
     /// The highest term in which the node has taken part.
     pub(super) promised: u64,
+    /// The last era in which this copy has taken part, or 0.
+    pub(super) era: u64,
     /// The node has had a record that it could not read.
     pub(super) has_trace: bool,
     pub(super) record: Option<Arc<Record>>,
@@ -165,5 +174,11 @@ impl Disk {
         self.copy == noted.copy
             && !bug!(WipedNodeKeepsId)
             && (self.promised < noted.term || lacks_write)
+    }
+
+    /// Whether this copy on `node` was absent from the consent that has begun the era of `head`.
+    pub(super) fn is_given_up(&self, node: u32, head: &Record) -> bool {
+        let is_member = head.members.get(&node).is_some_and(|it| it.copy == self.copy);
+        self.era != 0 && self.era != head.era.id && !is_member && !bug!(GivenUpCopyReturns)
     }
 }

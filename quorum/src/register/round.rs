@@ -90,9 +90,17 @@ impl Side {
 
     /// Names the loss that a consent on this node would accept.
     pub(super) fn seen_by(&self, node: u32) -> u64 {
+        self.name_loss(node, self.copies.values().copied())
+    }
+
+    /// The same for a node with a damaged record. The name stays when that node joins the side.
+    pub(super) fn seen_without(&self, node: u32) -> u64 {
+        self.name_loss(node, self.copies.iter().filter(|it| *it.0 != node).map(|it| *it.1))
+    }
+
+    fn name_loss(&self, node: u32, copies: impl Iterator<Item = u64>) -> u64 {
         let records = self.kept_by(node).into_iter().chain(&self.histories.heads);
-        let stamps = records.flat_map(|it| [it.era.id, it.term, it.number]);
-        derive(self.copies.values().copied().chain(stamps))
+        derive(copies.chain(records.flat_map(|it| [it.era.id, it.term, it.number])))
     }
 
     /// Evaluates the reports.
@@ -103,12 +111,14 @@ impl Side {
         let is_quorate = has_voter && inputs().any(|it| it.is_quorate);
         let needs_most = inputs().all(|it| it.needs_most);
         self.policy = Inputs { is_quorate, needs_most, ..first.clone() };
-        self.histories = Histories::of(&self.reports, &self.policy.configured);
+        self.histories = Histories::of(&self.reports, &self.policy);
         let copy = |(node, report): (&u32, &Report)| {
             let records = self.reports.values().filter_map(|it| it.disk.record());
             let is_behind =
                 |it: &Record| it.members.get(node).is_some_and(|it| report.disk.is_behind(it));
-            let is_new = self.histories.strangers.contains(node) || { records }.any(is_behind);
+            let is_new = self.histories.strangers.contains(node)
+                || { records }.any(is_behind)
+                || self.histories.only().is_some_and(|it| report.disk.is_given_up(*node, it));
             (*node, if is_new { report.spare } else { report.disk.copy })
         };
         self.copies = self.reports.iter().map(copy).collect();
@@ -116,9 +126,11 @@ impl Side {
         let highest = if bug!(TermsCanFall) { promises.min() } else { promises.max() };
         let mark = self.copies.values().next().map_or(0, |it| it & u64::from(u32::MAX));
         self.term = ((highest.unwrap_or(0) + 1) << TERM_SHIFT) | mark;
-        match self.histories.heads.as_slice() {
-            [] => self.found(),
-            [record] => Stage::Contest(Contest::new(Arc::clone(record), self)),
+        let all_have_one = self.reports.values().all(|it| it.disk.record.is_some());
+        match (self.histories.only(), self.histories.heads.len()) {
+            (Some(record), _) => Stage::Contest(Contest::new(Arc::clone(record), self)),
+            (None, 0) => self.found(),
+            (None, 1) if all_have_one => Stage::Blocked(Why::Voters),
             _ => Stage::Blocked(Why::Diverged),
         }
     }
@@ -137,7 +149,8 @@ impl Side {
             return Stage::Blocked(Why::Unfounded);
         };
         let mut record = self.begin_era(None, wish.at);
-        record.era.consented_at.take_if(|_| !has_consent);
+        (record.era.consented_at, record.era.emptied_at) = (None, None);
+        record.era.is_assumed = !has_consent;
         let mut contest = Contest::new(Arc::new(record), self);
         if self.policy.has_witness && !has_consent {
             contest.claims.push((Purpose::Look, 0));
@@ -148,7 +161,8 @@ impl Side {
     fn begin_era(&self, kept: Option<&Record>, at: i64) -> Record {
         let id = derive(self.reports.values().map(|it| it.spare).chain([self.term]));
         let founders = self.copies.clone();
-        let era = Era { id, origin: id, consented_at: Some(at), founders, ..Era::default() };
+        let (consented_at, emptied_at) = (Some(at), self.policy.names.is_empty().then_some(at));
+        let era = Era { id, origin: id, consented_at, emptied_at, founders, ..Era::default() };
         begin_era(era, kept, Set { voters: self.voters(), list: None }, &self.reports)
     }
 }

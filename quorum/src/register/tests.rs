@@ -20,7 +20,7 @@ use std::hash::DefaultHasher;
 use std::vec::Vec;
 
 use self::check::Violation;
-use self::world::{Bounds, Budget, Start, State, Step};
+use self::world::{Bounds, Budget, Harm, Start, State, Step};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Bug {
@@ -44,6 +44,10 @@ pub(super) enum Bug {
     FoundingNeedsNotAll,
     AnyWatchdogCounts,
     DisarmingKeepsCurrent,
+    GivenUpCopyReturns,
+    AnyRecordIsAtHome,
+    ConsentOnlyRepairs,
+    EmptyEraReplacesNothing,
 }
 
 std::thread_local! {
@@ -119,6 +123,7 @@ const fn fencing(size: u32, rings: u8) -> Bounds {
         witness: &[false],
         needs_most: &[false],
         is_halved: false,
+        harm: Harm::Wipe,
         budget,
     }
 }
@@ -148,6 +153,10 @@ const fn halves(rings: u8) -> Bounds {
 
 const fn wiping(bounds: Bounds) -> Bounds {
     Bounds { budget: Budget { wipes: 1, ..bounds.budget }, ..bounds }
+}
+
+const fn harming(harm: Harm, bounds: Bounds) -> Bounds {
+    Bounds { harm, ..wiping(bounds) }
 }
 
 const fn consenting(bounds: Bounds, consents: u8) -> Bounds {
@@ -190,7 +199,12 @@ worlds! {
     two_with_watchdogs: with_watchdogs(majority(2, 3), 2), AnyWatchdogCounts, DisarmingKeepsCurrent;
     two_with_a_wipe: wiping(fencing(2, 3));
     two_with_consents: consenting(fencing(2, 3), 2), ConsentCoversLaterSwaps,
-        ConsentNamesNoAncestor;
+        ConsentNamesNoAncestor, GivenUpCopyReturns;
+    two_with_a_wipe_and_a_consent: consenting(wiping(fencing(2, 2)), 1), EmptyEraReplacesNothing;
+    two_with_damage: consenting(harming(Harm::Damage, fencing(2, 2)), 1), ConsentOnlyRepairs;
+    two_with_a_stranger: harming(Harm::Foreign, fencing(2, 2));
+    two_that_upgrade_with_a_stranger: consenting(harming(Harm::Foreign, upgrading(fencing(2, 2))), 1),
+        AnyRecordIsAtHome;
     two_that_upgrade: wiping(upgrading(fencing(2, 3))), FoundingNeedsNotAll;
     three_with_a_majority: majority(3, 3), ProofsExcuseLessThanHalf, TermsCanFall;
     three_with_a_wipe: wiping(majority(3, 2)), WipedNodeKeepsId;
@@ -214,6 +228,9 @@ mod long {
         #[ignore = "slow"] three_with_a_witness: with_witness(3, 3);
         #[ignore = "slow"] three_with_a_wipe: wiping(majority(3, 3));
         #[ignore = "slow"] three_with_a_consent: consenting(majority(3, 3), 1);
+        #[ignore = "slow"] two_with_a_stranger: harming(Harm::Foreign, fencing(2, 3));
+        #[ignore = "slow"] three_with_damage: consenting(harming(Harm::Damage, majority(3, 2)), 1);
+        #[ignore = "slow"] three_with_a_stranger: harming(Harm::Foreign, majority(3, 3));
         #[ignore = "slow"] three_that_upgrade: upgrading(majority(3, 3));
         #[ignore = "slow"] four_with_watchdogs: with_watchdogs(halves(2), 4);
         #[ignore = "slow"] four_with_fencing: majority(4, 2);

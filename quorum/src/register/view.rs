@@ -7,7 +7,7 @@ use super::choice::holders;
 use super::contest::Contest;
 use super::list::{Claim, Purpose};
 use super::log::Log;
-use super::node::{Node, Storage};
+use super::node::{Node, REPAIR, Storage};
 use super::record::Record;
 use super::round::{Round, Side, Stage};
 use super::{Copies, Nodes, derive};
@@ -35,7 +35,7 @@ pub enum Why {
     Witness,
     /// Some nodes have another history.
     Diverged,
-    /// The record of this node is damaged.
+    /// The record of this node is damaged. If nodes are needed, the other ones wait too.
     Damaged,
     /// The disk of this node is silent.
     Disk,
@@ -70,7 +70,12 @@ impl Node {
         let is_forming = self.needs_round() || self.ring.nodes.is_empty();
         match (&self.storage, &self.ring.round) {
             (Storage::Off, _) => view.waiting = Some(Why::Unused),
-            (Storage::Damaged, _) => (view.waiting, view.seen) = (Some(Why::Damaged), 1),
+            (Storage::Damaged, round) => {
+                (view.waiting, view.seen) = (Some(Why::Damaged), REPAIR);
+                if let Some(round) = round.as_ref().filter(|_| !is_forming) {
+                    self.show_beside_damage(round, &mut view);
+                }
+            }
             _ if self.is_silent => view.waiting = Some(Why::Disk),
             (Storage::Loading, _) => {}
             _ if is_forming => {}
@@ -108,7 +113,13 @@ impl Node {
             Stage::Blocked(Why::Diverged) => {
                 let kept = side.kept_by(self.me).map(|it| it.era.id);
                 let is_other = |id| side.histories.heads.iter().any(|it| it.era.id == id);
-                (Why::Diverged, holders(&side.reports, |it| Some(it.id) != kept && is_other(it.id)))
+                let mut others =
+                    holders(&side.reports, |it| Some(it.id) != kept && is_other(it.id));
+                if others.is_empty() {
+                    others = side.copies.keys().copied().collect();
+                    others = &others - &holders(&side.reports, |_| true);
+                }
+                (Why::Diverged, others)
             }
             Stage::Blocked(why) => (*why, side.absent()),
             Stage::Contest(contest) => (reason(contest, side), contest.missing(&side.copies)),
@@ -123,6 +134,21 @@ impl Node {
                 let (era, copies) = (contest.record.era.id, side.copies.clone());
                 Claim { purpose, era, list, term: side.term, copies }
             });
+        }
+    }
+
+    /// Adds the loss of a side that would still wait after the repair of this node.
+    fn show_beside_damage(&self, round: &Round, view: &mut View) {
+        let side = &round.side;
+        let waits = match &round.stage {
+            Stage::Reporting(_) | Stage::Writing(_) => false,
+            Stage::Blocked(_) => true,
+            Stage::Contest(contest) => reason(contest, side) != Why::Forming,
+        };
+        if waits && side.has_promised() && !bug!(ConsentOnlyRepairs) {
+            view.needs = side.absent().into_iter().chain([self.me]).collect();
+            (view.seen, view.side) = (side.seen_without(self.me), side.copies.clone());
+            view.record = side.kept_by(self.me).cloned();
         }
     }
 

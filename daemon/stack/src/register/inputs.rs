@@ -1,11 +1,13 @@
 //! The facts about members and votes by which the register chooses its voters.
 
-use quorum::register::Inputs;
+use quorum::register::{Inputs, name_digest};
 use totem::NodeId;
 
 use crate::members::Members;
 
-pub(super) fn of(members: &Members) -> Inputs {
+/// `has_id` says whether the configuration has a cluster id.
+pub(super) fn of(members: &Members, has_id: bool) -> Inputs {
+    let names = members.nodes.names().filter(|_| !has_id);
     let quorum = members.voting.quorum();
     let votes = |node: NodeId| u64::from(quorum.voter(node).votes.get());
     let mut configured: Vec<NodeId> = members.nodes.configured().collect();
@@ -19,6 +21,7 @@ pub(super) fn of(members: &Members) -> Inputs {
         needs_most: false,
         configured: configured.iter().map(|it| it.get()).collect(),
         voting,
+        names: names.map(|(id, name)| (id.get(), name_digest(name))).collect(),
     };
     let sum = |nodes: &[NodeId]| nodes.iter().copied().map(votes).sum::<u64>();
     let verdict = quorum.verdict();

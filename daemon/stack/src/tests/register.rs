@@ -277,13 +277,14 @@ fn damage_on_all_nodes_never_gives_an_empty_register_without_a_consent() {
         cluster.disks.insert(id, Loaded::Damaged);
         cluster.start(id);
     }
-    for id in [1, 2] {
-        cluster.await_why(id, Why::Damaged);
-        cluster.consent(id).expect("it sets the file aside");
-        cluster.ask(id, RegisterCommand::Found);
-    }
-    cluster.until("lost", |it| it.view(1).waiting == Some(Why::Lost) && it.view(1).side.len() == 2);
-    cluster.consent(1).expect("quorate");
+    cluster.ask(1, RegisterCommand::Found);
+    cluster.pass(Duration::from_secs(20));
+    let View { waiting, needs, record, .. } = cluster.view(1);
+    assert_eq!((*waiting, needs.is_empty(), record), (Some(Why::Damaged), false, &None));
+    cluster.consent(1).expect("it covers the wait of the side");
+    cluster.await_current(&[1]);
+    assert_eq!((cluster.view(2).waiting, cluster.view(2).needs.len()), (Some(Why::Damaged), 0));
+    cluster.consent(2).expect("it sets the file aside");
     cluster.await_current(&[1, 2]);
 }
 
@@ -294,6 +295,7 @@ fn a_consent_applies_only_to_the_loss_that_was_shown_which_never_returns() {
     cluster.leave(2);
     cluster.await_current(&[1]);
     cluster.append(1, 2).expect("current");
+    let copy = cluster.view(1).side[&1];
     cluster.kill(1);
     cluster.start(2);
     cluster.await_why(2, Why::Voters);
@@ -302,6 +304,7 @@ fn a_consent_applies_only_to_the_loss_that_was_shown_which_never_returns() {
     cluster.consent(2).expect("as shown");
     cluster.start(1);
     cluster.await_current(&[1, 2]);
+    assert_ne!(cluster.view(1).side[&1], copy);
     assert_eq!(cluster.log(1).0, [1]);
 }
 

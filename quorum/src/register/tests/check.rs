@@ -5,9 +5,12 @@
 use std::collections::BTreeMap;
 use std::vec::Vec;
 
-use super::super::{Record, Stamp};
+use super::super::{Copies, Record, Stamp};
 
 pub(super) const KEY: &str = "key";
+
+/// The value in the register of another cluster.
+pub(super) const FOREIGN: u8 = u8::MAX;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Violation {
@@ -21,6 +24,12 @@ pub(super) enum Violation {
     Returned,
     /// A node has given up a committed swap that came after the consent.
     LostAfterConsent,
+    /// A copy that was absent from a consent takes part in its era.
+    GivenUpCopy,
+    /// The record of another cluster is continued without a consent, or holds up this one.
+    Foreign,
+    /// One loss needs a second consent.
+    SecondConsent,
     /// All nodes are together with all their state, and wait.
     Stuck,
 }
@@ -32,6 +41,8 @@ pub(super) struct History {
     pub(super) time: u8,
     /// The value that each consent has shown, by its time.
     pub(super) consents: BTreeMap<i64, Vec<u8>>,
+    /// The copies that each consent has given up.
+    pub(super) given_up: BTreeMap<i64, Copies>,
     /// The time and the era of the last swap.
     pub(super) last_swap: Option<(u8, u64)>,
     /// The highest committed stamp of each era, with its value.
@@ -46,6 +57,13 @@ pub(super) fn value(record: &Record) -> Vec<u8> {
 impl History {
     pub(super) fn on_commit(&mut self, record: &Record) -> Result<(), Violation> {
         let new = (record.stamp(), value(record));
+        let mut given_up = record.era.consented_at.iter().flat_map(|at| &self.given_up[at]);
+        if given_up.any(|(node, copy)| record.members.get(node).is_some_and(|it| it.copy == *copy))
+        {
+            return Err(Violation::GivenUpCopy);
+        } else if record.era.consented_at.is_none() && new.1.contains(&FOREIGN) {
+            return Err(Violation::Foreign);
+        }
         let Some(old) = self.committed.get_mut(&record.era.id) else {
             let shown = record.era.consented_at.map(|at| &self.consents[&at]);
             if shown.is_some_and(|it| *it != new.1) {

@@ -5,8 +5,10 @@ use std::vec;
 use std::vec::Vec;
 
 use super::super::round::Round;
-use super::super::{Answer, Claim, Disk, Evidence, Inputs, List, Loaded, Node, Nodes, Swap, Why};
-use super::check::{History, KEY, Violation, value};
+use super::super::{
+    Answer, Claim, Copies, Disk, Evidence, Inputs, List, Loaded, Node, Nodes, Swap, Why,
+};
+use super::check::{FOREIGN, History, KEY, Violation, value};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Start {
@@ -16,6 +18,16 @@ pub(super) enum Start {
     Listed,
     /// As `Listed`, and node 2 has paused with its own claim to create a list.
     Raced,
+}
+
+/// What may happen to the disk of a host.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Harm {
+    /// It is wiped or restored.
+    Wipe,
+    Damage,
+    /// It comes from a cluster with this name, in which this host was the only node.
+    Foreign,
 }
 
 /// How often each event may still happen.
@@ -41,6 +53,7 @@ pub(super) struct Bounds {
     pub(super) needs_most: &'static [bool],
     /// All rings but the last one have the nodes 1 and 2, or 3 and 4.
     pub(super) is_halved: bool,
+    pub(super) harm: Harm,
     pub(super) budget: Budget,
 }
 
@@ -117,6 +130,34 @@ impl Host {
         self.is_old = false;
     }
 
+    fn reboot(&mut self, watchdog: Option<u64>) {
+        let loaded = self.node.disk().cloned().map_or(Loaded::Damaged, Loaded::Intact);
+        self.boot(loaded, watchdog);
+    }
+
+    /// The disk of this host after it has founded a cluster alone, and has made a swap.
+    fn foreign_disk(&self) -> Disk {
+        let (me, mut node) = (self.node.me, Node::new(self.node.me));
+        node.start(self.seed + 100, false);
+        node.on_loaded(Loaded::Blank);
+        node.found(false, 0);
+        node.on_ring([me].into());
+        node.set_inputs(inputs_of(&[me].into(), false, false));
+        for is_last in [false, true] {
+            while let Some(message) = node.poll_message() {
+                node.on_message(me, message);
+                node.poll_write().into_iter().for_each(|_| node.on_written());
+            }
+            if !is_last {
+                let value = Some(vec![FOREIGN].into());
+                node.swap(0, Swap { key: KEY.into(), expected: None, value }, 0);
+            }
+        }
+        let disk = node.disk().cloned().unwrap();
+        assert_eq!(disk.record().map(value), Some(vec![FOREIGN]));
+        disk
+    }
+
     fn disk(&self) -> Disk {
         self.node.disk().cloned().unwrap_or_default()
     }
@@ -128,7 +169,7 @@ impl Host {
     fn has_record_to_write(&self) -> bool {
         let newest = self.round().and_then(Round::log).map(|log| log.newest.stamp());
         let stored = self.node.disk().and_then(Disk::record).map(super::super::Record::stamp);
-        !self.is_stalled && !self.is_old && newest.is_some() && newest != stored
+        !self.is_stalled && self.node.disk().is_some() && newest.is_some() && newest != stored
     }
 }
 
@@ -175,6 +216,7 @@ impl State {
         let mut steps = Vec::new();
         let Budget { wipes, lists, pauses, watchdogs, .. } = self.budget;
         let views: Vec<_> = self.hosts.iter().map(|it| it.node.view()).collect();
+        let may_restore = bounds.start != Start::OldRelease && bounds.harm == Harm::Wipe;
         let is_idle = self.budget.rings == 0 && self.hosts.iter().all(|it| it.ring == 0);
         for (index, host) in self.hosts.iter().enumerate().filter(|_| !is_idle) {
             let is_asked = views.iter().any(|it| it.proofs.contains_key(&id(index)));
@@ -190,7 +232,7 @@ impl State {
                 (Step::Expire(index), is_armed),
                 (Step::Disarm(index), is_armed && bounds.size == 2),
                 (Step::Wipe(index), wipes > 0 && !host.is_old),
-                (Step::Restore(index), wipes > 0 && bounds.start != Start::OldRelease),
+                (Step::Restore(index), wipes > 0 && may_restore),
                 (Step::Upgrade(index), host.is_old),
                 (Step::Claim(index), has_claim || host.paused.is_some()),
                 (Step::Pause(index), has_claim && pauses > 0),
@@ -254,12 +296,26 @@ impl State {
     }
 
     fn check_progress(&self, mask: u32, bounds: &Bounds) -> Result<(), Violation> {
+        let has_diverged = |it: usize| self.hosts[it].node.view().waiting == Some(Why::Diverged);
+        let is_founded = bounds.start != Start::OldRelease;
+        let holders = indices(mask).filter(|it| self.hosts[*it].disk().record().is_some());
+        if bounds.harm == Harm::Foreign && is_founded && holders.count() > 1 {
+            return if indices(mask).any(has_diverged) { Err(Violation::Foreign) } else { Ok(()) };
+        }
         let is_whole = mask.count_ones() == bounds.size
             && self.budget.wipes == bounds.budget.wipes
             && self.hosts.iter().all(|it| !it.is_old)
             && !self.history.may_diverge(self.first_era);
         let waits = self.hosts[0].round().and_then(Round::log).is_none();
-        if is_whole && waits { Err(Violation::Stuck) } else { Ok(()) }
+        let has_one_history = is_founded && !self.history.may_diverge(self.first_era);
+        if is_whole && waits {
+            Err(Violation::Stuck)
+        } else if has_one_history && indices(mask).any(has_diverged) && bounds.harm != Harm::Foreign
+        {
+            Err(Violation::SecondConsent)
+        } else {
+            Ok(())
+        }
     }
 
     fn leave_ring(&mut self, index: usize) {
@@ -284,8 +340,7 @@ impl State {
     fn fence(&mut self, index: usize) {
         if !bug!(ProofLeavesDaemonRunning) {
             self.leave_ring(index);
-            let host = &mut self.hosts[index];
-            host.boot(Loaded::Intact(host.disk()), None);
+            self.hosts[index].reboot(None);
         }
         for host in
             self.hosts.iter_mut().filter(|it| it.round().is_some_and(|it| it.contest().is_some()))
@@ -302,8 +357,7 @@ impl State {
             return self.hosts[index].node.set_watchdog(None);
         }
         self.leave_ring(index);
-        let host = &mut self.hosts[index];
-        host.boot(Loaded::Intact(host.disk()), Some(watchdog + 1));
+        self.hosts[index].reboot(Some(watchdog + 1));
     }
 
     fn replace_disk(&mut self, index: usize, step: Step, bounds: &Bounds) {
@@ -311,11 +365,13 @@ impl State {
         self.fence(index);
         let host = &mut self.hosts[index];
         host.seed += if bug!(WipedNodeKeepsId) { 0 } else { 10 };
-        if matches!(step, Step::Wipe(_)) {
-            host.boot(Loaded::Blank, None);
-        } else {
-            host.boot(Loaded::Restored(Self::new(bounds).hosts[index].disk()), None);
-        }
+        let loaded = match bounds.harm {
+            Harm::Wipe if matches!(step, Step::Wipe(_)) => Loaded::Blank,
+            Harm::Wipe => Loaded::Restored(Self::new(bounds).hosts[index].disk()),
+            Harm::Damage => Loaded::Damaged,
+            Harm::Foreign => Loaded::Intact(host.foreign_disk()),
+        };
+        host.boot(loaded, None);
     }
 
     fn claim(&mut self, index: usize) {
@@ -403,7 +459,7 @@ impl State {
                 }
             }
             if writers == 0 {
-                open.extend(state.requests(mask));
+                open.extend(state.requests(mask)?);
             }
             state.stall(writers);
             ends.extend((writers == 0 || !is_last).then(|| state.tidy()));
@@ -412,7 +468,7 @@ impl State {
     }
 
     /// The states in which a client has sent a swap, or a consent.
-    fn requests(&self, mask: u32) -> Vec<Self> {
+    fn requests(&self, mask: u32) -> Result<Vec<Self>, Violation> {
         let (mut states, mut shown) = (Vec::new(), BTreeSet::new());
         for index in indices(mask).filter(|it| !self.hosts[*it].is_stalled) {
             let view = self.hosts[index].node.view();
@@ -435,11 +491,34 @@ impl State {
             } else {
                 node.accept_loss(time.into(), view.seen, time.into());
                 next.history.consents.insert(time.into(), history);
+                next.history.given_up.insert(time.into(), self.absent_copies(mask));
                 next.budget.consents -= 1;
+                if view.waiting == Some(Why::Damaged) {
+                    next.clone().check_repair(index, self)?;
+                }
             }
             states.push(next);
         }
-        states
+        Ok(states)
+    }
+
+    /// The copies outside of a ring that have stored a record.
+    fn absent_copies(&self, mask: u32) -> Copies {
+        let absent = indices(!mask).filter_map(|index| Some((id(index), self.hosts.get(index)?)));
+        let disks = absent.map(|(node, host)| (node, host.disk()));
+        disks.filter(|(_, it)| it.record.is_some()).map(|(node, it)| (node, it.copy)).collect()
+    }
+
+    /// Requires that the consent of a damaged host ends the wait that its ring had `before`.
+    fn check_repair(mut self, index: usize, before: &Self) -> Result<(), Violation> {
+        let mask = self.hosts[index].ring;
+        self.deliver(mask)?;
+        let waits = |state: &Self| state.hosts[index].round().and_then(Round::log).is_none();
+        let is_stalled = indices(mask).any(|it| self.hosts[it].is_stalled);
+        if waits(before) && waits(&self) && !is_stalled {
+            return Err(Violation::SecondConsent);
+        }
+        Ok(())
     }
 
     /// Ends the rings on which nothing more can happen.
@@ -457,7 +536,15 @@ impl State {
 }
 
 fn inputs(bounds: &Bounds, has_witness: bool, needs_most: bool) -> Inputs {
-    let (configured, voting) = ((1..=bounds.size).collect(), (1..=bounds.size).collect());
+    let mut inputs = inputs_of(&(1..=bounds.size).collect(), has_witness, needs_most);
+    // Only a cluster without an id meets strangers, or comes from an old release.
+    inputs.names.retain(|_, _| bounds.harm == Harm::Foreign || bounds.start == Start::OldRelease);
+    inputs
+}
+
+fn inputs_of(nodes: &Nodes, has_witness: bool, needs_most: bool) -> Inputs {
+    let (configured, voting) = (nodes.clone(), nodes.clone());
+    let names = nodes.iter().map(|it| (*it, 0)).collect();
     let (is_member, is_quorate, is_leaving) = (true, true, false);
-    Inputs { is_member, is_quorate, is_leaving, has_witness, needs_most, configured, voting }
+    Inputs { is_member, is_quorate, is_leaving, has_witness, needs_most, configured, voting, names }
 }
