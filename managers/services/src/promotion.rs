@@ -9,6 +9,7 @@
 //! Each manager reports its view of the key, so that all replicas place the primary alike.
 //! [`legacy`] decides until the key exists, in a cluster that is upgraded from release 0.5.
 
+pub(crate) mod doubts;
 pub(crate) mod legacy;
 pub(crate) mod listing;
 pub mod loss;
@@ -55,6 +56,8 @@ pub(crate) struct KeyReport {
     /// The id of the node in the register. A wiped or restored node has another one.
     pub(crate) copy: Option<u64>,
     pub(crate) past: Past,
+    /// The key is missing, and a consent may have given it up.
+    pub(crate) may_be_lost: bool,
     /// The manager has watched the primary run here, and no other one start since. A restart then
     /// risks no more than the continued run would, and need not wait for the register.
     pub(crate) may_restart: bool,
@@ -154,7 +157,7 @@ pub(crate) enum Obstacle {
     Register,
     /// This other node was the last primary.
     NotLast(u32),
-    /// The node was the last primary, but is another copy since.
+    /// The node was the last primary, but is another copy since, or a consent has given it up.
     Replaced,
     /// The clone has had a primary, and its key is lost.
     Forgotten,
@@ -259,6 +262,9 @@ impl Evidence {
         let pasts = Vec::from_iter(pasts.collect::<BTreeSet<Past>>());
         let absent = nodes.iter().find(|id| !self.reports.contains_key(id)).copied();
         match pasts[..] {
+            [] if self.reports[&node].key.as_ref().is_some_and(|it| it.may_be_lost) => {
+                Some(Obstacle::Forgotten)
+            }
             [] if self.is_new => None,
             [] => absent.map(Obstacle::Absent),
             [Past::Removed(last)] if last != node => Some(Obstacle::NotLast(last)),
@@ -292,7 +298,9 @@ impl Obstacle {
             Self::Veto(reason) => format!("its agent forbids a promotion: {reason}"),
             Self::Register => "the register cannot record a promotion there".to_owned(),
             Self::NotLast(id) => format!("it may have missed writes of {}", name(*id)),
-            Self::Replaced => "it was wiped or restored since it was the primary".to_owned(),
+            Self::Replaced => {
+                "it was wiped or restored, or given up, since it was the primary".to_owned()
+            }
             Self::Forgotten => "the record of the last primary is lost".to_owned(),
             Self::Absent(id) => format!("{} is absent, and may have newer data", name(*id)),
             Self::Blank(id) => format!("{} has no record, and may have been primary", name(*id)),

@@ -233,7 +233,8 @@ impl Loss {
 
     /// Whether this node only sets its own record aside, and gets that of the others.
     fn is_repair(&self) -> bool {
-        self.why() == Some(Why::Damaged) && self.votes.is_none()
+        let alone = Standing::Waiting { why: Why::Damaged, needs: [].into() };
+        self.register.as_ref().is_some_and(|it| it.standing == alone) && self.votes.is_none()
     }
 
     fn gives_up_hosts(&self) -> bool {
@@ -307,7 +308,7 @@ impl Loss {
             let copy = it.keeps.map(|id| format!("the copy on {}", self.name(id)));
             (format!("service {}", it.name), copy.unwrap_or_else(|| "no known copy".to_owned()))
         }));
-        let any = |name| (format!("service {name}"), "any copy: none is recorded".to_owned());
+        let any = |name| (format!("service {name}"), "no known copy".to_owned());
         kept.extend(self.unrecorded.iter().map(any));
         let width = kept.iter().map(|(name, _)| name.len()).max().unwrap_or(0);
         let mut lines = vec![format!("This gives up {lost}. It keeps:")];
@@ -332,9 +333,10 @@ impl Loss {
             let what = format!("no member is known to have data of {}, so it waits", it.name);
             warning(&it.name, what)
         });
-        let unrecorded = self.unrecorded.iter().map(|name| {
-            warning(name, format!("no primary of {name} is recorded, so it may still wait"))
-        });
+        let unrecorded = self
+            .unrecorded
+            .iter()
+            .map(|name| warning(name, format!("no primary of {name} is recorded, so it waits")));
         unknown.chain(unrecorded).collect()
     }
 
@@ -372,7 +374,7 @@ impl Loss {
         if is_repair || !is_used {
             return parts;
         }
-        clones.retain(|it| it.needs_consent && it.keeps.is_some());
+        clones.retain(CloneLoss::has_swap);
         for clone in clones {
             let subject = format!("service {}", clone.name);
             add(&subject, Box::new(move |daemon| accept_clone(daemon, &clone)));

@@ -24,6 +24,7 @@ pub use self::keys::Swap;
 use super::NodeAgent;
 use crate::machine::promotion::Message;
 use crate::machine::{Job, Outcome, Phase, Service, Services, shorten};
+use crate::promotion::doubts::Doubts;
 use crate::promotion::legacy::agent::{Legacy, Local, Records};
 use crate::promotion::{Evidence, Key, KeyReport, KeyState, Obstacle, Report};
 
@@ -283,7 +284,9 @@ impl Promotions {
             }),
         };
         let past = self.legacy.past(name, origin);
-        KeyReport { state, copy, past, may_restart: false }
+        let may_be_lost =
+            state == KeyState::Missing && Doubts::include(&self.keys.view, services, name);
+        KeyReport { state, copy, past, may_be_lost, may_restart: false }
     }
 
     /// Notes the next job of a service. Returns its outcome if it need not run: a primary that was

@@ -20,7 +20,7 @@ const MAX_CLAIMS: usize = 16;
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Listing {
-    /// The node that was promoted last. It is always listed.
+    /// The node that was promoted last. It is listed, unless a consent has given it up.
     pub(crate) primary: u32,
     pub(crate) copies: BTreeMap<u32, u64>,
     /// Copies that were listed, the last one to go first. They only rank the choices of a consent.

@@ -3,6 +3,7 @@
 use client::register::{Failure, View};
 use client::{Connection, Error};
 
+use super::doubts;
 use super::listing::Listing;
 pub use super::listing::PREFIX;
 
@@ -18,6 +19,8 @@ pub struct CloneLoss {
     shown: Listing,
     /// The copy id of the kept node.
     copy: u64,
+    /// The listed nodes that are absent.
+    absent: Vec<u32>,
 }
 
 /// The clones in a view of the register, which may wait.
@@ -32,26 +35,43 @@ pub fn losses(view: &View) -> Vec<CloneLoss> {
         let best = view.copies.iter().filter_map(rank).min().map(|(.., node, copy)| (node, copy));
         let needs_consent = !best.is_some_and(|(node, copy)| shown.has(node, copy));
         let (keeps, copy) = best.unzip();
-        Some(CloneLoss { name, keeps, needs_consent, copy: copy.unwrap_or_default(), shown })
+        let absent = shown.copies.keys().filter(|it| !view.copies.contains_key(it));
+        let (absent, copy) = (absent.copied().collect(), copy.unwrap_or_default());
+        Some(CloneLoss { name, keeps, needs_consent, shown, copy, absent })
     };
-    view.entries.iter().filter_map(of_key).collect()
+    view.entries.iter().filter(|it| it.0 != doubts::KEY).filter_map(of_key).collect()
 }
 
 impl CloneLoss {
-    /// The swap that lists only the kept copy; `None` if there is nothing to do.
+    /// Whether a consent changes the key.
+    #[must_use]
+    pub const fn has_swap(&self) -> bool {
+        self.keeps.is_some() && (self.needs_consent || !self.absent.is_empty())
+    }
+
+    /// The swap after which the kept copy is listed, and no absent one; `None` if there is nothing
+    /// to do.
     ///
     /// # Errors
     /// [`Failure::Changed`] if the key or the present copies differ from those that were shown.
     pub fn swap(&self, view: &View) -> Result<Option<crate::Swap>, Failure> {
-        let Some(node) = self.keeps.filter(|_| self.needs_consent) else { return Ok(None) };
+        let Some(node) = self.keeps.filter(|_| self.has_swap()) else { return Ok(None) };
         let key = format!("{PREFIX}{}", self.name);
         let now = losses(view).into_iter().find(|it| it.name == self.name);
-        let Some(now) = now.filter(|it| it.needs_consent) else { return Ok(None) };
-        if now != *self {
+        let Some(now) = now else { return Ok(None) };
+        let mut listing = now.shown.clone();
+        let has_returned =
+            |it: &u32| view.copies.get(it).is_some_and(|id| self.shown.has(*it, *id));
+        if now.needs_consent && now != *self || self.absent.iter().any(has_returned) {
             return Err(Failure::Changed);
+        } else if now.needs_consent {
+            listing.promote(node, self.copy);
+        } else {
+            listing.copies.retain(|node, _| !now.absent.contains(node));
         }
-        let mut listing = now.shown;
-        listing.promote(node, self.copy);
+        if listing == now.shown {
+            return Ok(None);
+        }
         let expected = view.entries.get(&key).map(|it| it.stamp);
         Ok(Some(crate::Swap { tag: 0, key, expected, value: Some(listing.encode()) }))
     }
@@ -62,9 +82,15 @@ impl CloneLoss {
 /// # Errors
 /// The daemon does not reply, or, in the inner result, the key was not swapped.
 pub fn accept(daemon: &mut Connection, loss: &CloneLoss) -> Result<Result<(), Failure>, Error> {
-    match loss.swap(&daemon.register(PREFIX)?) {
-        Ok(Some(swap)) => Ok(daemon.swap(&swap.key, swap.expected, swap.value)?.map(drop)),
-        other => Ok(other.map(drop)),
+    loop {
+        let result = match loss.swap(&daemon.register(PREFIX)?) {
+            Ok(Some(swap)) => daemon.swap(&swap.key, swap.expected, swap.value)?.map(drop),
+            other => other.map(drop),
+        };
+        // A manager may promote a listed copy at the same time.
+        if !matches!(result, Err(Failure::Conflict(_))) {
+            return Ok(result);
+        }
     }
 }
 
@@ -105,6 +131,17 @@ mod tests {
         let swap = shown.swap(&view(&[(3, 30)])).unwrap().unwrap();
         assert_eq!(Listing::decode(&swap.value.unwrap()).copies, [(3, 30)].into());
         assert_eq!(shown.swap(&view(&[(2, 20), (3, 30)])), Err(Failure::Changed));
-        assert_eq!(shown.swap(&view(&[(1, 10), (3, 30)])), Ok(None));
+        assert_eq!(shown.swap(&view(&[(1, 10), (3, 30)])), Err(Failure::Changed));
+    }
+
+    #[test]
+    fn an_absent_primary_leaves_the_list_beside_a_listed_secondary() {
+        let mut view = view(&[(2, 20)]);
+        let entry = view.entries.get_mut("clone/db").unwrap();
+        let mut listing = Listing::decode(&entry.value);
+        listing.add(2, 20);
+        entry.value = listing.encode();
+        let swap = losses(&view)[0].swap(&view).unwrap().unwrap();
+        assert_eq!(Listing::decode(&swap.value.unwrap()).copies, [(2, 20)].into());
     }
 }

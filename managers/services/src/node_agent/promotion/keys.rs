@@ -6,8 +6,8 @@ use std::time::Duration;
 use client::register::{Bytes, Stamp, Standing, View, Why};
 
 use crate::machine::Services;
-use crate::promotion::KeyState;
 use crate::promotion::listing::{Listing, digests, key};
+use crate::promotion::{KeyState, doubts};
 
 /// Delay after a swap has failed.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
@@ -66,7 +66,8 @@ impl Keys {
 
     /// The keys of removed clones.
     pub(super) fn orphans(&self, services: &Services) -> Vec<(String, Listing)> {
-        let used = Vec::from_iter(services.primaries().map(|(_, name)| key(name)));
+        let mut used = Vec::from_iter(services.primaries().map(|(_, name)| key(name)));
+        used.push(doubts::KEY.to_owned());
         let unused = self.view.entries.iter().filter(|(key, _)| !used.contains(key));
         let decoded = unused.map(|(key, entry)| (key.clone(), Listing::decode(&entry.value)));
         decoded.filter(|(_, it)| it.version < services.policies().version).collect()
@@ -88,20 +89,14 @@ impl Keys {
     }
 
     /// Replaces the value that the view shows. Returns the tag, unless an earlier swap is open.
-    pub(super) fn swap(
-        &mut self,
-        now: Duration,
-        key: String,
-        new: Option<&Listing>,
-    ) -> Option<u64> {
+    pub(super) fn swap(&mut self, now: Duration, key: String, value: Option<Bytes>) -> Option<u64> {
         self.retry_at.retain(|_, at| now < *at);
         if self.running.contains_key(&key) || self.retry_at.contains_key(&key) {
             return None;
         }
         self.tag += 1;
         self.running.insert(key.clone(), self.tag);
-        let (expected, value) =
-            (self.view.entries.get(&key).map(|it| it.stamp), new.map(Listing::encode));
+        let expected = self.view.entries.get(&key).map(|it| it.stamp);
         self.swaps.push(Swap { tag: self.tag, key, expected, value });
         Some(self.tag)
     }

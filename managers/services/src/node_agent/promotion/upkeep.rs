@@ -8,6 +8,7 @@ use runtime::planted;
 
 use super::Promotions;
 use crate::machine::{Service, Services};
+use crate::promotion::doubts::{self, Doubts};
 use crate::promotion::listing::{Listing, digests, key};
 use crate::promotion::{KeyReport, KeyState, Report};
 
@@ -58,6 +59,12 @@ impl Promotions {
             if self.keys.wait() == Some(KeyState::Unfounded) && services.present().all(is_unknown) {
                 self.keys.found();
             }
+        }
+        if is_first
+            && self.keys.view.is_current()
+            && let Some(value) = Doubts::next(&self.keys.view, services)
+        {
+            self.keys.swap(self.now, doubts::KEY.to_owned(), Some(value));
         }
         if is_first && !has_heir && self.keys.view.is_current() {
             for (orphan, _) in self.keys.orphans(services) {
@@ -128,6 +135,6 @@ impl Promotions {
     fn write(&mut self, services: &Services, name: &str, mut listing: Listing) -> Option<u64> {
         listing.claims = digests(services.instance_claims(name)?);
         listing.version = services.policies().version;
-        self.keys.swap(self.now, key(name), Some(&listing))
+        self.keys.swap(self.now, key(name), Some(listing.encode()))
     }
 }

@@ -3,7 +3,7 @@
 use client::register::{Era, Standing, View, Why};
 use runtime::witness::{Claim, Request, WitnessView};
 
-use super::{PRIMARY, Pair};
+use super::{PRIMARY, Pair, Records};
 use crate::machine::promotion::CONSENT;
 use crate::machine::{Operation, Phase, RULES};
 use crate::node_agent::promotion::{MAX_PAUSE, Promotions};
@@ -165,6 +165,32 @@ fn a_clone_whose_key_is_lost_is_no_new_one() {
     pair.run([]);
     assert_eq!(pair.obstacles(), [Some(Obstacle::Register), Some(Obstacle::Register)]);
     assert!(!pair.agents.values_mut().any(asks));
+}
+
+#[test]
+fn after_a_consent_only_a_later_clone_is_new() {
+    let mut pair = Pair::new().found();
+    pair.cool_down();
+    pair.view().entries.clear();
+    pair.view().era = Some(Era { id: 7, consented_at: Some(1), ..Era::default() });
+    pair.agents.values_mut().for_each(|it| Promotions::attach(it, Records::new()));
+    pair.request(PRIMARY, ENABLE);
+    let forgotten = [Some(Obstacle::Forgotten), Some(Obstacle::Forgotten)];
+    assert_eq!((pair.runs_on(), pair.obstacles()), (None, forgotten));
+    let replace = |pair: &mut Pair, name: &str, claims| {
+        pair.configure(|policies| {
+            let (_, mut clone) = policies.clones.pop_first().unwrap();
+            let primary = Policy { with: Some(format!("clone:{name}")), ..Policy::default() };
+            clone.primary = Some((format!("service:{name}"), primary));
+            clone.instance.claims = claims;
+            policies.clones.insert(format!("clone:{name}"), clone);
+        });
+    };
+    let claims = pair.services.instance_claims(PRIMARY).unwrap().clone();
+    replace(&mut pair, "renamed", claims);
+    assert_eq!(pair.runs_on(), None);
+    replace(&mut pair, "other", [].into());
+    assert!(pair.runs_on().is_some());
 }
 
 #[test]

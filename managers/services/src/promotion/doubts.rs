@@ -1,0 +1,67 @@
+//! The clones whose key a consent may have given up. Without this list they would look new, and any
+//! instance could be promoted.
+//!
+//! The first manager of each era lists the configured clones that have no key. Until then, all
+//! clones without a key are in doubt.
+
+use std::collections::BTreeSet;
+
+use client::register::{Bytes, View};
+use runtime::digest;
+use serde::{Deserialize, Serialize};
+
+use super::listing::{PREFIX, digests, key};
+use crate::machine::Services;
+
+/// The key of the list. No clone has an empty name.
+pub(crate) const KEY: &str = PREFIX;
+
+/// Limit that keeps the value below that of the register. Beyond it, all clones are in doubt.
+const MAX_DIGESTS: usize = 180;
+
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Doubts {
+    /// The last era whose clones are listed.
+    era: u64,
+    /// Digests of their keys and of their claims, which outlast a rename.
+    digests: BTreeSet<u64>,
+}
+
+fn digests_of(services: &Services, name: &str) -> BTreeSet<u64> {
+    let mut all = services.instance_claims(name).map(digests).unwrap_or_default();
+    all.insert(digest::of(&key(name)));
+    all
+}
+
+impl Doubts {
+    fn of(view: &View) -> Self {
+        let entry = view.entries.get(KEY);
+        entry.and_then(|it| serde_json::from_slice(&it.value).ok()).unwrap_or_default()
+    }
+
+    /// The era of the register, if a consent has begun it and its clones are not listed yet.
+    fn unlisted_era(&self, view: &View) -> Option<u64> {
+        let era = view.era.as_ref().filter(|it| it.consented_at.is_some())?;
+        (era.id != self.era).then_some(era.id)
+    }
+
+    /// Whether the clone of this primary may have had a key that the register lacks.
+    pub(crate) fn include(view: &View, services: &Services, name: &str) -> bool {
+        let doubts = Self::of(view);
+        doubts.unlisted_era(view).is_some()
+            || doubts.digests.len() >= MAX_DIGESTS
+            || !doubts.digests.is_disjoint(&digests_of(services, name))
+    }
+
+    /// The next value of the list, if one is due.
+    pub(crate) fn next(view: &View, services: &Services) -> Option<Bytes> {
+        let doubts = Self::of(view);
+        let is_configured = !services.policies().nodes.is_empty();
+        let era = doubts.unlisted_era(view).filter(|_| is_configured)?;
+        let keyless = services.primaries().filter(|(_, it)| !view.entries.contains_key(&key(it)));
+        let added = keyless.flat_map(|(_, name)| digests_of(services, name));
+        let all: BTreeSet<u64> = doubts.digests.into_iter().chain(added).collect();
+        let digests = all.into_iter().take(MAX_DIGESTS).collect();
+        Some(serde_json::to_vec(&Self { era, digests }).expect("it can be serialised").into())
+    }
+}
