@@ -2,7 +2,7 @@
 //! one that a consent keeps. The module does no I/O.
 //!
 //! A group without a key is new, or its nodes have state from before: of an earlier release, of a
-//! lost register, or from before its removal. It gets the version that descends from all others.
+//! lost register, of a downgrade, or from before its removal. It gets the version that descends from all others.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -58,7 +58,10 @@ impl<'a> Agreement<'a> {
     /// Whether the versions of all present nodes are known.
     pub(crate) fn is_known(&self) -> bool {
         self.table.silent().next().is_none()
-            && self.table.reports().all(|(_, it)| !it.starting.contains(self.group))
+            && self
+                .table
+                .reports()
+                .all(|(_, it)| !it.starting.contains(self.group) && !it.removes_keys)
             && self.locals().all(|(_, it)| it.prepared.as_ref().is_none_or(|it| !it.has_begun))
     }
 

@@ -264,6 +264,7 @@ impl Member {
         }
         self.save_edits(change, &entries, network)?;
         let contest = self.roles.contest(&details, change.source, network.me);
+        let facts = self.first_facts(&entries, &details);
         let record = VersionLog { id: change.id.clone(), number: result.number, ..details.record };
         let mode = if replace { Mode::Replace } else { Mode::Refuse };
         let update = Update {
@@ -271,6 +272,7 @@ impl Member {
             contest: contest.unwrap_or_default(),
             may_renumber: details.may_renumber,
             is_automatic: details.is_automatic,
+            facts,
             ..Update::new(record, entries, mode, &result.digest)
         };
         let peer = if update.is_own { None } else { Some((network.connect)(change.source)?) };

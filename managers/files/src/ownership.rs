@@ -3,6 +3,9 @@
 //! The state names its [`Owner`]. Only the *founders* of the register may bring state of an earlier
 //! release, which names none, or of a lost register. Whether that becomes the agreed version is
 //! decided by [`crate::agreement`]. A cluster with a `uuid` has never had such a release.
+//!
+//! Release 0.5 pushes without the register. So the first node that returns from a downgrade removes
+//! the keys of all groups, and counts that. The nodes then agree on versions as after an upgrade.
 
 use runtime::planted;
 use serde::{Deserialize, Serialize};
@@ -14,6 +17,9 @@ pub(crate) struct Owner {
     pub(crate) uuid: Option<String>,
     /// The id of the first era of the register.
     pub(crate) origin: u64,
+    /// The number of downgrades that the register has counted.
+    #[serde(default)]
+    pub(crate) downgrades: u64,
 }
 
 /// What a host does with its state.
@@ -36,7 +42,13 @@ impl Owner {
     /// What a node of this cluster does with state that names the owner `stored`.
     pub(crate) fn claim(&self, stored: Option<&Self>, is_founder: bool) -> Claim {
         let is_earlier = match stored {
-            Some(stored) if stored.origin == self.origin => return Claim::Own,
+            Some(stored) if stored.origin == self.origin => {
+                return if stored.downgrades == self.downgrades {
+                    Claim::Own
+                } else {
+                    Claim::Adopt
+                };
+            }
             Some(stored) => self.is_same_cluster(stored) && (is_founder || self.uuid.is_some()),
             None => is_founder && self.uuid.is_none(),
         };
@@ -55,6 +67,7 @@ mod tests {
             name: name.to_owned(),
             uuid: uuid.map(str::to_owned),
             origin,
+            downgrades: 0,
         };
         for (uuid, stored, claims) in [
             (None, Some(owner("renamed", None, 1)), [Own; 2]),

@@ -75,6 +75,9 @@ pub(crate) const DIRECTORY: &str = "files";
 /// File in that directory, with the [`Owner`] of the state.
 const OWNER: &str = "cluster.json";
 
+/// File in which the releases up to 0.5 keep the agreed versions. Storing the owner removes it.
+const AGREED: &str = "agreed.json";
+
 /// Both ends of a queue: tasks send, and the main loop receives.
 type Queue<T> = (mpsc::UnboundedSender<T>, mpsc::UnboundedReceiver<T>);
 

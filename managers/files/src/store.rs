@@ -43,12 +43,13 @@ use crate::history::History;
 use crate::index::Index;
 use crate::lineage::Lineage;
 use crate::manifest::Base;
+use crate::place::parents;
 use crate::protected::Protected;
 use crate::rules::{Rules, TEMPORARY, is_below};
 use crate::scan::{Found, Reader, Scan, Scanner, Scope};
 use crate::version::Version;
 
-pub(crate) use self::aside::set_aside_unopened;
+pub(crate) use self::aside::{mark_unused, set_aside_unopened};
 pub(crate) use self::stage::fetch;
 pub(crate) use self::update::{Contest, Mode, Refusal, Update};
 
@@ -311,10 +312,15 @@ impl Store {
     }
 
     /// Whether a file differs from the version without the work of a user: this host had it before
-    /// it joined the group, it came with another file system, or it is a removed directory that
-    /// stays for its excluded files.
+    /// it joined the group or before the group included its directory, it came with another file
+    /// system, or it is a removed directory that stays for its excluded files.
     pub(crate) fn is_leftover(&self, edit: &Entry) -> bool {
         self.state.leftovers.get(&edit.path).is_some_and(|it| it.is_same(edit))
+    }
+
+    /// Whether the installed version has neither this common path nor a directory above it.
+    pub(crate) fn is_in_new_tree(&self, path: &[u8]) -> bool {
+        parents(path).chain([path]).all(|it| self.base().manifest.get(it).is_none())
     }
 
     pub(crate) fn accounts(&self) -> Accounts {

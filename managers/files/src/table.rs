@@ -40,6 +40,8 @@ pub(crate) struct Report {
     pub(crate) generation: u8,
     /// The stored state of the node names a register.
     pub(crate) has_owner: bool,
+    /// The node has returned from a downgrade, and removes the keys of all groups.
+    pub(crate) removes_keys: bool,
     /// The groups in which the node takes part.
     pub(crate) groups: BTreeMap<String, Local>,
     /// Further groups, whose state the node is still reading.

@@ -3,12 +3,52 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::{Member, Request};
+use super::{Member, MemberError, Network, Request};
 use crate::entry::{Entry, Kind, argument, display};
-use crate::place::split;
+use crate::lineage::{Fact, Stamp};
+use crate::place::{parents, split};
 use crate::selection;
+use crate::transfer::Details;
 
 impl Member {
+    /// Refuses to choose among nodes that differ where the group has no history: in its first
+    /// version, or in a directory that it has not included so far. Nothing shows which node has
+    /// missed a removal there.
+    pub(super) fn check_new_trees(
+        &self,
+        entries: &[Arc<Entry>],
+        network: &Network<'_>,
+    ) -> Result<(), MemberError> {
+        let (mut accounts, is_first) = (self.store.accounts(), self.store.base().number == 0);
+        let own = Vec::from_iter(entries.iter().filter(|it| self.store.is_in_new_tree(&it.path)));
+        let directories = own.iter().filter(|it| it.kind() == Kind::Directory);
+        let directories: BTreeSet<&[u8]> = directories.map(|it| &it.path[..]).collect();
+        if !is_first && directories.is_empty() {
+            return Ok(());
+        }
+        let is_compared = |path: &[u8]| {
+            is_first || parents(path).chain([path]).any(|it| directories.contains(it))
+        };
+        let own = Vec::from_iter(own.iter().filter(|it| is_compared(&it.path)));
+        for id in network.table.members(network.group).filter(|it| *it != network.me) {
+            let other = (network.connect)(id)?.differences_where(|it| is_compared(&it.path))?.edits;
+            let is_same = other.len() == own.len()
+                && own.iter().zip(&other).all(|(own, it)| accounts.is_same(own, it));
+            if !is_same && (is_first || !other.is_empty()) {
+                return Err(MemberError::NoHistory { node: self.roles.name(id).to_owned() });
+            }
+        }
+        Ok(())
+    }
+
+    /// The facts with which this node installs a user's first version as a new node would. Its other
+    /// files then are leftovers, which no automatic push distributes.
+    pub(super) fn first_facts(&self, entries: &[Arc<Entry>], details: &Details) -> Vec<Fact> {
+        let base = self.store.base();
+        let is_first = base.number == 0 && self.roles.policy.auto_push && !details.is_automatic;
+        Vec::from_iter(is_first.then(|| Fact::version(Stamp::of(1, &base.manifest.with(entries)))))
+    }
+
     /// Leaves the removals that need consent out of an automatic push, and later ones in the same
     /// directories. Returns these directories.
     pub(super) fn withhold(

@@ -49,6 +49,11 @@ pub(crate) enum MemberError {
     UnknownOrphan { file: String, orphan: String },
     #[error("{file} has the hard link {link}, whose state is unknown")]
     UnknownLink { file: String, link: String },
+    #[error(
+        "{node} has other files where the group has no version yet. On the node with the right \
+         files, run: cluster files push"
+    )]
+    NoHistory { node: String },
     #[error("the agreed version has no directory for {file}")]
     NoDirectory { file: String },
     #[error("no backup of {file}: {source}")]

@@ -12,7 +12,7 @@ use crate::rules::is_below;
 impl Member {
     /// Leaves out the leftovers of the source, unless the user has named them or a new directory
     /// above them, or another edit needs them. Conflicts of this node stay, because they stop a
-    /// push. Returns the paths that were left out.
+    /// push, but `--force` alone brings no removed file back. Returns the paths that were left out.
     pub(super) fn skip_leftovers(
         &self,
         request: &Request,
@@ -22,7 +22,11 @@ impl Member {
         let (store, scope, base) = (&self.store, self.store.scope(), self.store.base());
         let mut skipped: BTreeSet<Vec<u8>> = if request.source == network.me || edits.is_empty() {
             let leftovers = edits.iter().filter(|it| store.is_leftover(it));
-            leftovers.map(|it| it.path.clone()).filter(|it| !base.kept.contains_key(it)).collect()
+            let stops_push = |path: &Vec<u8>| {
+                base.kept.contains_key(path)
+                    && (!request.force || base.manifest.get(path).is_some())
+            };
+            leftovers.map(|it| it.path.clone()).filter(|it| !stops_push(it)).collect()
         } else {
             (network.connect)(request.source)?.leftovers()?
         };

@@ -119,6 +119,9 @@ impl Member {
         self.settle_links(&mut entries, request, network)?;
         if !entries.is_empty() {
             self.roles.check_sender(request.source)?;
+            if request.settled.is_some() {
+                self.check_new_trees(&entries, network)?;
+            }
         }
         let store = &self.store;
         let withheld = request.settled.as_ref().map(|_| self.withhold(&mut entries, request));

@@ -29,7 +29,7 @@ use super::summary::Delayed;
 use super::upkeep::Upkeep;
 use super::watch::Watch;
 use super::worker::{self, Handle, Job, Settings};
-use super::{DIRECTORY, GROUP, Manager, OWNER, SCAN_INTERVAL};
+use super::{AGREED, DIRECTORY, GROUP, Manager, OWNER, SCAN_INTERVAL};
 use crate::accounts::{Accounts, Class};
 use crate::backup::Backups;
 use crate::control::Reply;
@@ -53,7 +53,8 @@ impl Manager {
         DirBuilder::new().recursive(true).mode(0o700).create(&directory)?;
         // A damaged file names no owner.
         let owner = crate::place::optional(std::fs::read(directory.join(OWNER)))?;
-        let upkeep = Upkeep::new(owner.and_then(|text| serde_json::from_slice(&text).ok()));
+        let owner = owner.and_then(|text| serde_json::from_slice(&text).ok());
+        let upkeep = Upkeep::new(owner, directory.join(AGREED).exists());
         let (peers, secrets) = (Peers::new(&paths.lib_dir), Secrets::new()?);
         let states = watch::Sender::new(State::default());
         let (worker, done) = worker::start(directory, me.id, me.name.clone(), states.subscribe());
@@ -119,7 +120,8 @@ impl Manager {
         let settings = match Cluster::read(&tree) {
             Ok(reading) => {
                 let Cluster { name, uuid, files, .. } = reading.cluster;
-                self.cluster = Owner { name, uuid: uuid.map(|it| it.to_string()), origin: 0 };
+                self.cluster =
+                    Owner { name, uuid: uuid.map(|it| it.to_string()), ..Owner::default() };
                 files
             }
             // The daemon has accepted it, so this program is older.

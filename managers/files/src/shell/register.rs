@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `files/GROUP` | the agreed [`Version`] |
 //! | `files` | the founders that have no further state to bring, see [`crate::ownership`] |
+//! | `files.downgrades` | how often the nodes have returned from release 0.5 |
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,6 +18,8 @@ use crate::version::Version;
 
 /// The key of the founders, and the beginning of all others.
 pub(super) const PREFIX: &str = "files";
+
+const DOWNGRADES: &str = "files.downgrades";
 
 /// The configured nodes of each group, also of those with the files of a host.
 pub(super) type Layout = BTreeMap<String, Vec<u32>>;
@@ -37,6 +40,7 @@ pub(super) struct Register {
     /// By key.
     versions: BTreeMap<String, Version>,
     settled: BTreeSet<u32>,
+    pub(super) downgrades: u64,
     /// The nodes that may still bring state of an earlier release, or of a lost register.
     pub(super) founders: BTreeSet<u32>,
 }
@@ -63,7 +67,9 @@ impl Register {
         let settled: BTreeSet<u32> = settled.and_then(Result::ok).unwrap_or_default();
         let era = view.era.as_ref().filter(|_| !has_uuid);
         let founders = era.map(|it| &it.founders - &settled).unwrap_or_default();
-        Self { view, versions, settled, founders }
+        let downgrades = view.entries.get(DOWNGRADES).map(|it| serde_json::from_slice(&it.value));
+        let downgrades = downgrades.and_then(Result::ok).unwrap_or_default();
+        Self { view, versions, settled, downgrades, founders }
     }
 
     pub(super) fn is_current(&self) -> bool {
@@ -73,6 +79,11 @@ impl Register {
     /// Whether no node has asked for a register, or its founding waits.
     pub(super) fn is_unfounded(&self) -> bool {
         matches!(self.view.standing, Standing::Waiting { why: Why::Unused | Why::Unfounded, .. })
+    }
+
+    /// Whether all nodes are there, and none has the register that they have had.
+    pub(super) fn is_lost(&self) -> bool {
+        matches!(&self.view.standing, Standing::Waiting { why: Why::Lost, needs } if needs.is_empty())
     }
 
     /// Whether only this node cannot use the register. The others continue without it.
@@ -121,10 +132,20 @@ impl Register {
         Swap { key: PREFIX.to_owned(), expected, value: Some(encode(&settled)) }
     }
 
+    /// The next write after a downgrade: removes the key of a group, and at last counts it.
+    pub(super) fn after_downgrade(&self) -> Swap {
+        self.orphans(&Layout::new()).pop().unwrap_or_else(|| Swap {
+            key: DOWNGRADES.to_owned(),
+            expected: self.view.entries.get(DOWNGRADES).map(|it| it.stamp),
+            value: Some(encode(&(self.downgrades + 1))),
+        })
+    }
+
     /// The removals of the keys whose groups are not configured.
     pub(super) fn orphans(&self, layout: &Layout) -> Vec<Swap> {
-        let used: BTreeSet<String> = layout.keys().map(|it| key(it)).collect();
-        let unused = self.view.entries.iter().filter(|it| it.0 != PREFIX && !used.contains(it.0));
+        let mut used: BTreeSet<String> = layout.keys().map(|it| key(it)).collect();
+        used.extend([PREFIX, DOWNGRADES].map(str::to_owned));
+        let unused = self.view.entries.iter().filter(|it| !used.contains(it.0));
         unused
             .map(|(key, it)| Swap { key: key.clone(), expected: Some(it.stamp), value: None })
             .collect()
@@ -136,7 +157,7 @@ impl Register {
         let nodes = list(&Vec::from_iter(needs.iter().copied()));
         let what = if *why == Why::OldRelease {
             format!("waits for the upgrade of {nodes}")
-        } else if needs.is_empty() {
+        } else if needs.is_empty() || *why == Why::Damaged {
             "waits for the register".to_owned()
         } else {
             format!("may have missed changes, and waits for {nodes}")

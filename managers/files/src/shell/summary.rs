@@ -91,6 +91,7 @@ impl Manager {
         let has_owner = self.upkeep.owner.is_some();
         let addresses = self.addresses.clone();
         let mut report = Report { addresses, token, generation, has_owner, ..Report::default() };
+        report.removes_keys = self.upkeep.removes_keys;
         let takes_part = self.upkeep.is_own && !self.register().is_broken();
         let is_stuck = self.upkeep.failure.is_some() || self.register_wait.text.is_some();
         for (name, _) in self.layout.iter().filter(|(_, nodes)| nodes.contains(&self.me)) {

@@ -32,6 +32,7 @@ pub(super) enum Purpose {
 }
 
 #[derive(Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(super) struct Upkeep {
     /// The swaps that are running, by their tag.
     swaps: BTreeMap<u64, Purpose>,
@@ -45,13 +46,17 @@ pub(super) struct Upkeep {
     /// The state belongs to this cluster. Until then, the node takes part in no group.
     pub(super) is_own: bool,
     is_claiming: bool,
+    /// Release 0.5 has used the state since its owner was stored.
+    was_downgraded: bool,
+    /// The register has not counted that downgrade yet.
+    pub(super) removes_keys: bool,
     /// Why the owner cannot be stored.
     pub(super) failure: Option<String>,
 }
 
 impl Upkeep {
-    pub(super) fn new(owner: Option<Owner>) -> Self {
-        Self { owner, ..Self::default() }
+    pub(super) fn new(owner: Option<Owner>, was_downgraded: bool) -> Self {
+        Self { owner, was_downgraded, ..Self::default() }
     }
 }
 
@@ -127,17 +132,20 @@ impl Manager {
         let (register, upkeep) = (self.register(), &mut self.upkeep);
         // Without an era, nothing is installed or pushed.
         let Some(era) = &register.view.era else { return };
-        let owner = Owner { origin: era.origin, ..self.cluster.clone() };
+        let owner =
+            Owner { origin: era.origin, downgrades: register.downgrades, ..self.cluster.clone() };
         let claim = owner.claim(upkeep.owner.as_ref(), register.founders.contains(&self.me));
-        upkeep.is_own = claim == Claim::Own;
+        upkeep.removes_keys = claim == Claim::Own && upkeep.was_downgraded;
+        upkeep.is_own = claim == Claim::Own && !upkeep.was_downgraded;
         let is_due = register.is_current() && self.settings.is_some() && now >= upkeep.retry_at;
-        if !upkeep.is_own && is_due && !std::mem::replace(&mut upkeep.is_claiming, true) {
+        if claim != Claim::Own && is_due && !std::mem::replace(&mut upkeep.is_claiming, true) {
             self.worker.give(Job::Claim(owner, claim));
         }
     }
 
     pub(super) fn on_claimed(&mut self, result: Result<Owner, String>) {
         self.upkeep.is_claiming = false;
+        self.upkeep.was_downgraded &= result.is_err();
         let failure = result.map(|owner| self.upkeep.owner = Some(owner)).err();
         let failure = failure.map(|why| format!("cannot store the name of its cluster: {why}"));
         if let Some(why) = &failure {
@@ -151,7 +159,9 @@ impl Manager {
 
     /// Whether a node has state from a register that no member has. Founding one needs a consent.
     pub(super) fn has_lost_register(&self, table: &Table) -> bool {
-        self.register().is_unfounded() && table.reports().any(|(_, it)| it.has_owner)
+        let register = self.register();
+        (register.is_unfounded() || register.is_lost())
+            && table.reports().any(|(_, it)| it.has_owner)
     }
 
     /// Sends the next request that is due.
@@ -161,6 +171,11 @@ impl Manager {
             if table.silent().next().is_none() && !self.has_lost_register(table) {
                 self.link.found();
                 self.upkeep.retry_at = now + RESEND_DELAY;
+            }
+        } else if register.is_current() && self.upkeep.removes_keys {
+            // The report keeps the other nodes from creating a key again.
+            if self.may_swap(now) && table.report(self.me).is_some_and(|it| it.removes_keys) {
+                self.swap(register.after_downgrade(), Purpose::Other);
             }
         } else if register.is_current() {
             let import = self.import(table, &register);

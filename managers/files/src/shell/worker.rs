@@ -12,8 +12,8 @@ use runtime::replica::State;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::{oneshot, watch};
 
-use super::OWNER;
 use super::error::RequestError;
+use super::{AGREED, OWNER};
 use crate::agent::{Local, Next};
 use crate::backup::Backups;
 use crate::control::Adopted;
@@ -23,7 +23,7 @@ use crate::member::{Member, MemberError, Network, Plan, Request, Roles, actions}
 use crate::notes::Note;
 use crate::ownership::{Claim, Owner};
 use crate::rules::Rules;
-use crate::store::{Changed, Options, Store, migrate, set_aside_unopened};
+use crate::store::{Changed, Options, Store, mark_unused, migrate, set_aside_unopened};
 use crate::table::{Refusal, Table};
 use crate::transfer::client::{Peer, PeerError};
 use crate::transfer::export::{Busy, Export, Provider};
@@ -232,8 +232,7 @@ impl Worker {
             }
             self.publish(&name, Finished::Other);
         }
-        // The releases up to 0.5 have kept the agreed versions there.
-        crate::disk::remove(&self.directory.join("agreed.json"))?;
+        crate::disk::remove(&self.directory.join(AGREED))?;
         crate::disk::replace(&self.directory.join(OWNER), &serde_json::to_vec(owner)?)
     }
 
@@ -279,7 +278,8 @@ impl Worker {
                 member.store.configure(rules, backups, options);
                 member.set_roles(roles);
             } else {
-                match Store::open(&directory, rules, backups, options) {
+                let opened = Store::open(&directory, rules, backups, options);
+                match opened.and_then(|mut store| store.end_disuse().map(|()| store)) {
                     Ok(store) => drop(
                         self.members.insert(name.clone(), Member::new(store, roles, &directory)),
                     ),
@@ -292,6 +292,16 @@ impl Worker {
             names.push(name);
         }
         self.members.retain(|name, _| names.contains(name));
+        let stored = std::fs::read_dir(self.directory.join("groups"));
+        for group in stored.into_iter().flatten().flatten() {
+            let name = group.file_name().to_string_lossy().into_owned();
+            if !names.contains(&name)
+                && !damaged.contains_key(&name)
+                && let Err(why) = mark_unused(&group.path())
+            {
+                tracing::warn!(group = name, "group {name}: cannot note its removal: {why}");
+            }
+        }
         self.exports
             .lock()
             .unwrap_or_else(PoisonError::into_inner)

@@ -42,7 +42,7 @@ impl Register {
 }
 
 pub(super) fn owner() -> Owner {
-    Owner { name: "model".to_owned(), uuid: None, origin: 1 }
+    Owner { name: "model".to_owned(), origin: 1, ..Owner::default() }
 }
 
 impl World {

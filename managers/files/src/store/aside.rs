@@ -23,6 +23,15 @@ const ASIDE: &str = "set-aside";
 /// The parts of a state that describe versions. Release 0.3 has the last two.
 const PARTS: [&str; 6] = [HISTORY, BEGUN, PREPARED, INSTALLED, "incomplete", "journal"];
 
+/// File in the state of a group that was not configured for some time.
+const UNUSED: &str = "unused";
+
+/// Notes that the group with the state in `directory` is not configured.
+pub(crate) fn mark_unused(directory: &Path) -> io::Result<()> {
+    let path = directory.join(UNUSED);
+    if path.exists() { Ok(()) } else { disk::replace(&path, b"") }
+}
+
 /// Creates the directory for a state of the group in `directory`.
 fn create(directory: &Path) -> io::Result<PathBuf> {
     let time = jiff::Timestamp::now().strftime("%Y%m%dT%H%M%S%.9fZ").to_string();
@@ -80,6 +89,25 @@ impl Store {
             target.display()
         );
         Ok(())
+    }
+
+    /// Makes the differences leftovers if the group was not configured in between. Another group may
+    /// have written these files, and have removed them on the other nodes since.
+    ///
+    /// # Errors
+    /// The state cannot be stored.
+    pub(crate) fn end_disuse(&mut self) -> io::Result<()> {
+        let path = self.directory.join(UNUSED);
+        if !path.exists() {
+            return Ok(());
+        }
+        if self.base().number > 0 && !self.options.is_own_host && !self.options.is_private {
+            self.rescan();
+            let found = self.user_edits().into_iter().filter(|it| !it.is_missing());
+            let leftovers = found.map(Arc::unwrap_or_clone).collect();
+            self.state.set_foreign(Vec::new(), leftovers)?;
+        }
+        disk::remove(&path)
     }
 
     /// The directory with states that were set aside, while this host has leftovers.

@@ -20,7 +20,7 @@ use crate::entry::{Entry, Kind, as_path};
 use crate::lineage::Fact;
 use crate::manifest::Manifest;
 use crate::metadata;
-use crate::place::{Place, Stat, optional};
+use crate::place::{Place, Stat, optional, split};
 use crate::scan::Reader;
 
 /// Installs the steps of a journal.
@@ -135,6 +135,13 @@ impl Store {
         let is_first = self.base().number == 0 && journal.facts.iter().any(Fact::is_version);
         let is_joining = is_first && !self.options.is_own_host;
         let before = self.scan.manifest.entries().take_while(|_| is_joining);
+        let adds_trees =
+            self.base().number > 0 && !journal.head.is_own && !self.options.is_own_host;
+        let trees = journal.entries.iter().filter(|it| {
+            adds_trees && it.kind() == Kind::Directory && self.is_in_new_tree(&it.path)
+        });
+        let tops = trees.filter(|it| !agreed.is_directory(split(&it.path).0));
+        let included = tops.flat_map(|it| self.scan.manifest.below(&it.path)).map(AsRef::as_ref);
         let has_stayed = |entry: &&Entry| {
             entry.kind() == Kind::Directory
                 && self.scope.tree.directory(&self.scope.local(&entry.path)).is_ok()
@@ -142,7 +149,7 @@ impl Store {
         let replaced = journal.steps.iter().filter_map(|it| it.present.as_deref());
         let stayed = replaced.filter(|it| has_stayed(it) && !kept.contains_key(&it.path));
         let still = kept.keys().filter_map(|path| self.state.leftovers.get(path));
-        let found = before.chain(stayed).chain(still);
+        let found = before.chain(included).chain(stayed).chain(still);
         let found =
             found.filter(|it| agreed.get(&it.path).is_none() || kept.contains_key(&it.path));
         found.cloned().collect()

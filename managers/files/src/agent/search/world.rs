@@ -126,7 +126,7 @@ fn index(node: u32) -> usize {
 }
 
 fn owner() -> Owner {
-    Owner { name: "search".to_owned(), uuid: None, origin: 1 }
+    Owner { name: "search".to_owned(), origin: 1, ..Owner::default() }
 }
 
 impl World {

@@ -33,6 +33,25 @@ mod long {
 
     #[test]
     #[ignore = "root"]
+    fn a_file_that_was_removed_under_another_name_of_the_group_does_not_return() {
+        let mut hosts =
+            Hosts::start_with(|it| it.replace("name=\"web\"", "auto_push=\"yes\" name=\"web\""));
+        hosts.push_first();
+        hosts.reconfigure(2, "name=\"web\"", "name=\"other\"");
+        hosts.until_keys(&["other"]);
+        hosts.change(0, "echo 1 >removed");
+        hosts.until(0, "true", |_| hosts.contents("removed") == ["1\n"; 3]);
+        drop(hosts.daemons[2].take());
+        hosts.change(0, "rm removed");
+        hosts.reconfigure(3, "name=\"other\"", "name=\"web\"");
+        hosts.restart(2);
+        hosts.write(2, "edit", "2\n");
+        hosts.until(0, "true", |_| hosts.contents("edit") == ["2\n"; 3]);
+        assert_eq!(hosts.contents("removed"), ["", "", "1\n"]);
+    }
+
+    #[test]
+    #[ignore = "root"]
     fn a_node_with_a_damaged_register_holds_up_no_push() {
         let mut hosts = Hosts::with_version();
         drop(hosts.daemons[2].take());

@@ -32,6 +32,23 @@ fn pushes_pause_until_all_nodes_are_upgraded_and_the_history_continues() {
 mod long {
     use super::*;
 
+    /// The third node misses the downgrade, so it still has the version that the register names.
+    #[test]
+    #[ignore = "root"]
+    fn the_pushes_during_a_downgrade_stay() {
+        let mut hosts = Hosts::with_version();
+        for (text, removed) in [("2\n", "old"), ("3\n", "b")] {
+            hosts.stop_all();
+            (0..2).for_each(|host| hosts.launch(host, &built(LAST).programs));
+            hosts.change(0, &format!("printf '{text}' >a && rm {removed}"));
+            hosts.stop_all();
+            [0, 2, 1].into_iter().for_each(|host| hosts.restart(host));
+            hosts.has_everywhere(&[("a", text), (removed, "")]);
+            hosts.change(2, &format!("printf '{text}' >new"));
+            hosts.ok(0, "cluster-files status");
+        }
+    }
+
     #[test]
     #[ignore = "root"]
     fn diverged_versions_of_the_last_release_need_a_consent() {

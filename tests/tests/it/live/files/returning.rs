@@ -198,6 +198,7 @@ fn a_new_machine_pushes_nothing_that_it_had_and_adopt_removes_the_removed_files(
         assert_eq!(hosts.contents(name), ["", "", "package\n"], "{name}");
     }
     hosts.expect(2, "cluster-files push", 3, "old was changed on other nodes");
+    hosts.expect(2, "cluster-files push -n --force", 0, "old, which is a leftover");
     hosts.write(2, "../own/network", "3\n");
     hosts.until(2, "cluster-files adopt -n", |ran| ran.code == Some(0));
     // It is refused while the automatic push is being installed.
@@ -250,6 +251,53 @@ mod long {
             hosts.ok(host, "cluster-files adopt");
         }
         hosts.has_everywhere(&[("a", "1\n"), ("old", "")]);
+    }
+
+    #[test]
+    #[ignore = "root"]
+    fn no_automatic_push_chooses_among_nodes_that_have_lost_the_history() {
+        let policy = "name=\"web\" auto_push=\"yes\"";
+        let mut hosts = Hosts::start_with(|it| it.replace("name=\"web\"", policy));
+        hosts.push_first();
+        hosts.stop_all();
+        (0..3).for_each(|host| drop(fs::remove_dir_all(hosts.state(host).join("groups/web"))));
+        hosts.write(2, "sudoers", "test\n");
+        (0..3).for_each(|host| hosts.restart(host));
+        hosts.consent(0, "which no node has");
+        let refusal = "iscsi3: cannot push automatically: ";
+        hosts.until(0, "cluster-files status", |ran| {
+            assert_eq!(hosts.contents("sudoers"), ["", "", "test\n"]);
+            ran.stdout.contains(refusal) && ran.stdout.contains("run: cluster files push")
+        });
+        hosts.ok(0, "cluster files push");
+        hosts.write(2, "edit", "2\n");
+        hosts.until(0, "true", |_| hosts.contents("edit") == ["2\n"; 3]);
+        assert_eq!(hosts.contents("sudoers"), ["", "", "test\n"]);
+        hosts.until(0, "cluster-files status", |ran| !ran.stdout.contains("cannot push"));
+    }
+
+    #[test]
+    #[ignore = "root"]
+    fn the_old_files_in_a_directory_that_a_group_gains_are_no_edits() {
+        let policy = "name=\"web\" auto_push=\"yes\"";
+        let mut hosts = Hosts::start_with(|it| it.replace("name=\"web\"", policy));
+        hosts.push_first();
+        drop(hosts.daemons[2].take());
+        for host in 0..3 {
+            hosts.ok(host, &format!("mkdir {0} && echo 1 >{0}/a", hosts.path(host, "../more")));
+        }
+        (1..3).for_each(|host| hosts.write(host, &format!("../more/old{host}"), "1\n"));
+        hosts.reconfigure(2, "<exclude ", "<include path=\"%root%/more\"/><exclude ");
+        hosts
+            .until(0, "cluster-files status", |ran| ran.stdout.contains("run: cluster files push"));
+        hosts.ok(0, "cluster files push");
+        hosts.restart(2);
+        hosts.converge();
+        for (host, name) in [(1, "second"), (2, "third")] {
+            hosts.write(host, name, "2\n");
+            hosts.until(0, "true", |_| hosts.contents(name) == ["2\n"; 3]);
+            assert_eq!(hosts.contents(&format!("../more/old{host}"))[0], "");
+        }
     }
 
     #[test]
