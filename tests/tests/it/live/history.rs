@@ -8,8 +8,10 @@
 
 mod campaign;
 mod ledger;
+mod past;
 mod recovery;
 mod site;
+mod speed;
 
 #[test]
 #[ignore = "root"]

@@ -22,7 +22,7 @@ mod outage;
 mod owners;
 mod partition;
 mod programs;
-mod promotion;
+pub(super) mod promotion;
 mod removed;
 mod restarts;
 pub(super) mod units;

@@ -4,6 +4,7 @@
 //! that were built for either one, and services fail over between them.
 
 mod corosync_conf;
+mod promotion;
 mod releases;
 mod services;
 mod votes;

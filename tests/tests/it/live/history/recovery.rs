@@ -27,7 +27,7 @@ fn run_section(site: &Site<'_>, host: usize, section: &str, adapt: impl Fn(&str)
 /// Waits until the status of a host has this text and the remedy, and runs the procedure in this
 /// section. Returns the loss that was shown.
 #[track_caller]
-fn follow(site: &Site<'_>, host: usize, problem: &str, section: &str) -> String {
+pub(super) fn follow(site: &Site<'_>, host: usize, problem: &str, section: &str) -> String {
     site.wait(problem, || {
         let status = site.run(host, "cluster status --full");
         let has = |text| status.stdout.contains(text);
@@ -51,13 +51,13 @@ fn follow(site: &Site<'_>, host: usize, problem: &str, section: &str) -> String 
 }
 
 #[track_caller]
-fn push(site: &Site<'_>, host: usize, name: &str) {
+pub(super) fn push(site: &Site<'_>, host: usize, name: &str) {
     fs::write(site.file(host, name), name).expect("the lab owns it");
     site.until(host, "cluster-files push");
 }
 
 #[track_caller]
-fn until_primary(site: &Site<'_>, host: usize) {
+pub(super) fn until_primary(site: &Site<'_>, host: usize) {
     site.wait("the survivor is the primary", || site.primary() == Some(host));
 }
 
@@ -184,11 +184,9 @@ mod long {
             site.hosts().for_each(|host| site.wipe(host, "lib"));
             site.until_complete();
             assert_eq!(site.primary(), None);
-            site.until(0, "cluster standby iscsi1 && cluster standby iscsi3");
             let shown = follow(site, 0, "have lost their state", "The stored state is lost");
-            assert!(shown.contains("any copy") && shown.contains("no version"), "{shown}");
-            until_primary(site, 1);
-            site.until(0, "cluster unstandby iscsi1 && cluster unstandby iscsi3");
+            assert!(shown.contains("no known copy") && shown.contains("no version"), "{shown}");
+            super::super::past::choose_primary(site, 1);
             push(site, 0, "after");
             site.until_healthy();
         });

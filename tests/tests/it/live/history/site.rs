@@ -148,6 +148,19 @@ impl Site<'_> {
         self.shell("rm consent");
     }
 
+    /// Gives the hosts, which are off, a configuration without a uuid that has this many nodes.
+    pub(super) fn configure_by_hand(&self, nodes: usize) {
+        let is_left_out = |line: &str| {
+            (nodes..self.layout.nodes).any(|it| line.contains(&format!("nodeid=\"{}\"", it + 1)))
+        };
+        let text = self.conf(1).replace(&format!(" uuid=\"{:032x}\"", 1), "");
+        let text = String::from_iter(text.split_inclusive('\n').filter(|it| !is_left_out(it)));
+        for host in self.hosts() {
+            self.on_disk(host, "mkdir -p lib data/files");
+            fs::write(self.lab.home(host).config(), &text).expect("the lab owns it");
+        }
+    }
+
     pub(super) fn is_on(&self, host: usize) -> bool {
         fs::read_to_string(self.home(host).join("power")).is_ok_and(|it| it.trim() == "on")
     }

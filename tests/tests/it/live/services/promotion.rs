@@ -31,15 +31,15 @@ fn conf(dir: &str) -> String {
     )
 }
 
-struct Site<'l> {
-    lab: &'l Lab,
-    rack: Rack<'l>,
+pub(in crate::live) struct Site<'l> {
+    pub(in crate::live) lab: &'l Lab,
+    pub(in crate::live) rack: Rack<'l>,
     dir: String,
 }
 
 /// Runs a test on three hosts that are off. The third one gets a manager only with `is_managed`:
 /// without one, it remembers as little as a witness.
-fn with_site(is_managed: bool, test: impl FnOnce(&Site<'_>)) {
+pub(in crate::live) fn with_site(is_managed: bool, test: impl FnOnce(&Site<'_>)) {
     with_edited_site(is_managed, |conf| conf, test);
 }
 
@@ -65,7 +65,7 @@ fn with_edited_site(
 
 impl Site<'_> {
     #[track_caller]
-    fn ok(&self, host: usize, line: &str) -> String {
+    pub(in crate::live) fn ok(&self, host: usize, line: &str) -> String {
         let ran = self.lab.run(host, line);
         let log = self.lab.home(host).dir().join("log/rgmanager.log");
         let state = || self.lab.run(host, "cluster status; cluster service show").stdout;
@@ -75,7 +75,7 @@ impl Site<'_> {
     }
 
     #[track_caller]
-    fn until(&self, host: usize, line: &str) {
+    pub(in crate::live) fn until(&self, host: usize, line: &str) {
         self.ok(host, &format!("until {line}; do sleep 0.3; done"));
     }
 
@@ -87,13 +87,13 @@ impl Site<'_> {
 
     /// Waits until the primary runs on this host, and the other one could take over.
     #[track_caller]
-    fn until_healthy(&self, host: usize) {
+    pub(in crate::live) fn until_healthy(&self, host: usize) {
         self.until_primary(host);
         self.until(host, "cluster service show db | grep 'may run on *iscsi1, iscsi2'");
     }
 
     /// The actions of the agents since the last call.
-    fn actions(&self) -> Vec<String> {
+    pub(in crate::live) fn actions(&self) -> Vec<String> {
         let log = self.ok(0, &format!("cat {0}/log && : >{0}/log", self.dir));
         log.lines().map(str::to_owned).collect()
     }
