@@ -198,10 +198,12 @@ impl<M: Machine> Driver<M> {
                 () = self.relay.ready() => {}
             }
             self.core.handle(Input::Time(host.now(), host.wall()));
-            if self.core.is_empty() {
+            if self.core.consensus().is_empty() {
                 self.core.handle(Input::FirstStart(self.first_start()));
             }
-            if !self.core.is_recorded() || (self.core.is_empty() && self.shared.hooks.is_none()) {
+            if !self.core.consensus().is_recorded()
+                || (self.core.consensus().is_empty() && self.shared.hooks.is_none())
+            {
                 self.core.handle(Input::Recorded(self.is_recorded()));
             }
             if let Some(step) = step {
@@ -282,7 +284,7 @@ impl<M: Machine> Driver<M> {
             voters.iter().any(is_closed) && !is_majority(&voters, |node| !is_closed(node))
         };
         let waits_for_programs = if waiting == Some(Wait::Majority) {
-            self.core.first_start().is_some_and(|it| it.rule == Rule::Majority)
+            self.core.consensus().first_start().is_some_and(|it| it.rule == Rule::Majority)
                 || overview.catalog.is_recorded(&retirement(group))
                 || self.view.as_ref().is_some_and(is_unused)
         } else {
@@ -471,7 +473,7 @@ impl<M: Machine> Driver<M> {
         let waiting = waiting.or(self.core.is_stalled().then_some(Wait::Majority));
         let (unresponsive, differing) = (self.core.unresponsive(), self.core.differing());
         let (unresponsive, differing) = (unresponsive.to_vec(), differing.to_vec());
-        let ahead = self.core.peer().filter(|_| waiting == Some(Wait::Outdated));
+        let ahead = self.core.consensus().peer().filter(|_| waiting == Some(Wait::Outdated));
         let (sequencer, stopped) = (self.core.sequencer(), None);
         let new = Status { waiting, unresponsive, differing, risk, ahead, sequencer, stopped };
         self.sample(&new);
@@ -513,22 +515,26 @@ impl<M: Machine> Driver<M> {
     /// Passes the condition of this replica to its node.
     fn summarize(&mut self, waiting: Option<Wait>) {
         let Self { core, place, .. } = self;
-        let claim = self.shared.hooks.is_some().then(|| core.claim());
+        let claim = self.shared.hooks.is_some().then(|| core.consensus().claim());
         if let Some(claim) = claim.filter(|claim| self.claim.as_ref() != Some(claim)) {
             place.host.claim(self.claim.insert(claim).clone());
         }
         let summary = Summary {
             is_ready: waiting.is_none(),
             is_new: waiting == Some(Wait::NewName),
-            identity: core.identity().filter(|_| self.shared.hooks.is_some()),
+            identity: core.consensus().identity().filter(|_| self.shared.hooks.is_some()),
             ancestors: self.claim.as_ref().map(|it| it.ancestors.clone()).unwrap_or_default(),
-            history: core.identity().map_or(0, |it| it.id),
+            history: core.consensus().identity().map_or(0, |it| it.id),
             // Only the seats of the lease table are used.
-            seats: if self.shared.hooks.is_some() { core.seats().clone() } else { Seats::new() },
-            seating: core.seating(),
-            is_only_voter: core.is_only_voter(),
-            is_alone: core.is_alone(),
-            unseated: core.unseated().to_vec(),
+            seats: if self.shared.hooks.is_some() {
+                core.consensus().seats().clone()
+            } else {
+                Seats::new()
+            },
+            seating: core.consensus().seating(),
+            is_only_voter: core.consensus().is_only_voter(),
+            is_alone: core.consensus().is_alone(),
+            unseated: core.consensus().unseated().to_vec(),
         };
         place.overview.publish(&place.group, summary);
     }

@@ -261,7 +261,7 @@ impl Guest {
     /// Whether the guest belongs to the cluster of this replica.
     fn is_own<S: State>(&self, core: &Core<S>) -> bool {
         let Stage::New(hello) = &self.stage else { return true };
-        core.is_cluster_of(hello.history.as_ref(), &hello.voters) && !self.is_foreign
+        core.consensus().is_cluster_of(hello.history.as_ref(), &hello.voters) && !self.is_foreign
     }
 
     fn next_update<S: State>(

@@ -40,16 +40,12 @@ use std::time::Duration;
 
 use witness::rule::{Arbiter, Claim, Permit, Standing};
 
+use super::consensus::Consensus;
 use super::epoch::Epoch;
+use super::peer_timeout::{PEER_TIMEOUT, PeerTimeout};
 use super::wire::{Alone, Ballot, Body, Presence, Request, Requests, Voters};
-use super::{Core, State};
 use crate::planted::{Bug, planted};
 use crate::{Risk, Wait};
-
-/// Time that a replica waits for a peer that is a member. It doubles until the next grant, so that
-/// a replica that cannot continue alone lets a slow peer finish. A backoff that outlasted grants
-/// would make each commit as slow as the peer, and no short lease could be acquired.
-pub(crate) const PEER_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Time that a replica without its peer withholds its promise while the witness decides.
 const GRANT_TIMEOUT: Duration = Duration::from_secs(1);
@@ -82,11 +78,25 @@ pub(crate) struct Reading<'a> {
     pub(crate) delay: Duration,
 }
 
+/// Whether an election ends with an epoch of this replica alone.
+pub(super) enum Solo {
+    No,
+    /// The replica withholds its promise.
+    Undecided,
+    Start(Box<Alone>),
+}
+
+/// Whether the witness lets an epoch continue.
+pub(super) enum Verdict {
+    /// The peer may need this message.
+    Continue(Option<Presence>),
+    NoGrant,
+    PeerIsLate,
+}
+
 /// The state of a replica whose node has a witness.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Witnessed {
-    /// Identifies the witness; 0 without one.
-    address: u64,
     memory: u64,
     is_failing: bool,
     /// This replica must not add its topic to the record.
@@ -100,8 +110,7 @@ pub(super) struct Witnessed {
     attempt: Option<u64>,
     /// An acknowledgement that the peer has not matched, and its time.
     lag: Option<(u64, Duration)>,
-    timeouts: u32,
-    has_given_up: bool,
+    timeout: PeerTimeout,
     /// Since when the first seat has waited for the peer to confirm its write.
     written_at: Option<Duration>,
     /// The last messages of each kind, with the epoch or the entry that they belong to.
@@ -115,18 +124,12 @@ pub(super) const fn copy(id: u64, memory: u64, lineage: u64) -> u64 {
     id ^ memory.rotate_left(21) ^ lineage.rotate_left(42)
 }
 
-impl<S: State> Core<S> {
-    /// Gives this replica a witness. `address` is not 0.
-    pub(super) const fn set_witness(&mut self, address: u64) {
-        self.witness.address = address;
-    }
-
+impl Witnessed {
     /// Takes the standing of the claim.
-    pub(super) fn read_witness(&mut self, reading: Reading<'_>) {
+    pub(super) fn read(&mut self, reading: Reading<'_>) {
         let Reading { topic, arbiter, is_failing, is_foreign, delay } = reading;
-        let own = &mut self.witness;
-        (own.memory, own.is_failing, own.delay) = (arbiter.memory().id, is_failing, delay);
-        own.standing = own.claimed.as_ref().and_then(|Wanted { claim, .. }| {
+        (self.memory, self.is_failing, self.delay) = (arbiter.memory().id, is_failing, delay);
+        self.standing = self.claimed.as_ref().and_then(|Wanted { claim, .. }| {
             let standing = arbiter.standing(topic, claim)?;
             let is_lost = *standing == Standing::Granted && arbiter.is_missing(topic);
             Some(if is_foreign || (is_lost && claim.copies.len() > 1) {
@@ -139,57 +142,56 @@ impl<S: State> Core<S> {
 
     /// Sets whether this replica may add its topic to the record.
     pub(super) const fn set_room(&mut self, has_room: bool) {
-        self.witness.lacks_room = !has_room;
+        self.lacks_room = !has_room;
     }
 
-    /// Whether [`Core::write_witness`] has work.
-    pub(crate) fn has_new_claim(&self) -> bool {
-        self.wanted() != self.witness.claimed
+    /// Whether [`Self::write`] has work.
+    pub(super) fn has_new_claim(&self, cx: &Consensus) -> bool {
+        self.wanted(cx) != self.claimed
     }
 
-    /// Updates the claim. Call it after [`Core::flush`], and before its messages are sent.
-    pub(crate) fn write_witness(&mut self, topic: &str, arbiter: &mut Arbiter) {
-        let wanted = self.wanted();
+    /// Updates the claim. Call it after a flush, and before its messages are sent.
+    pub(super) fn write(&mut self, cx: &Consensus, topic: &str, arbiter: &mut Arbiter) {
+        let wanted = self.wanted(cx);
         let claim = |it: &Option<Wanted>| it.as_ref().map(|it| it.claim.clone());
         let checks = |it: &Option<Wanted>| it.as_ref().map_or(0, |it| it.checks);
         if wanted.as_ref().is_some_and(|it| it.raises_generation) {
-            arbiter.claim(GENERATION, Claim { term: 0, copies: [(self.node, 0)].into() });
+            arbiter.claim(GENERATION, Claim { term: 0, copies: [(cx.node(), 0)].into() });
             arbiter.permit(GENERATION, Some(Permit::AcceptLoss));
         }
-        if claim(&wanted) != claim(&self.witness.claimed) {
-            self.witness.standing = None;
+        if claim(&wanted) != claim(&self.claimed) {
+            self.standing = None;
             arbiter.release(topic);
             if let Some(Wanted { claim, overwrites, .. }) = &wanted {
                 arbiter.claim(topic, claim.clone());
                 arbiter.permit(topic, overwrites.then_some(Permit::AcceptLoss));
             }
-        } else if self.witness.standing != Some(Standing::Granted)
-            || checks(&wanted) > checks(&self.witness.claimed)
+        } else if self.standing != Some(Standing::Granted)
+            || checks(&wanted) > checks(&self.claimed)
         {
             arbiter.probe();
         }
-        self.witness.claimed = wanted;
+        self.claimed = wanted;
     }
 
-    fn wanted(&self) -> Option<Wanted> {
-        let own = &self.witness;
-        if let Some(term) = own.attempt {
-            let lineage = self.latest_voters().lineage;
-            let copies = [(self.node, copy(self.meta.id, own.memory, lineage))].into();
+    fn wanted(&self, cx: &Consensus) -> Option<Wanted> {
+        if let Some(term) = self.attempt {
+            let lineage = cx.latest_voters().lineage;
+            let copies = [(cx.node(), copy(cx.id(), self.memory, lineage))].into();
             return Some(Wanted { claim: Claim { term, copies }, ..Wanted::default() });
         }
-        let (epoch, peer) = self.pair()?;
+        let (epoch, peer) = Self::pair(cx)?;
         let Voters { current, lineage, witness, .. } = &epoch.voters;
-        let memory = |node: u32| if node == self.node { own.memory } else { peer.memory };
+        let memory = |node: u32| if node == cx.node() { self.memory } else { peer.memory };
         let copies = current.iter().map(|(node, id)| (*node, copy(*id, memory(*node), *lineage)));
         let claim = Claim { term: epoch.ballot.number, copies: copies.collect() };
-        let overwrites = *witness == 0 && self.is_first(epoch) && !self.has_proposed(epoch);
-        if overwrites && own.lacks_room {
+        let overwrites = *witness == 0 && is_first(cx, epoch) && !self.has_proposed(epoch);
+        if overwrites && self.lacks_room {
             return None;
         }
         let overwrites = overwrites || planted(Bug::PairOverwritesRecord);
-        let raises_generation = *witness == 0 && !self.is_first(epoch) && peer.is_listed;
-        let waited = own.written_at.map_or(0, |at| self.now.saturating_sub(at).as_secs());
+        let raises_generation = *witness == 0 && !is_first(cx, epoch) && peer.is_listed;
+        let waited = self.written_at.map_or(0, |at| cx.now().saturating_sub(at).as_secs());
         let checks = (waited.min(63) + 1).ilog2();
         Some(Wanted {
             claim,
@@ -201,212 +203,178 @@ impl<S: State> Core<S> {
     }
 
     /// The standing of the claim that this replica needs now.
-    pub(super) fn standing(&self) -> &Standing {
-        let claimed = self.witness.claimed.as_ref().map(|it| &it.claim);
-        let is_needed = |_: &&Standing| self.wanted().as_ref().map(|it| &it.claim) == claimed;
-        self.witness.standing.as_ref().filter(is_needed).unwrap_or(&Standing::Pending)
+    fn standing(&self, cx: &Consensus) -> &Standing {
+        let claimed = self.claimed.as_ref().map(|it| &it.claim);
+        let is_needed = |_: &&Standing| self.wanted(cx).as_ref().map(|it| &it.claim) == claimed;
+        self.standing.as_ref().filter(is_needed).unwrap_or(&Standing::Pending)
     }
 
     /// The epoch and the peer, if both seats have this witness and all committed entries.
-    fn pair(&self) -> Option<(&Epoch, &Presence)> {
-        let epoch = self.followed().filter(|it| it.is_pair() && self.is_seated(it))?;
-        let peer = epoch.presences.get(&self.peer()?)?;
+    fn pair(cx: &Consensus) -> Option<(&Epoch, &Presence)> {
+        let epoch = cx.followed().filter(|it| it.is_pair() && is_seated(cx, it))?;
+        let peer = epoch.presences.get(&cx.peer()?)?;
         let is_usable = [0, peer.address].contains(&epoch.voters.witness);
-        (is_usable && peer.address == self.witness.address).then_some((epoch, peer))
-    }
-
-    /// The other one of two seats.
-    pub(crate) fn peer(&self) -> Option<u32> {
-        self.latest_voters().current.keys().copied().find(|node| *node != self.node)
-    }
-
-    fn is_seated(&self, epoch: &Epoch) -> bool {
-        epoch.voters.current.get(&self.node) == Some(&self.meta.id)
-    }
-
-    fn is_first(&self, epoch: &Epoch) -> bool {
-        epoch.voters.current.keys().next() == Some(&self.node)
+        (is_usable && peer.address == cx.witness()).then_some((epoch, peer))
     }
 
     fn has_proposed(&self, epoch: &Epoch) -> bool {
-        self.witness.proposed == Some((epoch.ballot, epoch.voters_index))
+        self.proposed == Some((epoch.ballot, epoch.voters_index))
     }
 
-    /// Whether a grant would let this replica continue alone.
-    pub(super) fn may_claim(&self) -> bool {
-        let voters = self.latest_voters();
-        self.witness.address != 0
-            && voters.witness == self.witness.address
-            && voters.depends_on(self.node, self.meta.id)
-            && self.group.roster.is_admitted
-            && !self.group.was_disconnected
-    }
-
-    /// Whether this replica commits without its peer.
-    pub(crate) fn is_alone(&self) -> bool {
-        self.followed().is_some_and(|epoch| epoch.alone == Some(self.node))
-    }
-
-    /// Starts the epoch alone if that is necessary and granted. Returns whether the election, which
-    /// began at `since`, must wait for that.
-    pub(super) fn elect_alone(&mut self, since: Duration) -> bool {
-        if !self.may_claim() || self.durable().promised != self.meta.promised {
-            return false;
+    /// Starts the epoch alone if that is necessary and granted. The election began at `since`.
+    pub(super) fn elect(&mut self, cx: &Consensus, since: Duration) -> Solo {
+        if !cx.may_claim() || !cx.has_stored_promise() {
+            return Solo::No;
         }
-        let (term, voters) = (self.meta.promised.number, self.latest_voters().clone());
-        let waited = self.now.saturating_sub(since);
+        let (term, voters) = (cx.promised().number, cx.latest_voters().clone());
+        let waited = cx.now().saturating_sub(since);
         let is_gone = |(node, id): (&u32, &u64)| {
-            !self.group.members.contains(node)
-                || self.ballots.reports.get(*node).is_some_and(|it| it.log.id != *id)
+            !cx.group().members.contains(node)
+                || cx.reports().get(*node).is_some_and(|it| it.log.id != *id)
         };
         let lacks_peer = voters.current.iter().any(is_gone);
-        let is_needed = lacks_peer || self.witness.has_given_up || waited >= self.peer_timeout();
+        let is_needed = lacks_peer || self.timeout.has_expired(waited);
         // A peer that is only slow may answer before the witness, and then needs this promise.
         let withholds = lacks_peer && waited < GRANT_TIMEOUT;
-        let is_in_turn = waited >= self.witness.delay;
+        let without_grant = if withholds { Solo::Undecided } else { Solo::No };
+        let is_in_turn = waited >= self.delay;
         if is_needed && is_in_turn {
-            self.witness.attempt.get_or_insert(term);
+            self.attempt.get_or_insert(term);
         }
-        if self.witness.attempt.is_none() {
-            return withholds;
+        if self.attempt.is_none() {
+            return without_grant;
         }
-        match self.standing() {
-            Standing::Pending if !planted(Bug::AloneWithoutGrant) => withholds,
-            Standing::Pending | Standing::Granted => {
-                self.start_alone(voters.lineage, waited);
-                true
-            }
-            Standing::Outdated(_) | Standing::Superseded | Standing::Missing => false,
+        match self.standing(cx) {
+            Standing::Pending if !planted(Bug::AloneWithoutGrant) => without_grant,
+            Standing::Pending | Standing::Granted => self.start_alone(cx, voters.lineage, waited),
+            Standing::Outdated(_) | Standing::Superseded | Standing::Missing => Solo::No,
         }
     }
 
-    fn start_alone(&mut self, lineage: u64, waited: Duration) {
-        let has_reports =
-            self.group.members.iter().all(|node| self.ballots.reports.has_replied(*node));
-        if (has_reports || waited >= PEER_TIMEOUT) && self.witness.started != self.meta.promised {
-            self.witness.started = self.meta.promised;
-            self.send(Body::Alone(Alone { log: self.promise(), lineage }));
+    fn start_alone(&mut self, cx: &Consensus, lineage: u64, waited: Duration) -> Solo {
+        let has_reports = cx.group().members.iter().all(|node| cx.reports().has_replied(*node));
+        if !(has_reports || waited >= PEER_TIMEOUT) || self.started == cx.promised() {
+            return Solo::Undecided;
         }
+        self.started = cx.promised();
+        Solo::Start(Box::new(Alone { log: cx.promise(), lineage }))
     }
 
-    /// Lets the next election claim the record at once.
-    pub(super) const fn give_up_peer(&mut self) {
-        self.witness.timeouts += 1;
-        self.witness.has_given_up = true;
+    pub(super) const fn peer_timeout(&mut self) -> &mut PeerTimeout {
+        &mut self.timeout
     }
 
-    pub(super) fn peer_timeout(&self) -> Duration {
-        PEER_TIMEOUT * (1 << self.witness.timeouts.min(7))
-    }
-
-    /// Ends an attempt or an epoch that is over, and sends the messages about the witness.
-    pub(super) fn follow_witness(&mut self) {
-        let Some(epoch) = &self.epoch else { return };
-        let is_own = epoch.alone == Some(self.node);
-        self.witness.has_given_up = false;
+    /// Ends an attempt that is over, and decides whether the epoch may continue. A read has waited
+    /// for the peer since `reads`.
+    pub(super) fn follow(
+        &mut self,
+        cx: &Consensus,
+        reads: Option<Duration>,
+        is_stalled_for: impl Fn(Duration) -> bool,
+    ) -> Verdict {
+        let Some(epoch) = cx.epoch() else { return Verdict::Continue(None) };
+        let is_own = epoch.alone == Some(cx.node());
+        self.timeout.on_epoch();
         if !is_own && !planted(Bug::GrantOutlastsReturn) {
-            self.witness.attempt = None;
+            self.attempt = None;
         }
-        let is_granted = *self.standing() == Standing::Granted;
-        let is_unconfirmed = |(it, _): (&Epoch, _)| it.voters.witness == 0 && self.is_first(it);
-        let waits = is_granted && self.pair().is_some_and(is_unconfirmed);
-        self.witness.written_at = waits.then(|| self.witness.written_at.unwrap_or(self.now));
+        let is_granted = *self.standing(cx) == Standing::Granted;
+        let is_unconfirmed = |(it, _): (&Epoch, _)| it.voters.witness == 0 && is_first(cx, it);
+        let waits = is_granted && Self::pair(cx).is_some_and(is_unconfirmed);
+        self.written_at = waits.then(|| self.written_at.unwrap_or(cx.now()));
         if is_granted {
-            self.witness.timeouts = 0;
+            self.timeout.on_grant();
         }
         if is_own && !is_granted && !planted(Bug::AloneWithoutGrant) {
-            self.interrupt();
-        } else if self.has_peer_timed_out() {
-            self.give_up_peer();
-            self.interrupt();
-            self.prepare();
+            Verdict::NoGrant
+        } else if self.has_peer_timed_out(cx, reads, is_stalled_for) {
+            self.timeout.give_up();
+            Verdict::PeerIsLate
         } else {
-            self.announce(is_granted && !is_own);
-            self.propose();
+            Verdict::Continue(self.announce(cx, is_granted && !is_own))
         }
     }
 
-    fn has_peer_timed_out(&mut self) -> bool {
-        let shared = self.followed().filter(|it| it.alone.is_none() && self.may_claim());
+    fn has_peer_timed_out(
+        &mut self,
+        cx: &Consensus,
+        reads: Option<Duration>,
+        is_stalled_for: impl Fn(Duration) -> bool,
+    ) -> bool {
+        let shared = cx.followed().filter(|it| it.alone.is_none() && cx.may_claim());
         let commit = shared.map_or(u64::MAX, |epoch| epoch.commit);
-        self.witness.lag.take_if(|(index, _)| *index <= commit);
-        if self.vote.acknowledged > commit {
-            self.witness.lag.get_or_insert((self.vote.acknowledged, self.now));
+        self.lag.take_if(|(index, _)| *index <= commit);
+        if cx.acknowledged() > commit {
+            self.lag.get_or_insert((cx.acknowledged(), cx.now()));
         }
-        let reads = self.unconfirmed_since().filter(|_| commit != u64::MAX);
-        let mut waits = self.witness.lag.map(|(_, since)| since).into_iter().chain(reads);
-        waits.any(|since| since + self.peer_timeout() <= self.now)
-            || (commit != u64::MAX && self.is_stalled_for(self.peer_timeout()))
+        let reads = reads.filter(|_| commit != u64::MAX);
+        let mut waits = self.lag.map(|(_, since)| since).into_iter().chain(reads);
+        waits.any(|since| since + self.timeout.duration() <= cx.now())
+            || (commit != u64::MAX && is_stalled_for(self.timeout.duration()))
     }
 
     /// Forgets the acknowledgements of an epoch that has ended.
     pub(super) const fn reset_lag(&mut self) {
-        self.witness.lag = None;
+        self.lag = None;
     }
 
-    fn announce(&mut self, is_granted: bool) {
-        let Witnessed { address, memory, is_failing, .. } = self.witness;
-        let presence = Presence { address, memory, is_listed: is_granted && !is_failing };
-        let current = (self.meta.promised, presence);
-        if address != 0 && self.witness.presence.replace(current) != Some(current) {
-            self.send(Body::Presence(presence));
-        }
+    fn announce(&mut self, cx: &Consensus, is_granted: bool) -> Option<Presence> {
+        let (address, memory) = (cx.witness(), self.memory);
+        let presence = Presence { address, memory, is_listed: is_granted && !self.is_failing };
+        let current = (cx.promised(), presence);
+        (address != 0 && self.presence.replace(current) != Some(current)).then_some(presence)
     }
 
     /// Proposes to begin or to end the use of the witness.
-    fn propose(&mut self) {
-        let Some(epoch) = self.followed().filter(|it| it.is_pair() && self.is_seated(it)) else {
-            return;
-        };
-        let (used, address) = (epoch.voters.witness, self.witness.address);
-        let witness = match self.standing() {
-            _ if self.has_proposed(epoch) || (used == 0 && !self.is_first(epoch)) => None,
+    pub(super) fn propose(&mut self, cx: &Consensus) -> Option<Body> {
+        let epoch = cx.followed().filter(|it| it.is_pair() && is_seated(cx, it))?;
+        let (used, address) = (epoch.voters.witness, cx.witness());
+        let witness = match self.standing(cx) {
+            _ if self.has_proposed(epoch) || (used == 0 && !is_first(cx, epoch)) => None,
             _ if used != 0 && used != address => Some(0),
             Standing::Pending => None,
             Standing::Granted => {
-                let is_confirmed = self.pair().is_some_and(|(_, peer)| peer.is_listed);
+                let is_confirmed = Self::pair(cx).is_some_and(|(_, peer)| peer.is_listed);
                 (used == 0 && is_confirmed).then_some(address)
             }
             Standing::Outdated(current) => {
-                let own = self.wanted().map(|it| it.claim.copies).unwrap_or_default();
+                let own = self.wanted(cx).map(|it| it.claim.copies).unwrap_or_default();
                 own.iter().all(|(node, id)| current.get(node) != Some(id)).then_some(0)
             }
             Standing::Superseded | Standing::Missing => Some(0),
         };
-        if witness.is_some() {
-            self.witness.proposed = Some((epoch.ballot, epoch.voters_index));
-            let requests = vec![Request { witness, ..Request::default() }];
-            self.send(Body::Requests(Requests { requests }));
-        }
+        let requests = vec![Request { witness: Some(witness?), ..Request::default() }];
+        self.proposed = Some((epoch.ballot, epoch.voters_index));
+        Some(Body::Requests(Requests { requests }))
     }
 
     /// The reason to wait, if the witness explains an election better than `obstacle`.
-    pub(super) fn witness_obstacle(&self, obstacle: Wait) -> Option<Wait> {
-        let peer = self.peer().filter(|_| self.may_claim())?;
+    pub(super) fn obstacle(&self, cx: &Consensus, obstacle: Wait) -> Option<Wait> {
+        let peer = cx.peer().filter(|_| cx.may_claim())?;
         // A list of the program that lacks the peer makes this node a majority by itself.
-        let is_unlisted = !self.group.roster.lists(peer);
-        match (self.standing(), obstacle) {
+        let is_unlisted = !cx.group().roster.lists(peer);
+        match (self.standing(cx), obstacle) {
             (Standing::Outdated(_) | Standing::Superseded, Wait::Majority) => Some(Wait::Outdated),
             (Standing::Outdated(_) | Standing::Superseded, Wait::StateLost) if is_unlisted => {
                 Some(Wait::Outdated)
             }
             (Standing::Pending | Standing::Granted, Wait::StateLost) => Some(Wait::Witness),
-            (_, Wait::Majority) => self.witness.attempt.map(|_| Wait::Witness),
+            (_, Wait::Majority) => self.attempt.map(|_| Wait::Witness),
             (_, _) => None,
         }
     }
 
     /// Why one more failure could stop this replica, apart from a witness that fails.
-    pub(crate) fn risk(&self) -> Option<Risk> {
-        let Some(epoch) = self.followed() else {
+    pub(super) fn risk(&self, cx: &Consensus) -> Option<Risk> {
+        let Some(epoch) = cx.followed() else {
             return Some(Risk::Unconfirmed);
         };
-        if self.is_alone() {
+        if cx.is_alone() {
             return Some(Risk::Alone);
         }
-        match self.pair() {
+        match Self::pair(cx) {
             Some((_, peer)) if peer.is_listed && epoch.voters.witness != 0 => {
-                (*self.standing() != Standing::Granted).then_some(Risk::Unconfirmed)
+                (*self.standing(cx) != Standing::Granted).then_some(Risk::Unconfirmed)
             }
             None if epoch.alone.is_none() && epoch.has_stable_voters() => {
                 let is_returning = epoch.voters.witness != 0;
@@ -415,6 +383,14 @@ impl<S: State> Core<S> {
             Some(_) | None => Some(Risk::Unconfirmed),
         }
     }
+}
+
+fn is_seated(cx: &Consensus, epoch: &Epoch) -> bool {
+    epoch.voters.current.get(&cx.node()) == Some(&cx.id())
+}
+
+fn is_first(cx: &Consensus, epoch: &Epoch) -> bool {
+    epoch.voters.current.keys().next() == Some(&cx.node())
 }
 
 #[cfg(test)]

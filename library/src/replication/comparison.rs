@@ -7,8 +7,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use super::State;
+use super::applier::Applier;
+use super::consensus::Consensus;
 use super::wire::{Body, Digest, Position, StateHash};
-use super::{Core, State};
 
 /// Minimum time between two comparisons.
 const INTERVAL: Duration = Duration::from_secs(2);
@@ -69,62 +71,57 @@ impl Comparison {
         self.differing.sort_unstable();
         self.differing.dedup();
     }
-}
 
-impl<S: State> Core<S> {
     /// Nodes whose replicas had another state at the last comparison.
-    pub(crate) fn differing(&self) -> &[u32] {
-        &self.comparison.differing
+    pub(super) fn differing(&self) -> &[u32] {
+        &self.differing
     }
 
-    /// Evaluates the last comparison, and starts the next one when it is due.
-    pub(super) fn compare(&mut self) {
-        let (it, members) = (&mut self.comparison, &self.group.members);
-        it.differing.retain(|node| members.contains(node));
-        let is_complete =
-            it.digests.len() >= members.len() || self.now >= it.since + DIGEST_TIMEOUT;
-        if is_complete && std::mem::take(&mut it.has_new_digest) {
-            it.evaluate();
+    /// Evaluates the last comparison, and returns whether the next one is due.
+    pub(super) fn check(&mut self, cx: &Consensus, applied: Position) -> bool {
+        let (now, members) = (cx.now(), &cx.group().members);
+        self.differing.retain(|node| members.contains(node));
+        let is_complete = self.digests.len() >= members.len() || now >= self.since + DIGEST_TIMEOUT;
+        if is_complete && std::mem::take(&mut self.has_new_digest) {
+            self.evaluate();
         }
-        let before = members.iter().take_while(|node| **node != self.node).map(|_| STAGGER);
-        let is_due = self.now >= it.since + INTERVAL + it.backoff + before.sum();
-        let has_changed = self.applied > it.position;
-        if S::HAS_HASH && is_due && has_changed && members.len() > 1 && self.wait().is_none() {
-            self.comparison.since = self.now;
-            self.send(Body::Compare(()));
-        }
+        let before = members.iter().take_while(|node| **node != cx.node()).map(|_| STAGGER);
+        let is_due = now >= self.since + INTERVAL + self.backoff + before.sum();
+        is_due && applied > self.position && members.len() > 1
     }
 
-    pub(super) fn on_compare(&mut self) {
-        let Some(epoch) = self.followed() else { return };
+    pub(super) const fn start(&mut self, now: Duration) -> Body {
+        self.since = now;
+        Body::Compare(())
+    }
+
+    pub(super) fn on_compare(&mut self, cx: &Consensus) {
+        let Some(epoch) = cx.followed() else { return };
         let position = Position { epoch: epoch.ballot, index: epoch.head };
-        let it = &mut self.comparison;
-        if std::mem::replace(&mut it.position, position) != position {
-            it.digests.clear();
+        if std::mem::replace(&mut self.position, position) != position {
+            self.digests.clear();
         }
-        (it.since, it.owes_digest) = (self.now, true);
-        self.send_digest();
+        (self.since, self.owes_digest) = (cx.now(), true);
     }
 
-    /// Sends the hash if the state is at the position of the comparison.
-    pub(super) fn send_digest(&mut self) {
-        let (is_busy, it) = (self.is_busy(), &mut self.comparison);
-        if is_busy || self.applied != it.position || !std::mem::take(&mut it.owes_digest) {
-            return;
+    /// The hash, if the state is at the position of the comparison.
+    pub(super) fn next_digest<S: State>(&mut self, applier: &Applier<S>) -> Option<Body> {
+        let is_there = !applier.is_busy() && applier.applied() == self.position;
+        if !is_there || !std::mem::take(&mut self.owes_digest) {
+            return None;
         }
-        let Some((hash, cost)) = self.state.hash() else {
-            it.backoff = RETRY_INTERVAL;
-            return;
+        let Some((hash, cost)) = applier.hash() else {
+            self.backoff = RETRY_INTERVAL;
+            return None;
         };
-        it.backoff = Duration::from_secs((cost / COST_PER_SECOND).try_into().unwrap_or(0));
-        self.send(Body::Digest(Digest { position: self.applied, hash }));
+        self.backoff = Duration::from_secs((cost / COST_PER_SECOND).try_into().unwrap_or(0));
+        Some(Body::Digest(Digest { position: self.position, hash }))
     }
 
     pub(super) fn on_digest(&mut self, from: u32, digest: Digest) {
-        let it = &mut self.comparison;
-        if digest.position == it.position {
-            it.digests.insert(from, digest.hash);
-            it.has_new_digest = true;
+        if digest.position == self.position {
+            self.digests.insert(from, digest.hash);
+            self.has_new_digest = true;
         }
     }
 }

@@ -30,6 +30,7 @@
 //! ballot never continues on another connection**. To ignore a `Prepare` is safe, because the
 //! replica then ignores all messages of that ballot, like one that hangs.
 
+mod context;
 mod failover;
 mod peers;
 mod urgency;
@@ -40,16 +41,18 @@ use std::time::Duration;
 use bytes::Bytes;
 use prost::Message;
 
+pub(super) use self::context::Context;
 use self::failover::Backoff;
 pub(crate) use self::peers::{Action, announcement};
 use self::peers::{Connection, Peers};
-use self::urgency::Kind;
-use super::election::RETRY_INTERVAL;
+pub(super) use self::urgency::Kind;
+use super::consensus::{Consensus, RETRY_INTERVAL};
 use super::epoch::is_majority;
+use super::peer_timeout::PeerTimeout;
 use super::wire::{Ack, Ballot, Body, Content, Frame, Ordered, Purpose};
-use super::{Core, Output, Role, State, encode};
+use super::{Output, encode};
+use crate::Wait;
 use crate::planted::{Bug, planted};
-use crate::{Error, Wait};
 
 /// Time after which a direct or tentative election moves to the ring. It ends before an election
 /// stops waiting for the reports of the members that ignore it.
@@ -65,6 +68,15 @@ const HANDOVER_TIME: Duration = Duration::from_millis(200);
 /// Minimum time between two attempts to end an epoch for guests (rate limit).
 const END_INTERVAL: Duration = Duration::from_millis(250);
 
+/// The message in a frame, which the replica must deliver.
+pub(super) enum Delivery {
+    /// The sequencer has forwarded it from this node.
+    Ordered(u32, Bytes),
+    /// This replica has ordered it, so [`Direct::next_ordered`] returns it.
+    Submitted(Kind),
+}
+
+/// The path of the promised ballot, and the connections for direct ones.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Direct {
     is_enabled: bool,
@@ -90,357 +102,378 @@ pub(super) struct Direct {
     may_end_at: Duration,
 }
 
-impl<S: State> Core<S> {
+impl Direct {
     /// Lets this replica use direct connections. The caller must execute each [`Action`].
-    pub(super) const fn enable_direct(&mut self) {
-        self.direct.is_enabled = true;
+    pub(super) const fn enable(&mut self) {
+        self.is_enabled = true;
     }
 
     /// The node that orders the messages of this replica; `None` if the ring does.
-    pub(crate) const fn sequencer(&self) -> Option<u32> {
-        self.direct.sequencer
+    pub(super) const fn sequencer(&self) -> Option<u32> {
+        self.sequencer
     }
 
-    fn is_sequencer(&self) -> bool {
-        self.sequencer() == Some(self.node)
+    fn is_sequencer(&self, cx: &Consensus) -> bool {
+        self.sequencer() == Some(cx.node())
     }
 
     /// The ring or the group has changed, or a message was delivered in a transitional
     /// configuration.
-    pub(super) fn on_ring_change(&mut self) {
+    pub(super) fn on_ring_change<R>(&mut self, cx: &mut Context<R>) {
         // Messages on the ring may be lost.
-        self.direct.is_falling_back = false;
-        self.direct.admission_until = Some(self.now + ADMISSION_TIMEOUT);
-        self.announce_again();
-        self.drop_peers();
-        let lacks_donor = matches!(self.role, Role::Behind(_))
-            && self.epoch.as_ref().is_some_and(|epoch| !self.group.members.contains(&epoch.donor));
+        self.is_falling_back = false;
+        self.admission_until = Some(cx.now() + ADMISSION_TIMEOUT);
+        self.peers.announce_at = Some(cx.now());
+        self.drop_peers(cx);
+        let lacks_donor = cx.is_behind()
+            && cx.epoch().is_some_and(|epoch| !cx.group().members.contains(&epoch.donor));
         if self.sequencer().is_some() && !lacks_donor {
-            self.ballots.reports.retain(&self.group.members);
+            cx.forget_absent();
         } else {
-            self.interrupt();
+            self.interrupt(cx);
         }
     }
 
     /// Another process has joined or left, which explains the next ballot.
     pub(super) fn reset_backoff(&mut self) {
-        self.direct.backoff.reset();
+        self.backoff.reset();
     }
 
-    /// Leaves a direct ballot. Returns whether this replica looks for another sequencer.
-    pub(super) fn leave_sequencer(&mut self) -> bool {
-        let it = &mut self.direct;
-        it.is_lost |= it.sequencer.take().is_some();
-        (it.election_since, it.handover_until) = (None, Duration::ZERO);
-        it.backoff.on_interruption(self.now);
-        it.ordered.clear();
-        it.is_lost
+    /// Leaves the epoch and its path. Later messages may not have reached all of its replicas.
+    pub(super) fn interrupt<R>(&mut self, cx: &mut Context<R>) {
+        self.is_lost |= self.sequencer.take().is_some();
+        (self.election_since, self.handover_until) = (None, Duration::ZERO);
+        self.backoff.on_interruption(cx.now());
+        self.ordered.clear();
+        cx.leave_epoch(self.is_lost);
+    }
+
+    fn on_prepare<R>(&mut self, cx: &mut Context<R>, ballot: Ballot) {
+        if cx.accept(ballot) {
+            self.interrupt(cx);
+            cx.begin_election();
+        }
+    }
+
+    /// Proposes a new epoch on the ring.
+    pub(super) fn prepare<R>(&self, cx: &mut Context<R>) {
+        cx.prepare_on_ring(self.is_tentative(cx));
+    }
+
+    /// Ends an epoch whose donor hangs. That sends no promise, so the next epoch has another one.
+    pub(super) fn leave_donor<R>(&mut self, cx: &mut Context<R>) {
+        match self.followed_sequencer(cx) {
+            // The next ballot must not wait behind the backlog of this one.
+            Some(node) => self.reset_connection(cx, node),
+            None => self.interrupt(cx),
+        }
+        self.prepare(cx);
     }
 
     /// Whether the next `Prepare` on the ring should spare a direct epoch. One of two voters is
     /// needed in each epoch.
-    pub(super) fn is_tentative(&self) -> bool {
-        self.may_connect() && self.group.roster.voters.len() > 2
+    fn is_tentative(&self, cx: &Consensus) -> bool {
+        self.may_connect(cx) && cx.group().roster.voters.len() > 2
     }
 
-    pub(super) fn on_ring_prepare(&mut self, from: u32, ballot: Ballot, is_tentative: bool) {
-        self.direct.is_falling_back &= from != self.node || is_tentative;
+    pub(super) fn on_ring_prepare<R>(
+        &mut self,
+        cx: &mut Context<R>,
+        from: u32,
+        ballot: Ballot,
+        is_tentative: bool,
+    ) {
+        self.is_falling_back &= from != cx.node() || is_tentative;
         // A direct epoch would not reply, and this node would lose the reason for its exclusion.
-        if is_tentative && self.is_shut_out() {
-            self.ballots.must_report = true;
+        if is_tentative && cx.is_shut_out() {
+            cx.report_again();
             return;
         }
-        let is_new = ballot > self.meta.promised;
+        let is_new = ballot > cx.promised();
         if self.sequencer().is_some() && (is_tentative || !is_new) {
-            self.ballots.last_prepared = self.ballots.last_prepared.max(ballot.number);
+            cx.note_ballot(ballot);
             if !is_tentative {
-                self.fall_back();
+                self.fall_back(cx);
             }
             return;
         }
-        self.on_prepare(ballot);
+        self.on_prepare(cx, ballot);
         if is_new {
-            self.direct.is_lost = false;
-            self.direct.election_since = is_tentative.then_some(self.now);
+            self.is_lost = false;
+            self.election_since = is_tentative.then_some(cx.now());
         }
     }
 
     /// Draws the conclusions from a message on the ring that is not part of the own ballot there.
-    pub(super) fn on_foreign_message(&mut self, from: u32, ballot: Ballot, body: &Body) {
+    pub(super) fn on_foreign_message<R>(
+        &mut self,
+        cx: &mut Context<R>,
+        from: u32,
+        ballot: Ballot,
+        body: &Body,
+    ) {
         // A follower gets the next direct ballot on a connection, perhaps after this message.
         let is_proof = matches!(body, Body::Promise(_))
-            || (matches!(body, Body::Moved(())) && self.followed_sequencer().is_none());
+            || (matches!(body, Body::Moved(())) && self.followed_sequencer(cx).is_none());
         let is_refusal = matches!(body, Body::Report(report) if !report.lists(from));
-        if ballot > self.meta.promised && is_proof && !matches!(self.role, Role::Idle) {
-            self.interrupt();
-        } else if ballot == self.meta.promised && is_refusal {
-            self.fall_back();
+        if ballot > cx.promised() && is_proof && !cx.is_idle() {
+            self.interrupt(cx);
+        } else if ballot == cx.promised() && is_refusal {
+            self.fall_back(cx);
         }
     }
 
     /// Returns all replicas to the ring. A direct epoch continues until the ring has delivered
     /// that request, so a ring that has stopped does not stop it.
-    fn fall_back(&mut self) {
-        if !std::mem::replace(&mut self.direct.is_falling_back, true) && !planted(Bug::NoFallback) {
-            self.prepare_on_ring(false);
+    fn fall_back<R>(&mut self, cx: &mut Context<R>) {
+        if !std::mem::replace(&mut self.is_falling_back, true) && !planted(Bug::NoFallback) {
+            cx.prepare_on_ring(false);
         }
+    }
+
+    pub(super) fn send<R>(&mut self, cx: &mut Context<R>, body: Body) {
+        self.route(cx, encode(cx.promised(), body));
     }
 
     /// Sends a message with the promised ballot on the path of that ballot.
-    pub(super) fn route(&mut self, message: Bytes) {
+    pub(super) fn route<R>(&mut self, cx: &mut Context<R>, message: Bytes) {
         match self.sequencer() {
-            None => self.outputs.push_back(Output::Send(message)),
-            Some(node) if node == self.node => self.order(node, Kind::of(&message), message),
-            Some(node) => self.send_frame(node, Content::Submit(message)),
+            None => cx.emit(Output::Send(message)),
+            Some(node) if node == cx.node() => self.order(cx, node, Kind::of(&message), message),
+            Some(node) => self.send_frame(cx, node, Content::Submit(message)),
         }
     }
 
-    pub(super) fn send_ack(&mut self, ack: Ack) {
+    pub(super) fn send_ack<R>(&mut self, cx: &mut Context<R>, ack: Ack) {
         let (index, ack) = (ack.index, Body::Ack(ack));
-        match self.followed_sequencer().filter(|_| self.may_defer_ack(index)) {
+        match self.followed_sequencer(cx).filter(|_| self.may_defer_ack(cx, index)) {
             Some(node) => {
-                let frame = self.frame(Content::Submit(encode(self.meta.promised, ack)));
-                self.outputs.push_back(Output::Direct(Action::Defer(node, frame)));
+                let frame = frame(cx.promised(), Content::Submit(encode(cx.promised(), ack)));
+                cx.emit(Output::Direct(Action::Defer(node, frame)));
             }
-            None => self.send(ack),
+            None => self.send(cx, ack),
         }
-        self.vote.acknowledged = index;
+        cx.on_ack_sent(index);
     }
 
-    fn order(&mut self, from: u32, kind: Kind, message: Bytes) {
-        let frame = self.frame(Content::Ordered(Ordered { from, message: message.clone() }));
-        for to in self.direct.peers.receivers() {
-            let action = if self.is_urgent(kind, from, to) { Action::Send } else { Action::Defer };
-            self.outputs.push_back(Output::Direct(action(to, frame.clone())));
+    fn order<R>(&mut self, cx: &mut Context<R>, from: u32, kind: Kind, message: Bytes) {
+        let frame =
+            frame(cx.promised(), Content::Ordered(Ordered { from, message: message.clone() }));
+        for to in self.peers.receivers() {
+            let action =
+                if self.is_urgent(cx, kind, from, to) { Action::Send } else { Action::Defer };
+            cx.emit(Output::Direct(action(to, frame.clone())));
         }
-        self.direct.ordered.push_back((from, message));
+        self.ordered.push_back((from, message));
     }
 
-    /// Delivers the messages that this replica has ordered. Returns whether there were any.
-    pub(super) fn deliver_ordered(&mut self) -> Result<bool, Error> {
-        let has_any = !self.direct.ordered.is_empty();
-        while let Some((from, message)) = self.direct.ordered.pop_front() {
-            self.deliver(from, message, false)?;
-        }
-        Ok(has_any)
+    /// The next message that this replica has ordered, and must deliver to itself.
+    pub(super) fn next_ordered(&mut self) -> Option<(u32, Bytes)> {
+        self.ordered.pop_front()
     }
 
-    fn frame(&self, content: Content) -> Bytes {
-        Frame { epoch: self.meta.promised, content: Some(content) }.encode_to_vec().into()
-    }
-
-    fn send_frame(&mut self, to: u32, content: Content) {
-        self.outputs.push_back(Output::Direct(Action::Send(to, self.frame(content))));
+    fn send_frame<R>(&self, cx: &mut Context<R>, to: u32, content: Content) {
+        cx.emit(Output::Direct(Action::Send(to, frame(cx.promised(), content))));
     }
 
     /// Handles the next frame of the connection with a node.
-    pub(super) fn on_frame(&mut self, from: u32, frame: Bytes) -> Result<(), Error> {
-        let Some(connection) = self.direct.peers.connections.get_mut(&from) else { return Ok(()) };
-        connection.on_frame(self.now);
+    pub(super) fn on_frame<R>(
+        &mut self,
+        cx: &mut Context<R>,
+        from: u32,
+        frame: Bytes,
+    ) -> Option<Delivery> {
+        let connection = self.peers.connections.get_mut(&from)?;
+        connection.on_frame(cx.now());
         let is_receiver = connection.is_receiver;
         let Ok(Frame { epoch, content }) = Frame::decode(frame) else {
             // The frame may have been a message of the ballot.
-            self.reset_connection(from);
-            return Ok(());
+            self.reset_connection(cx, from);
+            return None;
         };
-        let sequencer = self.sequencer().filter(|_| epoch == self.meta.promised);
+        let sequencer = self.sequencer().filter(|_| epoch == cx.promised());
         match content {
-            Some(Content::Prepare(())) => self.on_direct_prepare(from, epoch),
-            Some(Content::Submit(message)) if sequencer == Some(self.node) && is_receiver => {
+            Some(Content::Prepare(())) => self.on_direct_prepare(cx, from, epoch),
+            Some(Content::Submit(message)) if sequencer == Some(cx.node()) && is_receiver => {
                 let kind = Kind::of(&message);
-                self.order(from, kind, message);
-                self.deliver_ordered()?;
-                self.note_awaited(from, kind);
+                self.order(cx, from, kind, message);
+                return Some(Delivery::Submitted(kind));
             }
             Some(Content::Ordered(it)) if sequencer == Some(from) => {
-                self.deliver(it.from, it.message, false)?;
+                return Some(Delivery::Ordered(it.from, it.message));
             }
-            Some(Content::Probe(probe)) => self.on_probe(from, epoch, &probe),
+            Some(Content::Probe(probe)) => self.on_probe(cx, from, epoch, &probe),
             Some(Content::Submit(_) | Content::Ordered(_)) | None => {}
         }
-        Ok(())
+        None
     }
 
-    fn on_direct_prepare(&mut self, from: u32, ballot: Ballot) {
-        if ballot <= self.meta.promised {
-            return self.send_notice(from);
+    fn on_direct_prepare<R>(&mut self, cx: &mut Context<R>, from: u32, ballot: Ballot) {
+        if ballot <= cx.promised() {
+            return self.send_notice(cx, from);
         }
-        let until = match (self.wait(), self.obstacle_to_readiness()) {
-            (None, None) => self.now + HANDOVER_TIME,
-            (None, Some(_)) => self.direct.handover_until,
+        let obstacle = cx.obstacle();
+        let until = match (self.wait(cx, obstacle), obstacle) {
+            (None, None) => cx.now() + HANDOVER_TIME,
+            (None, Some(_)) => self.handover_until,
             (Some(_), _) => Duration::ZERO,
         };
-        let is_repeated = self.followed_sequencer() == Some(from);
-        self.on_prepare(ballot);
-        let it = &mut self.direct;
-        (it.sequencer, it.is_lost, it.handover_until) = (Some(from), false, until);
-        it.election_since = Some(self.now);
-        it.backoff.on_ballot(self.now, is_repeated);
-        it.peers.on_ballot(from == self.node);
+        let is_repeated = self.followed_sequencer(cx) == Some(from);
+        self.on_prepare(cx, ballot);
+        (self.sequencer, self.is_lost, self.handover_until) = (Some(from), false, until);
+        self.election_since = Some(cx.now());
+        self.backoff.on_ballot(cx.now(), is_repeated);
+        self.peers.on_ballot(from == cx.node());
     }
 
     /// Proposes a ballot that this replica orders.
-    fn prepare_direct(&mut self) {
-        let ballot = self.next_ballot();
-        self.on_direct_prepare(self.node, ballot);
-        for node in self.direct.peers.receivers().collect::<Vec<_>>() {
-            self.send_frame(node, Content::Prepare(()));
+    fn prepare_direct<R>(&mut self, cx: &mut Context<R>) {
+        let ballot = cx.next_ballot();
+        self.on_direct_prepare(cx, cx.node(), ballot);
+        for node in self.peers.receivers().collect::<Vec<_>>() {
+            self.send_frame(cx, node, Content::Prepare(()));
         }
         // A replica whose connection breaks now would otherwise stay in its last epoch.
-        self.outputs.push_back(Output::Send(encode(ballot, Body::Moved(()))));
+        cx.emit(Output::Send(encode(ballot, Body::Moved(()))));
     }
 
     /// Requests the next epoch on the same path, if this replica is still in that of `ballot`. A
     /// sequencer need not follow its epoch. The caller repeats the call until the epoch has ended.
-    pub(super) fn end_epoch(&mut self, ballot: Ballot) {
-        let is_current = self.epoch.as_ref().is_some_and(|epoch| epoch.ballot == ballot);
-        if !is_current || self.direct.is_falling_back || self.now < self.direct.may_end_at {
+    pub(super) fn end_epoch<R>(&mut self, cx: &mut Context<R>, ballot: Ballot) {
+        let is_current = cx.epoch().is_some_and(|epoch| epoch.ballot == ballot);
+        if !is_current || self.is_falling_back || cx.now() < self.may_end_at {
             return;
         }
-        self.direct.may_end_at = self.now + END_INTERVAL;
+        self.may_end_at = cx.now() + END_INTERVAL;
         match self.sequencer() {
-            None => self.prepare_on_ring(false),
-            Some(node) if node == self.node => {
+            None => cx.prepare_on_ring(false),
+            Some(node) if node == cx.node() => {
                 // A backoff that a guest has raised would delay the return of a voter.
                 self.reset_backoff();
-                self.prepare_direct();
+                self.prepare_direct(cx);
             }
-            Some(node) => self.send_probe(node, Purpose::End),
+            Some(node) => self.send_probe(cx, node, Purpose::End),
         }
     }
 
     /// Keeps the connections, and changes the path when that is due.
-    pub(super) fn choose_path(&mut self) {
-        if !self.direct.is_enabled {
+    pub(super) fn choose_path<R>(&mut self, cx: &mut Context<R>, witness: &mut PeerTimeout) {
+        if !self.is_enabled {
             return;
         }
-        self.drop_peers();
-        self.connect_peers();
-        self.probe_peers();
-        if self.has_election_timed_out() || self.has_admission_timed_out() {
-            self.fall_back();
+        self.drop_peers(cx);
+        self.connect_peers(cx);
+        self.probe_peers(cx);
+        if self.has_election_timed_out(cx, witness) || self.has_admission_timed_out(cx) {
+            self.fall_back(cx);
         }
-        let may_order = self.direct.backoff.has_passed(self.now)
-            && self.group.roster.voters.contains(&self.node)
-            && !self.direct.peers.connections.is_empty();
-        if may_order && self.should_order() {
-            self.prepare_direct();
+        let may_order = self.backoff.has_passed(cx.now())
+            && cx.group().roster.voters.contains(&cx.node())
+            && !self.peers.connections.is_empty();
+        if may_order && self.should_order(cx) {
+            self.prepare_direct(cx);
         }
-        self.send_doubt();
+        self.send_doubt(cx);
     }
 
-    fn has_election_timed_out(&mut self) -> bool {
+    fn has_election_timed_out(&mut self, cx: &Consensus, witness: &mut PeerTimeout) -> bool {
         let is_direct = self.sequencer().is_some();
         // The others may have disks that are as slow as this one.
-        if is_direct && self.durable().promised != self.meta.promised {
-            self.direct.election_since.iter_mut().for_each(|it| *it = self.now);
+        if is_direct && !cx.has_stored_promise() {
+            self.election_since.iter_mut().for_each(|it| *it = cx.now());
         }
-        let since = self.direct.election_since.filter(|_| matches!(self.role, Role::Electing(_)));
-        let Some(waited) = since.map(|since| self.now.saturating_sub(since)) else { return false };
-        if is_direct && self.may_claim() && waited >= self.peer_timeout() {
-            self.give_up_peer();
+        let since = cx.electing_since().and(self.election_since);
+        let Some(waited) = since.map(|since| cx.now().saturating_sub(since)) else { return false };
+        if is_direct && cx.may_claim() && waited >= witness.duration() {
+            witness.give_up();
         } else if waited < ELECTION_TIMEOUT
-            || (is_direct && waited < RETRY_INTERVAL && self.awaits_disks())
+            || (is_direct && waited < RETRY_INTERVAL && self.awaits_disks(cx))
         {
             return false;
         }
-        self.direct.election_since = None;
-        is_direct
-            || self.direct.peers.tickets.keys().any(|it| !self.ballots.reports.has_replied(*it))
+        self.election_since = None;
+        is_direct || self.peers.tickets.keys().any(|it| !cx.reports().has_replied(*it))
     }
 
     /// Whether a majority agrees on the history, and some of it are still storing their promises.
     /// The ring would be no faster then. Only the sequencer needs a connection with each of them.
-    fn awaits_disks(&self) -> bool {
-        let Role::Electing(election) = &self.role else { return false };
+    fn awaits_disks(&self, cx: &Consensus) -> bool {
         let responds = |node: u32| {
-            self.sequencer() != Some(self.node)
-                || node == self.node
-                || self.direct.peers.connections.get(&node).is_some_and(Connection::responds)
+            self.sequencer() != Some(cx.node())
+                || node == cx.node()
+                || self.peers.connections.get(&node).is_some_and(Connection::responds)
         };
-        let takes_part = |node: &u32| self.is_undisputed(*node) && responds(*node);
-        is_majority(&self.group.roster.voters, takes_part)
-            && self
-                .group
-                .roster
-                .voters
-                .iter()
-                .any(|it| takes_part(it) && self.awaits(election, *it))
+        let takes_part = |node: &u32| cx.is_undisputed(*node) && responds(*node);
+        is_majority(&cx.group().roster.voters, takes_part)
+            && cx.group().roster.voters.iter().any(|it| takes_part(it) && cx.awaits_promise(*it))
     }
 
-    fn has_admission_timed_out(&mut self) -> bool {
-        self.direct.admission_until.take_if(|until| *until <= self.now).is_some()
-            && self.sequencer() == Some(self.node)
-            && self.direct.peers.receivers().count() + 1 < self.group.listed_count()
+    fn has_admission_timed_out(&mut self, cx: &Consensus) -> bool {
+        self.admission_until.take_if(|until| *until <= cx.now()).is_some()
+            && self.sequencer() == Some(cx.node())
+            && self.peers.receivers().count() + 1 < cx.group().listed_count()
     }
 
-    fn should_order(&self) -> bool {
+    fn should_order<R>(&self, cx: &Context<R>) -> bool {
         if self.is_candidate() {
-            return self.has_votes();
+            return self.has_votes(cx);
         }
-        !self.direct.is_falling_back
+        !self.is_falling_back
             && match self.sequencer() {
-                None => self.should_leave_ring(),
-                Some(node) if node == self.node => self.direct.peers.has_outsider(),
-                Some(node) => self.is_nearer_than(node),
+                None => self.should_leave_ring(cx),
+                Some(node) if node == cx.node() => self.peers.has_outsider(),
+                Some(node) => self.is_nearer_than(cx, node),
             }
     }
 
-    fn should_leave_ring(&self) -> bool {
-        let Some(epoch) = self.followed().filter(|it| it.alone.is_none()) else { return false };
+    fn should_leave_ring<R>(&self, cx: &Context<R>) -> bool {
+        let Some(epoch) = cx.followed().filter(|it| it.alone.is_none()) else { return false };
         let follows = |node: &u32| epoch.acknowledged(*node) > 0;
         // The acknowledgement of a lower voter may be on its way. Both would propose a ballot.
-        let is_early = self.now < self.direct.handover_until;
+        let is_early = cx.now() < self.handover_until;
         let may_order =
-            |node: &&u32| follows(node) || (is_early && self.group.members.contains(node));
-        self.reaches_all()
-            && self.group.roster.voters.iter().find(may_order) == Some(&self.node)
-            && is_majority(&self.group.roster.voters, follows)
-            && self.obstacle_to_readiness().is_none()
+            |node: &&u32| follows(node) || (is_early && cx.group().members.contains(node));
+        self.reaches_all(cx)
+            && cx.group().roster.voters.iter().find(may_order) == Some(&cx.node())
+            && is_majority(&cx.group().roster.voters, follows)
+            && cx.obstacle().is_none()
     }
 
-    pub(super) fn on_epoch(&mut self) {
+    pub(super) fn on_epoch(&mut self, cx: &Consensus) {
         if self.sequencer().is_none() {
-            self.direct.handover_until = self.now + HANDOVER_TIME;
+            self.handover_until = cx.now() + HANDOVER_TIME;
         } else {
-            self.direct.backoff.on_epoch(self.now);
+            self.backoff.on_epoch(cx.now());
         }
     }
 
-    /// Why this replica is not ready; `None` if it is up to date and has the vote of its node.
+    /// Why this replica is not ready, given the `obstacle` apart from a change of the path.
     ///
     /// A planned ballot is no outage. An epoch on the ring that is about to end does not count,
     /// so that a node is ready only when the loss of another one no longer stops it.
-    pub(crate) fn wait(&self) -> Option<Wait> {
-        let obstacle = self.obstacle_to_readiness();
-        if self.now >= self.direct.handover_until {
+    pub(super) fn wait(&self, cx: &Consensus, obstacle: Option<Wait>) -> Option<Wait> {
+        if cx.now() >= self.handover_until {
             obstacle
         } else if self.sequencer().is_some() {
-            let has_started = self.epoch.as_ref().is_some_and(|epoch| epoch.commit > 0);
+            let has_started = cx.epoch().is_some_and(|epoch| epoch.commit > 0);
             obstacle.filter(|_| has_started)
         } else {
-            let is_shared = self.epoch.as_ref().is_some_and(|epoch| epoch.alone.is_none());
-            let has_ticket = |node: &u32| self.direct.peers.tickets.contains_key(node);
-            let is_announced = self.group.listed().iter().all(has_ticket);
-            obstacle.or((is_shared && is_announced && self.may_connect()).then_some(Wait::CatchUp))
+            let is_shared = cx.epoch().is_some_and(|epoch| epoch.alone.is_none());
+            let has_ticket = |node: &u32| self.peers.tickets.contains_key(node);
+            let is_announced = cx.group().listed().iter().all(has_ticket);
+            obstacle
+                .or((is_shared && is_announced && self.may_connect(cx)).then_some(Wait::CatchUp))
         }
     }
 
-    /// Applies the entries that are committed together with the own acknowledgement, before that
-    /// has returned from the sequencer. With three voters, a write then takes two hops on each
-    /// node. The epoch does not see it, because its decisions must depend only on the order.
-    pub(super) fn apply_early(&mut self) -> Result<(), Error> {
-        let epoch = self.followed().filter(|_| self.followed_sequencer().is_some());
-        let Some(epoch) = epoch else { return Ok(()) };
-        self.apply(
-            epoch.commit_with(self.node, Ack { id: self.meta.id, index: self.vote.acknowledged }),
-        )
-    }
-
     /// The sequencer, if that is another node.
-    pub(super) fn followed_sequencer(&self) -> Option<u32> {
-        self.sequencer().filter(|node| *node != self.node)
+    pub(super) fn followed_sequencer(&self, cx: &Consensus) -> Option<u32> {
+        self.sequencer().filter(|node| *node != cx.node())
     }
+}
+
+fn frame(epoch: Ballot, content: Content) -> Bytes {
+    Frame { epoch, content: Some(content) }.encode_to_vec().into()
 }
 
 #[cfg(test)]

@@ -14,19 +14,19 @@
 //! A donor whose log lacks the applied position of a replica sends a snapshot. That lists the ends
 //! of the last epochs, so the replica can tell a log that was shortened from one that differs.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
+use super::Notice;
 use super::epoch::Epoch;
 use super::log::Log;
-use super::wire::{Ack, Position, Report, Snapshot};
-use super::{Core, Notice, Output, State};
-use crate::Error;
+use super::wire::{Ack, Position, Snapshot};
 
 /// The acknowledgements of committed entries that this replica has seen since its start.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Evidence {
     acks: BTreeMap<u32, Ack>,
-    has_notified: bool,
+    has_forgotten: bool,
+    notices: VecDeque<Notice>,
     /// The last command that was on the disk at the start.
     last_loaded: Option<Position>,
 }
@@ -49,52 +49,33 @@ impl Evidence {
         &self.acks
     }
 
-    /// Returns `true` once.
-    pub(super) const fn must_notify(&mut self) -> bool {
-        !std::mem::replace(&mut self.has_notified, true)
+    /// The node `from` has seen an acknowledgement of entries that this replica lacks.
+    pub(super) fn note_forgotten(&mut self, from: u32) {
+        if !std::mem::replace(&mut self.has_forgotten, true) {
+            self.notices.push_back(Notice::Forgotten(from));
+        }
+    }
+
+    pub(super) fn note_discarded(&mut self, is_lost: impl Fn(Position) -> bool) {
+        if self.last_loaded.take_if(|last| is_lost(*last)).is_some() {
+            self.notices.push_back(Notice::Discarded);
+        }
+    }
+
+    pub(super) fn next_notice(&mut self) -> Option<Notice> {
+        self.notices.pop_front()
     }
 }
 
 impl Snapshot {
     /// Whether the log up to this snapshot has had an entry; `None` if its epoch is too old.
-    fn covers(&self, entry: Position) -> Option<bool> {
+    pub(super) fn covers(&self, entry: Position) -> Option<bool> {
         let ends = || self.epoch_ends.iter().chain([&self.position]);
         if let Some(end) = ends().find(|end| end.epoch == entry.epoch) {
             return Some(entry.index <= end.index);
         }
         let is_too_old = ends().all(|end| entry.epoch < end.epoch && entry.index < end.index);
         (!is_too_old).then_some(false)
-    }
-}
-
-impl<S: State> Core<S> {
-    /// Whether a report proves that this replica has had a committed entry that it lacks.
-    pub(super) fn has_forgotten(&self, report: &Report) -> bool {
-        let ack = report.acknowledged.get(&self.node);
-        ack.is_some_and(|ack| ack.id == self.meta.id && ack.index > self.log.last().index)
-    }
-
-    /// Removes the entries after `index`, which the log of the epoch lacks.
-    pub(super) fn erase_after(&mut self, index: u64) {
-        self.note_discarded(|last| last.index > index);
-        self.log.truncate(index);
-    }
-
-    fn note_discarded(&mut self, is_lost: impl Fn(Position) -> bool) {
-        if self.evidence.last_loaded.take_if(|last| is_lost(*last)).is_some() {
-            self.outputs.push_back(Output::Notice(Notice::Discarded));
-        }
-    }
-
-    /// Fails unless this snapshot may replace the state and the log.
-    pub(super) fn check_replacement(&mut self, snapshot: &Snapshot) -> Result<(), Error> {
-        let is_kept = self.disk.is_durable && self.applied.index > 0;
-        let erases = is_kept && snapshot.covers(self.applied) == Some(false);
-        if erases {
-            return Err(Error::RolledBack);
-        }
-        self.note_discarded(|last| snapshot.covers(last) == Some(false));
-        Ok(())
     }
 }
 

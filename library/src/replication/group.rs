@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::epoch::is_majority;
-use super::wire::Voters;
+use super::wire::{Body, Voters};
 
 /// The nodes of the cluster, as this node sees them. Both lists ascend.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -29,6 +29,8 @@ pub(super) struct Group {
     pub(super) members: Vec<u32>,
     /// The members that have sent a message without a checksum, as releases before 0.5 did.
     pub(super) too_old: BTreeSet<u32>,
+    /// The members whose last report on the ring says that the cluster refuses them.
+    pub(super) refused: BTreeSet<u32>,
     /// Whether this replica is volatile, and has been outside since it last followed an epoch.
     pub(super) was_disconnected: bool,
 }
@@ -36,7 +38,23 @@ pub(super) struct Group {
 impl Group {
     pub(super) fn set_members(&mut self, members: Vec<u32>) {
         self.too_old.retain(|node| members.contains(node));
+        self.refused.retain(|node| members.contains(node) && self.members.contains(node));
         self.members = members;
+    }
+
+    /// Whether a member has reported its refusal, in any ballot. It takes no part until it sends
+    /// another report.
+    pub(super) fn is_refused(&self, node: u32) -> bool {
+        self.refused.contains(&node)
+    }
+
+    /// Notes whether a message on the ring shows that the cluster refuses its sender.
+    pub(super) fn note_refusal(&mut self, from: u32, body: &Body) {
+        if matches!(body, Body::Report(report) if !report.lists(from)) {
+            self.refused.insert(from);
+        } else if matches!(body, Body::Report(_) | Body::Prepare(_) | Body::Promise(_)) {
+            self.refused.remove(&from);
+        }
     }
 
     /// Whether the cluster admits this node, and all members have a release that it works with.

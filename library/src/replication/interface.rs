@@ -3,17 +3,21 @@
 //! The caller passes each event to [`Core::handle`], calls [`Core::flush`], and executes the
 //! results of [`Core::poll`]. Only the requests of the application are methods, because they return
 //! an id or a snapshot, and so is [`Core::write_witness`], which needs the lock of the session.
+//! All other methods change nothing.
 
 use std::time::Duration;
 
 use bytes::Bytes;
+use witness::rule::Arbiter;
 
-use super::catch_up::Part;
-use super::wire::{Ballot, Snapshot, Ticket};
+use super::donor::Part;
+use super::wire::{Ballot, Entry, Position, Snapshot, Ticket};
 use super::{
-    Action, Core, FirstStart, Job, Limits, Product, Reading, Roster, State, Stored, Write,
+    Action, Applier, Calls, Checked, Comparison, Consensus, Core, Direct, Donor, Download,
+    FirstStart, Job, Limits, Outputs, Product, Progress, Reading, Roster, Share, State, Stored,
+    Turns, Watchdog, Witnessed, Write, feed,
 };
-use crate::{Error, Wait};
+use crate::{Error, Risk, Wait};
 
 /// The settings of a replica.
 #[derive(Clone, Copy, Debug)]
@@ -132,18 +136,36 @@ pub(crate) enum Notice {
 impl<S: State> Core<S> {
     /// `stored` is `None` for a replica in memory. Blocks for a large state.
     pub(crate) fn open(setup: Setup, state: S, stored: Option<Stored>) -> Result<Self, Error> {
-        let mut core = Self::new(setup.node, state, setup.seed, setup.limits);
-        core.enable_direct();
-        core.set_witness(setup.witness);
-        core.bootstrap.listens_until = setup.listens_until;
+        let mut core = Self::new(setup, state);
+        core.direct.enable();
         stored.map_or(Ok(()), |stored| core.load(stored))?;
-        if setup.is_lease_table {
-            core.tolerate_loss();
-        } else {
-            core.use_external_jobs();
-            core.set_recorded(false);
+        if !setup.is_lease_table {
+            core.applier.use_external_jobs(core.consensus.log());
+            core.consensus.set_recorded(false);
         }
         Ok(core)
+    }
+
+    /// An empty replica on the ring, whose jobs run at once.
+    pub(super) fn new(setup: Setup, state: S) -> Self {
+        let (consensus, limits) = (Consensus::new(setup), setup.limits);
+        Self {
+            limits,
+            outputs: Outputs::new(),
+            failure: None,
+            direct: Direct::default(),
+            witness: Witnessed::default(),
+            applier: Applier::new(state),
+            calls: Calls::new(consensus.store().session()),
+            download: Download::new(limits.chunk),
+            donor: Donor::new(limits.chunk),
+            share: Share::default(),
+            turns: Turns::default(),
+            watchdog: Watchdog::default(),
+            comparison: Comparison::default(),
+            checked: Checked::default(),
+            consensus,
+        }
     }
 
     /// After an error, the replica ignores all events, and [`Core::flush`] returns that error.
@@ -153,50 +175,139 @@ impl<S: State> Core<S> {
         }
     }
 
-    fn dispatch(&mut self, input: Input<'_>) -> Result<(), Error> {
-        match input {
-            Input::Time(now, wall) => self.set_time(now, wall),
-            Input::Roster(roster) => self.set_roster(roster),
-            Input::Daemons(has_daemons) => self.set_daemons(has_daemons),
-            Input::FirstStart(first_start) => self.set_first_start(first_start),
-            Input::Recorded(is_recorded) => self.set_recorded(is_recorded),
-            Input::Members(members) => self.set_members(members),
-            Input::Left => self.disconnect(),
-            Input::RingChange => self.on_ring_change(),
-            Input::Message(from, message) => self.on_message(from, message)?,
-            Input::Connected(node) => self.on_connected(node),
-            Input::Frame(from, frame) => self.on_frame(from, frame)?,
-            Input::Progress(node) => self.on_progress(node),
-            Input::Disconnected(node) => self.on_disconnected(node),
-            Input::Overflow(node) => self.on_overflow(node),
-            Input::Deposited(message) => self.route(message),
-            Input::Collected(part) => self.on_collected(part)?,
-            Input::Written => self.disk.on_written(),
-            Input::Idle => self.disk.store_commit(self.applied.index),
-            Input::Shrunk => self.request_snapshot(),
-            Input::Finished(product) => {
-                let snapshot = self.on_job(product)?;
-                self.outputs.extend(snapshot.map(|it| Output::Stage(Box::new(it))));
-            }
-            Input::Staged(snapshot) => self.disk.on_staged(snapshot),
-            Input::Marker(id, hold_millis) => self.send_marker(id, hold_millis),
-            Input::Witness(reading) => self.read_witness(reading),
-            Input::Room(has_room) => self.set_room(has_room),
-            Input::EndEpoch(ballot) => self.end_epoch(ballot),
-            Input::Guests { need_snapshot, need_log } => {
-                if !need_snapshot {
-                    self.cancel_snapshot_for_guests();
-                }
-                self.pin_log(need_log);
-            }
+    /// Handles timeouts, and sends the messages that the events since the last call require.
+    /// A request that `is_cancelled` is refused instead of being sent.
+    pub(crate) fn flush(&mut self, is_cancelled: impl Fn(u64) -> bool) -> Result<(), Error> {
+        self.failure.clone().map_or(Ok(()), Err)?;
+        // This resets the budget for applying entries, so it is not part of a step.
+        self.resume()?;
+        self.step(&is_cancelled)?;
+        while self.deliver_ordered()? {
+            self.step(&is_cancelled)?;
         }
+        self.checked.check(&self.consensus, self.applied());
         Ok(())
     }
 
     /// Returns the next output. A job and a write come first, because they take longest.
     pub(crate) fn poll(&mut self) -> Option<Output<S::Reply>> {
-        let job = self.next_job().map(|job| Output::Job(Box::new(job)));
+        let job = self.applier.next_job(self.consensus.now()).map(|it| Output::Job(Box::new(it)));
         job.or_else(|| self.next_write().map(|write| Output::Write(Box::new(write))))
-            .or_else(|| self.next_output())
+            .or_else(|| self.outputs.pop_front())
+            .or_else(|| self.consensus.store_mut().next_notice().map(Output::Notice))
+    }
+
+    /// Submits a command, or an entry without one. One [`Output::Done`] has the returned id.
+    pub(crate) fn submit(&mut self, command: Option<Bytes>) -> u64 {
+        self.calls.submit(&self.consensus, command)
+    }
+
+    /// Submits the command of a guest. It enters the log in this epoch or never, because the guest
+    /// may have continued with another voter by the next one.
+    pub(crate) fn submit_in(&mut self, epoch: Ballot, command: Bytes) -> u64 {
+        self.calls.submit_in(&self.consensus, epoch, command)
+    }
+
+    /// Begins a linearizable read. One [`Output::Done`] has the returned id.
+    pub(crate) fn read(&mut self) -> u64 {
+        self.calls.read(&self.consensus)
+    }
+
+    /// Returns an encoded snapshot and its position, or `None` if the caller must ask again later.
+    pub(crate) fn snapshot_for_guests(&mut self) -> Result<Option<(Position, Bytes)>, Error> {
+        if self.share.request(self.consensus.now()) {
+            self.start_share(!self.applier.has_external_jobs())?;
+        }
+        Ok(self.share.take().filter(|(position, _)| self.can_continue(*position)))
+    }
+
+    /// Updates the claim. Call it after [`Core::flush`], and before its messages are sent.
+    pub(crate) fn write_witness(&mut self, topic: &str, arbiter: &mut Arbiter) {
+        self.witness.write(&self.consensus, topic, arbiter);
+    }
+
+    /// Whether [`Core::write_witness`] has work.
+    pub(crate) fn has_new_claim(&self) -> bool {
+        self.witness.has_new_claim(&self.consensus)
+    }
+
+    /// The seats, and the conditions for a first start.
+    pub(crate) const fn consensus(&self) -> &Consensus {
+        &self.consensus
+    }
+
+    /// Changes with the replicated state.
+    pub(crate) const fn applied(&self) -> Position {
+        self.applier.applied()
+    }
+
+    /// Why this replica is not ready; `None` if it is up to date and has the vote of its node.
+    pub(crate) fn wait(&self) -> Option<Wait> {
+        self.direct.wait(&self.consensus, self.obstacle_to_readiness())
+    }
+
+    /// Why one more failure could stop this replica, apart from a witness that fails.
+    pub(crate) fn risk(&self) -> Option<Risk> {
+        self.witness.risk(&self.consensus)
+    }
+
+    /// The time of the next [`Core::flush`], if the regular tick is not enough.
+    pub(crate) fn deadline(&self) -> Option<Duration> {
+        self.direct.deadline(&self.consensus, self.calls.deadline())
+    }
+
+    /// The node that orders the messages of this replica; `None` if the ring does.
+    pub(crate) const fn sequencer(&self) -> Option<u32> {
+        self.direct.sequencer()
+    }
+
+    /// Whether a job has the state.
+    pub(crate) const fn is_busy(&self) -> bool {
+        self.applier.is_busy()
+    }
+
+    /// Whether the next flush would apply entries.
+    pub(crate) fn has_backlog(&self) -> bool {
+        !self.is_busy() && self.applied().index < self.consensus.commit()
+    }
+
+    /// Whether entries wait for a majority that is in the group, and does not acknowledge them.
+    pub(crate) fn is_stalled(&self) -> bool {
+        self.consensus.followed().is_some_and(|epoch| self.watchdog.is_stalled(epoch))
+    }
+
+    /// Nodes whose replicas are in the group and do not respond.
+    pub(crate) fn unresponsive(&self) -> &[u32] {
+        self.watchdog.unresponsive()
+    }
+
+    /// Nodes whose replicas had another state at the last comparison.
+    pub(crate) fn differing(&self) -> &[u32] {
+        self.comparison.differing()
+    }
+
+    pub(crate) fn progress(&self) -> Progress {
+        Progress::of(&self.consensus, self.applied().index)
+    }
+
+    /// Whether the log has all entries after a position. An empty guest starts with a snapshot.
+    pub(crate) fn can_continue(&self, position: Position) -> bool {
+        position.index > 0 && self.consensus.log().contains(position)
+    }
+
+    /// Size of the entries or the chunk in one update for a guest, bytes.
+    pub(crate) const fn part_size(&self) -> usize {
+        self.limits.chunk
+    }
+
+    /// The next applied entries for a guest, as in [`feed::entries`].
+    pub(crate) fn feed(&self, cursor: &mut Position, rename: impl Fn(u64) -> u64) -> Vec<Entry> {
+        feed::entries(
+            self.consensus.store(),
+            cursor,
+            self.applied().index,
+            self.part_size(),
+            rename,
+        )
     }
 }

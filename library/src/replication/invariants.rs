@@ -3,8 +3,8 @@
 //! A violation is a fault of this crate. It stops the replica before its next write or message, so
 //! the others continue as after a crash.
 
-use super::wire::Ballot;
-use super::{Core, Role, State};
+use super::consensus::Consensus;
+use super::wire::{Ballot, Position};
 
 /// The values at the last check, for the invariants that limit a change.
 #[derive(Clone, Copy, Debug, Default)]
@@ -14,25 +14,30 @@ pub(super) struct Checked {
     commit: u64,
 }
 
-impl<S: State> Core<S> {
-    pub(super) fn check_invariants(&mut self) {
-        let (promised, commit) = (self.meta.promised, self.epoch.as_ref().map(|it| it.commit));
-        let now = Checked { promised, commit: commit.unwrap_or(0) };
-        let last = std::mem::replace(&mut self.checked, now);
+impl Checked {
+    pub(super) fn check(&mut self, cx: &Consensus, applied: Position) {
+        let (promised, commit) = (cx.promised(), cx.epoch().map(|it| it.commit));
+        let now = Self { promised, commit: commit.unwrap_or(0) };
+        let last = std::mem::replace(self, now);
         assert!(last.promised <= promised, "a promise was withdrawn");
-        assert!(self.disk.written.promised <= promised, "the disk has a later promise");
-        assert!(self.log.contains(self.applied), "the log lacks the applied entry");
-        let has_no_epoch = matches!(self.role, Role::Idle | Role::Electing(_));
-        assert_eq!(self.epoch.is_none(), has_no_epoch, "the role does not fit the epoch");
-        let Some(epoch) = &self.epoch else { return };
+        let written = cx.store().written().unwrap_or_default();
+        assert!(written.promised <= promised, "the disk has a later promise");
+        assert!(cx.log().contains(applied), "the log lacks the applied entry");
+        let has_no_epoch = cx.is_idle() || cx.electing_since().is_some();
+        assert_eq!(cx.epoch().is_none(), has_no_epoch, "the role does not fit the epoch");
+        let Some(epoch) = cx.epoch() else { return };
         assert_eq!(epoch.ballot, promised, "the epoch has outlasted its promise");
         assert!(epoch.commit <= epoch.head, "an entry is committed before it exists");
         assert!(last.promised < promised || last.commit <= epoch.commit, "a commit was undone");
         assert!(!epoch.voters.current.is_empty(), "the epoch has no seats");
-        if matches!(self.role, Role::Following) {
-            assert_eq!(self.log.last().index, epoch.head, "the log has left its epoch");
-            assert!(self.vote.acknowledged <= epoch.head, "a missing entry is acknowledged");
-            assert_eq!(self.meta.lineage, epoch.voters.lineage, "the lineage is not the epoch's");
+        if cx.followed().is_some() {
+            assert_eq!(cx.log().last().index, epoch.head, "the log has left its epoch");
+            assert!(cx.acknowledged() <= epoch.head, "a missing entry is acknowledged");
+            assert_eq!(
+                cx.store().lineage(),
+                epoch.voters.lineage,
+                "the lineage is not the epoch's"
+            );
         }
     }
 }
@@ -46,7 +51,7 @@ mod tests {
     fn a_commit_index_that_falls_stops_the_replica() {
         let mut replica = Replica::ready(1);
         replica.sent();
-        replica.epoch.iter_mut().for_each(|epoch| epoch.commit = 0);
+        replica.consensus.epoch_mut().commit = 0;
         replica.sent();
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use super::durability::MAX_KEPT_LOG;
+use super::store::MAX_KEPT_LOG;
 use super::wire::{Entry, Position, Snapshot, Voters};
 
 /// Approximate size of an entry without its command, bytes.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Core, Role, State};
+use super::consensus::Consensus;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Progress {
@@ -14,29 +14,19 @@ pub(crate) struct Progress {
     pub(crate) snapshot_bytes: usize,
 }
 
-impl<S: State> Core<S> {
-    /// Whether entries wait for a majority that is in the group, and does not acknowledge them.
-    pub(crate) fn is_stalled(&self) -> bool {
-        self.followed().is_some_and(|epoch| self.watchdog.is_stalled(epoch))
-    }
-
-    /// Nodes whose replicas are in the group and do not respond.
-    pub(crate) fn unresponsive(&self) -> &[u32] {
-        self.watchdog.unresponsive()
-    }
-
-    pub(crate) fn progress(&self) -> Progress {
-        let (log_bytes, snapshot_bytes) = (self.log.bytes(), self.disk.compaction.snapshot_bytes);
-        let mut progress = Progress { log_bytes, snapshot_bytes, ..Progress::default() };
-        let is_behind = matches!(self.role, Role::Behind(_));
-        let Some(epoch) = self.followed().or(self.epoch.as_ref().filter(|_| is_behind)) else {
+impl Progress {
+    pub(super) fn of(cx: &Consensus, applied: u64) -> Self {
+        let (log_bytes, snapshot_bytes) = (cx.log().bytes(), cx.store().snapshot_bytes());
+        let mut progress = Self { log_bytes, snapshot_bytes, ..Self::default() };
+        let is_behind = cx.is_behind();
+        let Some(epoch) = cx.followed().or(cx.epoch().filter(|_| is_behind)) else {
             return progress;
         };
-        for node in self.group.listed() {
-            let is_fetching = is_behind && node == self.node;
-            let reached = if is_fetching { self.applied.index } else { epoch.acknowledged(node) };
+        for node in cx.group().listed() {
+            let is_fetching = is_behind && node == cx.node();
+            let reached = if is_fetching { applied } else { epoch.acknowledged(node) };
             progress.lag.insert(node, epoch.commit.saturating_sub(reached));
-            if reached == 0 || (self.group.roster.voters.contains(&node) && !epoch.has_vote(node)) {
+            if reached == 0 || (cx.group().roster.voters.contains(&node) && !epoch.has_vote(node)) {
                 progress.behind.push(node);
             }
         }

@@ -14,8 +14,8 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use super::consensus::Consensus;
 use super::wire::{Ack, Body};
-use super::{Core, Outcome, Output, State};
 use crate::planted::{Bug, planted};
 
 /// Time after which the reads behind an unconfirmed barrier become entries.
@@ -32,6 +32,13 @@ struct Barrier {
     since: Duration,
 }
 
+impl Barrier {
+    fn is_confirmed(&self, cx: &Consensus) -> bool {
+        let confirmed = cx.followed().map_or(0, |it| it.confirmed(cx.node(), cx.id()));
+        self.number <= confirmed || planted(Bug::ReadsWithoutMajority)
+    }
+}
+
 /// The barriers of one epoch.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Barriers {
@@ -44,71 +51,56 @@ pub(super) struct Barriers {
     owed: Option<u64>,
 }
 
-impl<S: State> Core<S> {
-    /// Begins a linearizable read. Exactly one [`Output::Done`] has the returned id.
-    pub(crate) fn read(&mut self) -> u64 {
-        let id = self.submit(None);
-        self.requests.mark_read(id);
-        id
-    }
-
-    pub(super) fn on_barrier(&mut self, from: u32, last_read: u64) {
-        let Some(epoch) = &mut self.epoch else { return };
-        let (number, index) = (epoch.on_barrier(), epoch.head);
-        if from == self.node {
-            self.barriers.is_in_transit = false;
-            self.barriers.own.push_back(Barrier { last_read, number, index, since: self.now });
+impl Barriers {
+    pub(super) fn on_barrier(&mut self, cx: &mut Consensus, from: u32, last_read: u64) {
+        let Some((number, index)) = cx.on_barrier() else { return };
+        if from == cx.node() {
+            self.is_in_transit = false;
+            self.own.push_back(Barrier { last_read, number, index, since: cx.now() });
         } else {
-            self.barriers.owed = Some(number);
+            self.owed = Some(number);
         }
     }
 
-    /// Queues the open reads as entries, if barriers do not work.
-    pub(super) fn log_unconfirmed_reads(&mut self) {
-        if self.unconfirmed_since().is_some_and(|at| at + CONFIRM_TIMEOUT <= self.now) {
-            self.requests.log_reads();
-        }
+    /// Whether barriers do not work, so that the open reads must become entries.
+    pub(super) fn have_timed_out(&self, cx: &Consensus) -> bool {
+        self.unconfirmed_since(cx).is_some_and(|at| at + CONFIRM_TIMEOUT <= cx.now())
     }
 
-    /// Confirms the barriers of the others, ends the reads that may return, and sends the next
-    /// barrier. The replica follows its epoch.
-    pub(super) fn serve_reads(&mut self) {
-        if let Some(index) = self.barriers.owed.take() {
-            self.send(Body::Confirm(Ack { id: self.meta.id, index }));
+    /// The reply to the barriers of the others. The replica must follow its epoch.
+    pub(super) fn next_confirmation(&mut self, cx: &Consensus) -> Option<Body> {
+        self.owed.take().map(|index| Body::Confirm(Ack { id: cx.id(), index }))
+    }
+
+    /// Ends the first barrier if its reads may return, and returns the last of them. The state is
+    /// at index `applied`, unless it is being restored.
+    pub(super) fn next_passed(
+        &mut self,
+        cx: &Consensus,
+        first_read: Option<u64>,
+        applied: Option<u64>,
+    ) -> Option<u64> {
+        let barrier = self.own.front()?;
+        let is_applied = applied.is_some_and(|index| barrier.index <= index);
+        let has_expired = first_read.is_none_or(|it| it > barrier.last_read);
+        if !(has_expired || (is_applied && barrier.is_confirmed(cx))) {
+            return None;
         }
-        while let Some(&barrier) = self.barriers.own.front() {
-            let is_applied = barrier.index <= self.applied.index && !self.is_restoring();
-            let has_expired =
-                self.requests.reads().first().is_none_or(|it| *it > barrier.last_read);
-            if !(has_expired || (is_applied && self.is_confirmed(&barrier))) {
-                break;
-            }
-            self.barriers.own.pop_front();
-            self.finish_reads(barrier.last_read);
+        self.own.pop_front().map(|it| it.last_read)
+    }
+
+    /// The barrier for the reads up to this id, unless one is in transit.
+    pub(super) fn next_barrier(&mut self, last_read: u64) -> Option<Body> {
+        if last_read <= self.last_read || self.is_in_transit {
+            return None;
         }
-        let Barriers { last_read, is_in_transit, .. } = &mut self.barriers;
-        if let Some(id) = self.requests.last_due_read().filter(|id| *id > *last_read)
-            && !*is_in_transit
-        {
-            (*last_read, *is_in_transit) = (id, true);
-            self.send(Body::Barrier(id));
-        }
+        (self.last_read, self.is_in_transit) = (last_read, true);
+        Some(Body::Barrier(last_read))
     }
 
     /// Since when a read has waited for the confirmations of other replicas.
-    pub(super) fn unconfirmed_since(&self) -> Option<Duration> {
-        self.barriers.own.iter().find(|it| !self.is_confirmed(it)).map(|it| it.since)
-    }
-
-    fn is_confirmed(&self, barrier: &Barrier) -> bool {
-        let confirmed = self.followed().map_or(0, |it| it.confirmed(self.node, self.meta.id));
-        barrier.number <= confirmed || planted(Bug::ReadsWithoutMajority)
-    }
-
-    fn finish_reads(&mut self, last: u64) {
-        while let Some(id) = self.requests.next_read(last) {
-            self.outputs.push_back(Output::Done(id, Outcome::Applied(None)));
-        }
+    pub(super) fn unconfirmed_since(&self, cx: &Consensus) -> Option<Duration> {
+        self.own.iter().find(|it| !it.is_confirmed(cx)).map(|it| it.since)
     }
 }
 

@@ -2,8 +2,14 @@
 //!
 //! The replica runs on node 2 of the voters 1 to 3. Each replica id equals its node id.
 
-use super::wire::{Promise, Report, Request, Seat, Voters};
+use std::time::Duration;
+
+use prost::Message;
+
+use super::consensus::MAX_UNCOMMITTED;
+use super::wire::{Ack, Entry, Position, Promise, Report, Request, Requests, Seat, Voters};
 use super::*;
+use crate::Wait;
 
 pub(super) const MILLISECOND: Duration = Duration::from_millis(1);
 
@@ -67,19 +73,40 @@ pub(super) fn empty_report() -> Report {
     Report { log, voters: vec![1, 2, 3], ..Report::default() }
 }
 
+pub(super) fn setup(node: u32) -> Setup {
+    let (limits, listens_until) = Default::default();
+    Setup { node, seed: 0, limits, is_lease_table: false, witness: 0, listens_until }
+}
+
+impl<S: State> Core<S> {
+    /// Like [`Core::handle`], for an input that must not fail.
+    pub(super) fn take(&mut self, input: Input<'_>) {
+        self.dispatch(input).unwrap();
+    }
+}
+
 impl<const HAS_HASH: bool> Core<Text<HAS_HASH>> {
     /// An idle replica with `count` entries of epoch 1, none of them applied.
     pub(super) fn with_log(count: u64, voters: Voters) -> Self {
-        let mut replica = Self::new(2, Text::default(), 0, Limits::default());
+        let mut replica = Self::new(setup(2), Text::default());
         replica.advance(Duration::from_secs(100));
-        replica.set_roster(Roster { voters: vec![1, 2, 3], observers: vec![], is_admitted: true });
-        replica.set_members(vec![1, 2, 3]);
-        (replica.meta.id, replica.meta.promised, replica.ballots.must_report) =
-            (2, ballot(9), false);
+        replica.take(Input::Roster(Roster {
+            voters: vec![1, 2, 3],
+            observers: vec![],
+            is_admitted: true,
+        }));
+        replica.take(Input::Members(vec![1, 2, 3]));
+        replica.consensus.next_report();
+        let meta = replica.consensus.store_mut().meta_mut();
+        (meta.id, meta.promised) = (2, ballot(9));
         if count > 0 {
-            replica.meta.lineage = voters.lineage;
-            replica.log.push(Entry { voters: Some(voters.into()), request: None, ..entry(1, 0) });
-            (1..count).for_each(|_| replica.log.push(entry(1, 1)));
+            meta.lineage = voters.lineage;
+            replica.consensus.store_mut().push(Entry {
+                voters: Some(voters.into()),
+                request: None,
+                ..entry(1, 0)
+            });
+            (1..count).for_each(|_| replica.consensus.store_mut().push(entry(1, 1)));
         }
         replica
     }
@@ -94,11 +121,11 @@ impl<const HAS_HASH: bool> Core<Text<HAS_HASH>> {
     }
 
     pub(super) fn advance(&mut self, time: Duration) {
-        self.set_time(self.now + time, self.wall);
+        self.consensus.set_time(self.consensus.now() + time, Duration::ZERO);
     }
 
     pub(super) fn receive(&mut self, from: u32, body: Body) {
-        self.on_message(from, encode(self.meta.promised, body)).unwrap();
+        self.take(Input::Message(from, encode(self.consensus.promised(), body)));
     }
 
     /// Delivers the messages of the replica to itself until it is quiet, and returns them. Other
@@ -112,7 +139,7 @@ impl<const HAS_HASH: bool> Core<Text<HAS_HASH>> {
                 return sent;
             };
             sent.extend(Envelope::decode(message.clone()).unwrap().body);
-            self.on_message(2, message).unwrap();
+            self.take(Input::Message(2, message));
         }
         panic!("the replica does not stop sending");
     }
@@ -125,8 +152,8 @@ impl<const HAS_HASH: bool> Core<Text<HAS_HASH>> {
 
     /// Delivers a `Prepare` with the next ballot, and these reports.
     pub(super) fn begin_election(&mut self, reports: &[(u32, Report)]) {
-        let next = ballot(self.meta.promised.number + 1);
-        self.on_message(1, encode(next, Body::Prepare(wire::Prepare::default()))).unwrap();
+        let next = ballot(self.consensus.promised().number + 1);
+        self.take(Input::Message(1, encode(next, Body::Prepare(wire::Prepare::default()))));
         for (node, report) in reports {
             self.receive(*node, Body::Report(report.clone()));
         }
@@ -157,7 +184,7 @@ impl<const HAS_HASH: bool> Core<Text<HAS_HASH>> {
 
     /// Lets nodes 1 and 3 acknowledge the whole log of the epoch.
     pub(super) fn commit(&mut self) {
-        let index = self.epoch.as_ref().unwrap().head;
+        let index = self.consensus.epoch().unwrap().head;
         for node in [1, 3] {
             self.receive(node, Body::Ack(Ack { id: node.into(), index }));
         }
@@ -171,10 +198,10 @@ fn a_command_is_applied_when_a_majority_has_acknowledged_it_in_this_epoch() {
     replica.receive_commands(2);
     assert_eq!((replica.sent_kinds().as_str(), replica.wait()), ("Ack", Some(Wait::Majority)));
     let ack = |index| Body::Ack(Ack { id: 1, index });
-    replica.on_message(1, encode(ballot(9), ack(4))).unwrap();
+    replica.take(Input::Message(1, encode(ballot(9), ack(4))));
     assert_eq!(replica.applied().index, 0);
     replica.receive(1, ack(3));
-    assert_eq!((replica.applied(), replica.state.0.len()), (position(10, 3), 1));
+    assert_eq!((replica.applied(), replica.applier.state().0.len()), (position(10, 3), 1));
 }
 
 #[test]
@@ -209,7 +236,9 @@ fn a_command_that_an_epoch_inherits_has_an_unknown_outcome_only_after_a_loss() {
         peer.log.lineage += u64::from(has_loss);
         replica.start_epoch(peer);
         replica.commit();
-        let Some(Output::Done(done, outcome)) = replica.next_output() else { panic!("no result") };
+        let Some(Output::Done(done, outcome)) = replica.outputs.pop_front() else {
+            panic!("no result")
+        };
         assert_eq!((done, matches!(outcome, Outcome::Unknown)), (id, has_loss), "{outcome:?}");
     }
 }
@@ -217,12 +246,13 @@ fn a_command_that_an_epoch_inherits_has_an_unknown_outcome_only_after_a_loss() {
 #[test]
 fn a_new_replica_requests_its_seat_once_and_after_its_first_write() {
     let mut replica = Replica::with_log(1, history(7));
-    (replica.meta.id, replica.disk.is_durable) = (22, true);
+    replica.consensus.store_mut().meta_mut().id = 22;
+    replica.consensus.store_mut().add_disk();
     replica.start_epoch_of(&[1, 3].map(|node| (node, report(node, 1, history(7)))));
     replica.commit();
     assert_eq!(replica.sent_kinds(), "");
     replica.next_write().unwrap();
-    replica.disk.on_written();
+    replica.take(Input::Written);
     let flush = |replica: &mut Replica| {
         replica.flush(|_| false).unwrap();
         std::mem::take(&mut replica.outputs).len()
@@ -236,9 +266,15 @@ fn a_new_replica_requests_its_seat_once_and_after_its_first_write() {
     replica.receive(2, Body::Ack(Ack { id: 22, index: 2 }));
     assert_eq!(replica.sent_kinds(), "Seat");
     replica.commit();
-    assert_eq!((replica.wait(), replica.seating()), (Some(Wait::CatchUp), Seating::Changing));
+    assert_eq!(
+        (replica.wait(), replica.consensus.seating()),
+        (Some(Wait::CatchUp), Seating::Changing)
+    );
     replica.commit();
-    assert_eq!((replica.wait(), replica.seating()), (None, Seating::Stable(vec![1, 2, 3])));
+    assert_eq!(
+        (replica.wait(), replica.consensus.seating()),
+        (None, Seating::Stable(vec![1, 2, 3]))
+    );
 }
 
 #[test]
@@ -246,11 +282,11 @@ fn a_replica_takes_no_part_until_a_member_of_an_old_release_has_left() {
     let mut replica = Replica::ready(1);
     replica.sent();
     let prepare = Envelope { epoch: ballot(20), body: Some(Body::Prepare(Default::default())) };
-    replica.on_message(3, prepare.encode_to_vec().into()).unwrap();
-    assert_eq!(replica.meta.promised, ballot(10));
+    replica.take(Input::Message(3, prepare.encode_to_vec().into()));
+    assert_eq!(replica.consensus.promised(), ballot(10));
     replica.start_epoch(report(1, 1, history(7)));
-    assert_eq!((replica.epoch.is_none(), replica.wait()), (true, Some(Wait::Upgrade)));
-    replica.set_members(vec![1, 2]);
+    assert_eq!((replica.consensus.epoch().is_none(), replica.wait()), (true, Some(Wait::Upgrade)));
+    replica.take(Input::Members(vec![1, 2]));
     replica.start_epoch(report(1, 1, history(7)));
     replica.commit();
     assert_eq!(replica.wait(), None);

@@ -83,7 +83,9 @@ impl<M: Machine> Driver<M> {
         } else if self.storage.is_none() {
             return overview.catalog.losses(self.place.node);
         }
-        overview.catalog.missing_copies(self.core.seats(), |it| overview.get(it).is_some())
+        overview
+            .catalog
+            .missing_copies(self.core.consensus().seats(), |it| overview.get(it).is_some())
     }
 
     /// The problem of each node that has one. Later ones in this function replace earlier ones.

@@ -9,13 +9,13 @@ impl Witnessed {
     pub(in crate::replication) fn add_to(&self, digest: &mut Digest, lasting: Option<Ballot>) {
         #[rustfmt::skip]
         let Self {
-            claimed, attempt, lag, timeouts, has_given_up, written_at, presence, proposed, started,
+            claimed, attempt, lag, timeout, written_at, presence, proposed, started,
             // Constant in a search.
-            address: _, is_failing: _, lacks_room: _, delay: _,
+            is_failing: _, lacks_room: _, delay: _,
             // Taken from the arbiter before each use.
             memory: _, standing: _,
         } = self;
-        digest.add((timeouts, has_given_up, claimed.is_some(), attempt.is_some()));
+        digest.add((timeout, claimed.is_some(), attempt.is_some()));
         // The arbiter has the claim and its term, and `checks` follows from a timer.
         if let Some(Wanted { claim: _, overwrites, is_peer_listed, raises_generation, checks: _ }) =
             claimed

@@ -1,9 +1,8 @@
 //! Both sides of a state transfer.
 
-use prost::Message;
-
-use super::super::durability::KEEP_LOG;
 use super::super::tests::{MILLISECOND, Replica, ballot, entry, history, position, report};
+use super::super::wire::{Entries, Entry, Parcel, Ticket};
+use super::super::{Input, Output, encode};
 use super::*;
 
 /// A replica that has applied two of its four entries. Node 1 has nine.
@@ -25,15 +24,6 @@ fn entries(to: u32, entry: Entry) -> Body {
 
 fn parcel(to: u32) -> Body {
     Body::Parcel(Parcel { to, ticket: Ticket::default() })
-}
-
-#[test]
-fn the_recent_entries_have_a_bound() {
-    let (mut progress, large) = (CatchUp::default(), entry(1, (1 << 20) - entry(1, 0).size()));
-    for count in 1..20 {
-        progress.keep(large.clone());
-        assert_eq!(progress.recent.len(), count.min(16));
-    }
 }
 
 #[test]
@@ -67,7 +57,7 @@ fn parts_for_other_nodes_are_ignored() {
         [entries(3, entry(1, 1)), Body::Chunk(Chunk { to: 3, ..Chunk::default() }), parcel(3)]
     {
         replica.receive(1, body);
-        assert!(replica.next_output().is_none());
+        assert!(replica.outputs.pop_front().is_none());
     }
 }
 
@@ -77,10 +67,10 @@ fn equal_entries_stay_and_a_conflict_removes_the_rest() {
     assert_eq!(next_fetch(&mut replica).unwrap().after, position(1, 2));
     replica.receive(1, entries(2, entry(1, 1)));
     assert_eq!(next_fetch(&mut replica).unwrap().after, position(1, 3));
-    assert_eq!(replica.log.last(), position(1, 4));
+    assert_eq!(replica.consensus.log().last(), position(1, 4));
     let mut replica = behind();
     replica.receive(1, entries(2, entry(2, 1)));
-    assert_eq!(replica.log.last(), position(2, 3));
+    assert_eq!(replica.consensus.log().last(), position(2, 3));
 }
 
 #[test]
@@ -89,11 +79,11 @@ fn a_part_on_its_way_delays_only_the_request_to_the_same_donor() {
         let mut replica = behind();
         replica.sent();
         replica.receive(1, parcel(2));
-        assert!(matches!(replica.next_output(), Some(Output::Collect(1, _))));
+        assert!(matches!(replica.outputs.pop_front(), Some(Output::Collect(1, _))));
         replica.start_epoch(report(donor, 9, history(7)));
         assert_eq!(next_fetch(&mut replica).is_none(), waits);
         // The part belongs to the earlier epoch, so it is requested again.
-        replica.on_collected(Some(encode(ballot(10), entries(2, entry(1, 1))))).unwrap();
+        replica.take(Input::Collected(Some(encode(ballot(10), entries(2, entry(1, 1))))));
         assert_eq!(next_fetch(&mut replica).map(|it| it.after), waits.then_some(position(1, 2)));
     }
 }
@@ -101,10 +91,10 @@ fn a_part_on_its_way_delays_only_the_request_to_the_same_donor() {
 #[test]
 fn parts_travel_on_the_ring_after_a_direct_connection_has_failed() {
     let mut replica = behind();
-    let intact = encode(replica.meta.promised, entries(2, entry(1, 1)));
+    let intact = encode(replica.consensus.promised(), entries(2, entry(1, 1)));
     for (part, direct) in [(Some(intact), true), (None, false)] {
         replica.receive(1, parcel(2));
-        replica.on_collected(part).unwrap();
+        replica.take(Input::Collected(part));
         let fetch = next_fetch(&mut replica).unwrap();
         assert_eq!((fetch.after, fetch.direct), (position(1, 3), direct));
     }
@@ -126,76 +116,6 @@ fn a_snapshot_is_installed_unless_the_log_leads_from_the_state_to_it() {
             replica.receive(1, Body::Chunk(Chunk { to: 2, transfer, data, is_last }));
         }
         assert_eq!(next_fetch(&mut replica).unwrap().after, position(1, index));
-        assert_eq!(replica.state.0 == b"snapshot", is_installed, "index {index}");
-    }
-}
-
-/// The reply to a request of node 3, and whether it bypasses the ring.
-fn reply(donor: &mut Replica, fetch: Fetch) -> Option<(Body, bool)> {
-    donor.receive(3, Body::Fetch(fetch));
-    let (content, is_direct) = match donor.next_output()? {
-        Output::Send(content) => (content, false),
-        Output::Deposit(part) => (part.content, true),
-        Output::Direct(_)
-        | Output::Collect(..)
-        | Output::Done(..)
-        | Output::Notice(_)
-        | Output::Write(_)
-        | Output::Job(_)
-        | Output::Stage(_) => panic!("no reply"),
-    };
-    Some((Envelope::decode(content).unwrap().body.unwrap(), is_direct))
-}
-
-#[test]
-fn only_the_donor_replies_and_only_full_parts_bypass_the_ring() {
-    let size = u64::try_from(2 * entry(1, 1).size()).unwrap();
-    let fetch =
-        |index, direct| Fetch { after: position(1, index), size, direct, ..Fetch::default() };
-    let mut donor = Replica::ready(5);
-    for (fetch, expected) in
-        [(fetch(1, true), (2, true)), (fetch(1, false), (2, false)), (fetch(5, true), (1, false))]
-    {
-        let Some((Body::Entries(it), is_direct)) = reply(&mut donor, fetch) else { panic!() };
-        assert_eq!((it.entries.len(), is_direct), expected);
-    }
-    let mut follower = Replica::with_log(5, history(7));
-    follower.start_epoch(report(3, 5, history(7)));
-    assert!(reply(&mut follower, fetch(1, true)).is_none());
-}
-
-/// Requests four bytes of a snapshot.
-fn chunk(donor: &mut Replica, transfer: u64, offset: u64) -> Chunk {
-    let fetch = Fetch { after: position(5, 5), transfer, offset, size: 4, direct: false };
-    let Some((Body::Chunk(chunk), _)) = reply(donor, fetch) else { panic!("no chunk") };
-    chunk
-}
-
-#[test]
-fn receivers_share_an_offer_while_it_is_intact_and_the_log_continues_it() {
-    let mut donor = Replica::ready(1);
-    let first = chunk(&mut donor, 0, 0);
-    assert_eq!(chunk(&mut donor, 0, 4), first);
-    let encoded = &mut donor.transfer.offer.as_mut().unwrap().encoded;
-    let second = encoded.slice(4..8);
-    encoded.truncate(20);
-    // The checksum is verified when a transfer begins again, and not for each chunk.
-    assert_eq!(chunk(&mut donor, first.transfer, 4), Chunk { data: second, ..first });
-    let repaired = chunk(&mut donor, 0, 0).transfer;
-    assert_ne!(repaired, first.transfer);
-    donor.receive_commands(1);
-    donor.commit();
-    donor.log.trim(donor.applied.index);
-    assert_ne!(chunk(&mut donor, repaired, 4).transfer, repaired);
-}
-
-#[test]
-fn an_offer_is_dropped_some_time_after_the_last_request() {
-    let mut donor = Replica::ready(1);
-    chunk(&mut donor, 0, 0);
-    for (time, is_kept) in [(KEEP_LOG, true), (MILLISECOND, false)] {
-        donor.advance(time);
-        donor.sent();
-        assert_eq!(donor.transfer.offer.is_some(), is_kept);
+        assert_eq!(replica.applier.state().0 == b"snapshot", is_installed, "index {index}");
     }
 }

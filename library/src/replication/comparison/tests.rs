@@ -1,5 +1,6 @@
 //! When hashes are sent, and which replicas a comparison names.
 
+use super::super::Core;
 use super::super::tests::{MILLISECOND, Text};
 use super::*;
 
@@ -48,9 +49,10 @@ fn a_comparison_needs_a_change_and_a_peer_and_is_rarer_for_a_large_state() {
     assert_eq!(replica.sent_kinds(), "Ack Compare Digest");
     replica.advance(RETRY_INTERVAL);
     assert_eq!(replica.sent_kinds(), "");
-    (replica.group.members, replica.state.0) = (vec![2], vec![0; 3 * COST_PER_SECOND]);
+    (replica.consensus.group_mut().members, replica.applier.state_mut().0) =
+        (vec![2], vec![0; 3 * COST_PER_SECOND]);
     assert_eq!(change(&mut replica), "Ack");
-    replica.group.members = vec![1, 2];
+    replica.consensus.group_mut().members = vec![1, 2];
     assert_eq!(replica.sent_kinds(), "Compare Digest");
     replica.advance(INTERVAL + Duration::from_secs(3) + STAGGER - MILLISECOND);
     assert_eq!(change(&mut replica), "Ack");
@@ -73,17 +75,17 @@ fn hashes_of_one_position_are_compared_when_all_have_arrived_or_after_a_timeout(
     for is_complete in [true, false] {
         let mut replica = Replica::ready(1);
         replica.sent();
-        let earlier = replica.applied;
+        let earlier = replica.applied();
         replica.receive(3, digest(earlier, 0));
         change(&mut replica);
         replica.receive(1, Body::Compare(()));
-        replica.receive(1, digest(replica.applied, 1));
+        replica.receive(1, digest(replica.applied(), 1));
         replica.receive(3, digest(earlier, 0));
         replica.receive(3, Body::Compare(()));
         replica.sent();
         assert!(replica.differing().is_empty());
         if is_complete {
-            replica.receive(3, digest(replica.applied, 0));
+            replica.receive(3, digest(replica.applied(), 0));
         } else {
             replica.advance(DIGEST_TIMEOUT);
         }

@@ -7,10 +7,11 @@
 
 use std::time::Duration;
 
+use super::super::consensus::Consensus;
 use super::super::epoch::is_majority;
 use super::super::wire::{Ballot, Content, Probe, Purpose};
-use super::super::{Core, Role, State};
 use super::peers::Connection;
+use super::{Context, Direct};
 
 /// Silence of the sequencer before a ping, and again before a `Doubt`. Doubts are repeated at this
 /// interval.
@@ -82,46 +83,48 @@ impl Backoff {
     }
 }
 
-impl<S: State> Core<S> {
-    /// The time of the next [`Core::flush`], if the regular tick is not enough.
-    pub(crate) fn deadline(&self) -> Option<Duration> {
-        let Backoff { since, delay, .. } = self.direct.backoff;
+impl Direct {
+    /// The time of the next flush, if the regular tick is not enough. The oldest request
+    /// ends at `expiry`.
+    pub(in crate::replication) fn deadline(
+        &self,
+        cx: &Consensus,
+        expiry: Option<Duration>,
+    ) -> Option<Duration> {
+        let Backoff { since, delay, .. } = self.backoff;
         let probe = match self.sequencer_connection() {
-            Some(it) if it.awaits_pong => Some(self.now),
-            Some(it) => self.is_waiting().then_some(it.heard_at),
-            None => self.direct.is_lost.then_some(self.now),
+            Some(it) if it.awaits_pong => Some(cx.now()),
+            Some(it) => self.is_waiting(cx, expiry.is_some()).then_some(it.heard_at),
+            None => self.is_lost.then_some(cx.now()),
         };
         let deadlines = probe.map(|at| at + PROBE_INTERVAL).into_iter().chain([since + delay]);
-        deadlines.chain(self.requests.deadline()).filter(|at| *at > self.now).min()
+        deadlines.chain(expiry).filter(|at| *at > cx.now()).min()
     }
 
     fn sequencer_connection(&self) -> Option<&Connection> {
-        self.direct.peers.connections.get(&self.sequencer()?)
+        self.peers.connections.get(&self.sequencer()?)
     }
 
     /// Whether this replica or a peer needs the sequencer now.
-    fn is_waiting(&self) -> bool {
-        !self.requests.is_empty()
-            || matches!(self.role, Role::Electing(_) | Role::Behind(_))
-            || self.now < self.direct.asked_until
+    fn is_waiting(&self, cx: &Consensus, has_requests: bool) -> bool {
+        has_requests
+            || cx.electing_since().is_some()
+            || cx.is_behind()
+            || cx.now() < self.asked_until
     }
 
     /// Whether the sequencer is another node, whose reply is late by this time.
-    fn is_sequencer_late(&self, time: Duration) -> bool {
+    pub(in crate::replication) fn is_sequencer_late(&self, time: Duration) -> bool {
         let is_late = |it: &Connection| it.round_trip().is_some_and(|t| it.silence >= time + 2 * t);
         self.sequencer_connection().is_some_and(is_late)
     }
 
-    /// Whether a request has waited for a silent sequencer for this time.
-    pub(in crate::replication) fn is_stalled_for(&self, time: Duration) -> bool {
-        !self.requests.is_empty() && self.is_sequencer_late(time)
-    }
-
     /// Sends the pings that are due, and closes the connections that are silent.
-    pub(super) fn probe_peers(&mut self) {
-        let (now, sequencer, is_waiting) = (self.now, self.sequencer(), self.is_waiting());
+    pub(super) fn probe_peers<R>(&mut self, cx: &mut Context<R>) {
+        let (now, sequencer, is_waiting) =
+            (cx.now(), self.sequencer(), self.is_waiting(cx, cx.has_requests));
         let (mut due, mut dead) = (Vec::new(), Vec::new());
-        for (&node, it) in &mut self.direct.peers.connections {
+        for (&node, it) in &mut self.peers.connections {
             let is_sequencer = sequencer == Some(node);
             let step = now.saturating_sub(std::mem::replace(&mut it.counted_at, now));
             if it.awaits_pong {
@@ -134,101 +137,106 @@ impl<S: State> Core<S> {
                 due.push(node);
             }
         }
-        due.into_iter().for_each(|node| self.send_probe(node, Purpose::Ping));
-        dead.into_iter().for_each(|node| self.reset_connection(node));
+        due.into_iter().for_each(|node| self.send_probe(cx, node, Purpose::Ping));
+        dead.into_iter().for_each(|node| self.reset_connection(cx, node));
     }
 
-    pub(super) fn send_doubt(&mut self) {
-        let has_doubt = self.direct.is_lost || self.is_sequencer_late(PROBE_INTERVAL);
-        if !has_doubt || self.now < self.direct.doubted_at + PROBE_INTERVAL {
+    pub(super) fn send_doubt<R>(&mut self, cx: &mut Context<R>) {
+        let has_doubt = self.is_lost || self.is_sequencer_late(PROBE_INTERVAL);
+        if !has_doubt || cx.now() < self.doubted_at + PROBE_INTERVAL {
             return;
         }
-        self.direct.doubted_at = self.now;
-        let peers = self.direct.peers.connections.keys().copied();
+        self.doubted_at = cx.now();
+        let peers = self.peers.connections.keys().copied();
         for node in peers.filter(|node| self.sequencer() != Some(*node)).collect::<Vec<_>>() {
-            self.send_probe(node, Purpose::Doubt);
+            self.send_probe(cx, node, Purpose::Doubt);
         }
     }
 
-    pub(super) fn send_notice(&mut self, to: u32) {
-        self.send_probe(to, Purpose::Notice);
+    pub(super) fn send_notice<R>(&self, cx: &mut Context<R>, to: u32) {
+        self.send_probe(cx, to, Purpose::Notice);
     }
 
-    pub(super) fn send_probe(&mut self, to: u32, purpose: Purpose) {
+    pub(super) fn send_probe<R>(&self, cx: &mut Context<R>, to: u32, purpose: Purpose) {
         let sequencer = self.sequencer();
         // An empty replica cannot promise in a direct election.
-        let is_free = sequencer.is_none() && self.epoch.is_none() && !self.is_empty();
+        let is_free = sequencer.is_none() && cx.epoch().is_none() && !cx.is_empty();
         let probe = Probe {
             purpose: purpose.into(),
             sequencer,
             votes: self.is_candidate() || is_free,
-            distance: self.distance().and_then(|it| it.as_micros().try_into().ok()).unwrap_or(0),
+            distance: self.distance(cx).and_then(|it| it.as_micros().try_into().ok()).unwrap_or(0),
         };
-        self.send_frame(to, Content::Probe(probe));
+        self.send_frame(cx, to, Content::Probe(probe));
     }
 
     /// Handles the condition of a peer, which has promised `ballot`.
-    pub(super) fn on_probe(&mut self, from: u32, ballot: Ballot, probe: &Probe) {
-        self.ballots.last_prepared = self.ballots.last_prepared.max(ballot.number);
-        let (sequencer, promised) = (self.sequencer(), self.meta.promised);
+    pub(super) fn on_probe<R>(
+        &mut self,
+        cx: &mut Context<R>,
+        from: u32,
+        ballot: Ballot,
+        probe: &Probe,
+    ) {
+        cx.note_ballot(ballot);
+        let (sequencer, promised) = (self.sequencer(), cx.promised());
         // A peer with a lower ballot is about to receive this one.
         let has_left = ballot > promised || (ballot == promised && probe.sequencer != sequencer);
-        let Some(it) = self.direct.peers.connections.get_mut(&from) else { return };
+        let Some(it) = self.peers.connections.get_mut(&from) else { return };
         it.is_receiver &= !has_left;
-        it.votes_until = if probe.votes { self.now + SEQUENCER_TIMEOUT } else { Duration::ZERO };
+        it.votes_until = if probe.votes { cx.now() + SEQUENCER_TIMEOUT } else { Duration::ZERO };
         it.distance = Duration::from_micros(probe.distance);
         if probe.purpose() == Purpose::Pong {
-            it.on_pong(self.now);
+            it.on_pong(cx.now());
         }
-        let is_deposed = sequencer == Some(self.node) && probe.sequencer.is_some();
+        let is_deposed = sequencer == Some(cx.node()) && probe.sequencer.is_some();
         if has_left && (sequencer == Some(from) || is_deposed) {
-            self.interrupt();
+            self.interrupt(cx);
         }
         match probe.purpose() {
-            Purpose::Ping => self.send_probe(from, Purpose::Pong),
+            Purpose::Ping => self.send_probe(cx, from, Purpose::Pong),
             Purpose::Doubt => {
-                self.direct.asked_until = self.now + SEQUENCER_TIMEOUT;
-                self.send_notice(from);
+                self.asked_until = cx.now() + SEQUENCER_TIMEOUT;
+                self.send_notice(cx, from);
             }
-            Purpose::End if self.is_sequencer() => self.end_epoch(ballot),
+            Purpose::End if self.is_sequencer(cx) => self.end_epoch(cx, ballot),
             Purpose::Pong | Purpose::Notice | Purpose::End => {}
         }
     }
 
     /// Whether this replica has lost its sequencer, or suspects it.
     pub(super) fn is_candidate(&self) -> bool {
-        self.direct.is_lost || self.is_sequencer_late(SEQUENCER_TIMEOUT)
+        self.is_lost || self.is_sequencer_late(SEQUENCER_TIMEOUT)
     }
 
-    pub(super) fn has_votes(&self) -> bool {
+    pub(super) fn has_votes(&self, cx: &Consensus) -> bool {
         let votes = |node: &u32| {
-            let connection = self.direct.peers.connections.get(node);
-            *node == self.node || connection.is_some_and(|it| self.now < it.votes_until)
+            let connection = self.peers.connections.get(node);
+            *node == cx.node() || connection.is_some_and(|it| cx.now() < it.votes_until)
         };
-        is_majority(&self.group.roster.voters, votes)
+        is_majority(&cx.group().roster.voters, votes)
     }
 
     /// The round-trip time to the nearest majority of the voters.
-    fn distance(&self) -> Option<Duration> {
+    fn distance(&self, cx: &Consensus) -> Option<Duration> {
         let round_trip = |node: &u32| {
-            let own = (*node == self.node).then_some(Duration::ZERO);
-            own.or_else(|| self.direct.peers.connections.get(node)?.round_trip())
+            let own = (*node == cx.node()).then_some(Duration::ZERO);
+            own.or_else(|| self.peers.connections.get(node)?.round_trip())
         };
         let mut times: Vec<Duration> =
-            self.group.roster.voters.iter().filter_map(round_trip).collect();
+            cx.group().roster.voters.iter().filter_map(round_trip).collect();
         times.sort_unstable();
-        times.get(self.group.roster.voters.len() / 2).copied()
+        times.get(cx.group().roster.voters.len() / 2).copied()
     }
 
     /// Whether this replica would be a much faster sequencer than that node.
-    pub(super) fn is_nearer_than(&self, node: u32) -> bool {
-        let other =
-            self.direct.peers.connections.get(&node).map_or(Duration::ZERO, |it| it.distance);
+    pub(super) fn is_nearer_than<R>(&self, cx: &Context<R>, node: u32) -> bool {
+        let other = self.peers.connections.get(&node).map_or(Duration::ZERO, |it| it.distance);
         other > DISTANCE_MARGIN
-            && self.now >= self.direct.backoff.since + SETTLE_TIME
-            && self.distance().is_some_and(|own| other > 2 * own + DISTANCE_MARGIN)
-            && self.reaches_all()
-            && self.obstacle_to_readiness().is_none()
+            && cx.now() >= self.backoff.since + SETTLE_TIME
+            && self.distance(cx).is_some_and(|own| other > 2 * own + DISTANCE_MARGIN)
+            && self.reaches_all(cx)
+            && cx.obstacle().is_none()
     }
 }
 

@@ -15,7 +15,7 @@ impl Direct {
             doubted_at: _, asked_until: _, election_since: _, admission_until: _, handover_until: _,
             may_end_at: _,
         } = self;
-        let Peers { tickets, announce_at, wanted, connections, refused } = peers;
+        let Peers { tickets, announce_at, wanted, connections } = peers;
         digest.add_nodes(sequencer.as_slice());
         digest.add((ordered.len(), is_lost, is_falling_back, announce_at.is_some()));
         digest.add(backoff.has_passed(digest.now));
@@ -33,12 +33,7 @@ impl Direct {
         };
         digest.add_each(|node| {
             let connection = connections.get(&node).map(condition);
-            (
-                tickets.contains_key(&node),
-                wanted.contains(&node),
-                refused.contains(&node),
-                connection,
-            )
+            (tickets.contains_key(&node), wanted.contains(&node), connection)
         });
     }
 }

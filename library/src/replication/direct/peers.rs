@@ -8,10 +8,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
+use super::super::consensus::Consensus;
 use super::super::epoch::is_majority;
 use super::super::wire::{Ballot, Body, Ticket};
-use super::super::{Core, Output, State, encode};
+use super::super::{Output, encode};
 use super::urgency::Awaited;
+use super::{Context, Direct};
 use crate::planted::{Bug, planted};
 
 /// A larger group stays on the ring, because the frames of a write grow with its square.
@@ -93,8 +95,6 @@ pub(super) struct Peers {
     /// The nodes for which the caller has an [`Action::Connect`].
     pub(super) wanted: BTreeSet<u32>,
     pub(super) connections: BTreeMap<u32, Connection>,
-    /// The members whose last report on the ring says that the cluster refuses them.
-    pub(super) refused: BTreeSet<u32>,
 }
 
 impl Peers {
@@ -115,136 +115,121 @@ impl Peers {
     }
 }
 
-impl<S: State> Core<S> {
+impl Direct {
     /// Whether the members are a majority of the voters, and nothing that the ring must judge.
-    pub(super) fn may_connect(&self) -> bool {
-        self.direct.is_enabled
-            && self.group.is_usable()
-            && (2..=MAX_MEMBERS).contains(&self.group.listed_count())
-            && self
-                .group
+    pub(super) fn may_connect(&self, cx: &Consensus) -> bool {
+        self.is_enabled
+            && cx.group().is_usable()
+            && (2..=MAX_MEMBERS).contains(&cx.group().listed_count())
+            && cx
+                .group()
                 .members
                 .iter()
-                .all(|node| self.group.roster.lists(*node) || self.is_refused(*node))
-            && is_majority(&self.group.roster.voters, |node| self.group.members.contains(node))
-    }
-
-    /// Whether a member has reported its refusal, in any ballot. It takes no part until it sends
-    /// another report.
-    pub(in crate::replication) fn is_refused(&self, node: u32) -> bool {
-        self.direct.peers.refused.contains(&node)
-    }
-
-    /// Notes whether a message on the ring shows that the cluster refuses its sender.
-    pub(in crate::replication) fn note_refusal(&mut self, from: u32, body: &Body) {
-        if matches!(body, Body::Report(report) if !report.lists(from)) {
-            self.direct.peers.refused.insert(from);
-        } else if matches!(body, Body::Report(_) | Body::Prepare(_) | Body::Promise(_)) {
-            self.direct.peers.refused.remove(&from);
-        }
+                .all(|node| cx.group().roster.lists(*node) || cx.group().is_refused(*node))
+            && is_majority(&cx.group().roster.voters, |node| cx.group().members.contains(node))
     }
 
     /// Whether all other members respond on their connections.
-    pub(super) fn reaches_all(&self) -> bool {
-        let all = &self.direct.peers.connections;
+    pub(super) fn reaches_all(&self, cx: &Consensus) -> bool {
+        let all = &self.peers.connections;
         !all.is_empty()
-            && all.len() + 1 == self.group.listed_count()
+            && all.len() + 1 == cx.group().listed_count()
             && all.values().all(Connection::responds)
     }
 
-    pub(super) const fn announce_again(&mut self) {
-        self.direct.peers.announce_at = Some(self.now);
-    }
-
-    pub(in crate::replication) fn on_announce(&mut self, from: u32, ticket: &Ticket) {
-        let peers = &mut self.direct.peers;
-        peers.announce_at.take_if(|_| from == self.node);
+    pub(in crate::replication) fn on_announce<R>(
+        &mut self,
+        cx: &mut Context<R>,
+        from: u32,
+        ticket: &Ticket,
+    ) {
+        let peers = &mut self.peers;
+        peers.announce_at.take_if(|_| from == cx.node());
         if peers.tickets.insert(from, ticket.clone()).is_some_and(|old| old != *ticket) {
-            let outdated = peers.wanted.iter().filter(|node| from == **node || from == self.node);
+            let outdated = peers.wanted.iter().filter(|node| from == **node || from == cx.node());
             for node in outdated.copied().collect::<Vec<_>>() {
-                self.reset_connection(node);
+                self.reset_connection(cx, node);
             }
             self.reset_backoff();
         }
     }
 
     /// Closes the connections that are no longer allowed.
-    pub(super) fn drop_peers(&mut self) {
-        let (may_connect, peers) = (self.may_connect(), &mut self.direct.peers);
-        peers.tickets.retain(|node, _| self.group.members.contains(node));
-        peers.refused.retain(|node| self.group.members.contains(node));
+    pub(super) fn drop_peers<R>(&mut self, cx: &mut Context<R>) {
+        let (may_connect, peers) = (self.may_connect(cx), &mut self.peers);
+        peers.tickets.retain(|node, _| cx.group().members.contains(node));
         let is_allowed =
-            |node: u32| peers.tickets.contains_key(&node) && self.group.roster.lists(node);
+            |node: u32| peers.tickets.contains_key(&node) && cx.group().roster.lists(node);
         let gone = peers.wanted.iter().filter(|it| !may_connect || !is_allowed(**it));
         for node in gone.copied().collect::<Vec<_>>() {
-            self.reset_connection(node);
+            self.reset_connection(cx, node);
         }
-        if !may_connect && (self.sequencer().is_some() || self.direct.is_lost) {
-            (self.direct.sequencer, self.direct.is_lost) = (None, false);
-            self.interrupt();
+        if !may_connect && (self.sequencer().is_some() || self.is_lost) {
+            (self.sequencer, self.is_lost) = (None, false);
+            self.interrupt(cx);
         }
     }
 
-    pub(super) fn connect_peers(&mut self) {
-        if !self.may_connect() {
+    pub(super) fn connect_peers<R>(&mut self, cx: &mut Context<R>) {
+        if !self.may_connect(cx) {
             return;
         }
-        let Peers { tickets, announce_at, wanted, .. } = &mut self.direct.peers;
-        if announce_at.is_some_and(|at| at <= self.now) {
-            *announce_at = Some(self.now + ANNOUNCE_INTERVAL);
-            self.outputs.push_back(Output::Direct(Action::Announce));
+        let Peers { tickets, announce_at, wanted, .. } = &mut self.peers;
+        if announce_at.is_some_and(|at| at <= cx.now()) {
+            *announce_at = Some(cx.now() + ANNOUNCE_INTERVAL);
+            cx.emit(Output::Direct(Action::Announce));
         }
-        let Some(own) = tickets.get(&self.node) else { return };
+        let Some(own) = tickets.get(&cx.node()) else { return };
         for (&node, ticket) in &*tickets {
-            if node != self.node && self.group.roster.lists(node) && wanted.insert(node) {
+            if node != cx.node() && cx.group().roster.lists(node) && wanted.insert(node) {
                 let tickets = Box::new([own.clone(), ticket.clone()]);
-                self.outputs.push_back(Output::Direct(Action::Connect(node, tickets)));
+                cx.emit(Output::Direct(Action::Connect(node, tickets)));
             }
         }
     }
 
-    /// Closes a connection. The next [`Core::flush`] requests a new one.
-    pub(in crate::replication) fn reset_connection(&mut self, node: u32) {
-        if self.direct.peers.wanted.remove(&node) {
-            self.outputs.push_back(Output::Direct(Action::Disconnect(node)));
+    /// Closes a connection. The next flush requests a new one.
+    pub(in crate::replication) fn reset_connection<R>(&mut self, cx: &mut Context<R>, node: u32) {
+        if self.peers.wanted.remove(&node) {
+            cx.emit(Output::Direct(Action::Disconnect(node)));
         }
-        self.on_disconnected(node);
+        self.on_disconnected(cx, node);
     }
 
     /// Closes a connection whose queue is full. The size of the queue limits the rate of these
     /// elections. With a backoff, the slow reader would return all replicas to the ring.
-    pub(in crate::replication) fn on_overflow(&mut self, node: u32) {
-        self.reset_connection(node);
+    pub(in crate::replication) fn on_overflow<R>(&mut self, cx: &mut Context<R>, node: u32) {
+        self.reset_connection(cx, node);
         self.reset_backoff();
     }
 
     /// A new connection with a node has replaced any earlier one.
-    pub(in crate::replication) fn on_connected(&mut self, node: u32) {
-        self.on_disconnected(node);
+    pub(in crate::replication) fn on_connected<R>(&mut self, cx: &mut Context<R>, node: u32) {
+        self.on_disconnected(cx, node);
         if self.wants(node) {
-            self.direct.peers.connections.entry(node).or_default().on_frame(self.now);
+            self.peers.connections.entry(node).or_default().on_frame(cx.now());
         }
     }
 
     /// A part of a frame has arrived. On a slow link, a whole one takes longer than a timeout.
-    pub(in crate::replication) fn on_progress(&mut self, node: u32) {
-        if let Some(connection) = self.direct.peers.connections.get_mut(&node) {
-            connection.on_frame(self.now);
+    pub(in crate::replication) fn on_progress(&mut self, cx: &Consensus, node: u32) {
+        if let Some(connection) = self.peers.connections.get_mut(&node) {
+            connection.on_frame(cx.now());
         }
     }
 
     /// The connection with a node has ended. Its last frames may be lost, in both directions.
-    pub(in crate::replication) fn on_disconnected(&mut self, node: u32) {
+    pub(in crate::replication) fn on_disconnected<R>(&mut self, cx: &mut Context<R>, node: u32) {
         if planted(Bug::BallotOutlastsConnection) && self.wants(node) {
             return;
         }
-        self.direct.peers.connections.remove(&node);
+        self.peers.connections.remove(&node);
         if self.sequencer() == Some(node) {
-            self.interrupt();
+            self.interrupt(cx);
         }
     }
 
     pub(in crate::replication) fn wants(&self, node: u32) -> bool {
-        self.direct.peers.wanted.contains(&node)
+        self.peers.wanted.contains(&node)
     }
 }

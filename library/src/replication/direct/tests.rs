@@ -1,27 +1,28 @@
 //! One replica between scripted peers: which path it takes, and which messages it ignores.
 
+use super::super::Input;
 use super::super::tests::{MILLISECOND, Replica, ballot, history, position, report};
 use super::super::wire::{Prepare, Probe, Purpose, Report, Requests, Ticket};
 use super::*;
 
 fn receive(replica: &mut Replica, from: u32, epoch: Ballot, content: Content) {
     let frame = Frame { epoch, content: Some(content) };
-    replica.on_frame(from, frame.encode_to_vec().into()).unwrap();
+    replica.take(Input::Frame(from, frame.encode_to_vec().into()));
 }
 
 fn probe(replica: &mut Replica, from: u32, probe: Probe) {
-    receive(replica, from, replica.meta.promised, Content::Probe(probe));
+    receive(replica, from, replica.consensus.promised(), Content::Probe(probe));
 }
 
 /// A ready replica on the ring that is connected with these nodes.
 fn connected(peers: &[u32]) -> Replica {
     let mut replica = Replica::ready(1);
-    replica.enable_direct();
+    replica.direct.enable();
     for node in peers.iter().chain(&[2]) {
-        replica.on_message(*node, announcement(Ticket::default())).unwrap();
+        replica.take(Input::Message(*node, announcement(Ticket::default())));
     }
     replica.sent();
-    peers.iter().for_each(|node| replica.on_connected(*node));
+    peers.iter().for_each(|node| replica.take(Input::Connected(*node)));
     replica.sent();
     for node in peers {
         probe(&mut replica, *node, Probe { purpose: Purpose::Pong.into(), ..Probe::default() });
@@ -30,7 +31,8 @@ fn connected(peers: &[u32]) -> Replica {
 }
 
 fn forward(replica: &mut Replica, from: u32, body: Body) {
-    let (epoch, message) = (replica.meta.promised, encode(replica.meta.promised, body));
+    let (epoch, message) =
+        (replica.consensus.promised(), encode(replica.consensus.promised(), body));
     receive(replica, 1, epoch, Content::Ordered(Ordered { from, message }));
 }
 
@@ -39,7 +41,7 @@ fn follower() -> Replica {
     let mut replica = connected(&[1, 3]);
     receive(&mut replica, 1, ballot(20), Content::Prepare(()));
     for node in [1, 3] {
-        let log = super::super::wire::Promise { id: node.into(), ..replica.promise() };
+        let log = super::super::wire::Promise { id: node.into(), ..replica.consensus.promise() };
         forward(&mut replica, node, Body::Promise(log));
     }
     for node in [1, 3] {
@@ -57,8 +59,8 @@ fn command() -> Body {
 fn only_the_lowest_voter_leaves_the_ring_and_only_with_all_members() {
     for (peers, first, leaves) in [(&[1, 3][..], 2, true), (&[1, 3], 1, false), (&[3], 2, false)] {
         let mut replica = connected(peers);
-        (replica.group.roster.voters, replica.group.roster.observers) =
-            ((first..=3).collect(), vec![1]);
+        let roster = &mut replica.consensus.group_mut().roster;
+        (roster.voters, roster.observers) = ((first..=3).collect(), vec![1]);
         assert_eq!(replica.sent_kinds(), if leaves { "Moved" } else { "" });
         assert_eq!(replica.sequencer(), leaves.then_some(2));
     }
@@ -69,15 +71,15 @@ fn a_planned_election_lets_a_busy_replica_request_its_turn_first() {
     let mut replica = follower();
     receive(&mut replica, 1, ballot(21), Content::Prepare(()));
     for node in [1, 3] {
-        let log = super::super::wire::Promise { id: node.into(), ..replica.promise() };
+        let log = super::super::wire::Promise { id: node.into(), ..replica.consensus.promise() };
         forward(&mut replica, node, Body::Promise(log));
     }
-    assert!(replica.followed().is_some() && replica.wait().is_none());
-    assert!(!replica.take_turn(true) && !replica.turns.has_requested);
+    assert!(replica.consensus.followed().is_some() && replica.wait().is_none());
+    assert!(!replica.take_turn(true) && !replica.turns.has_requested());
     for node in [1, 3] {
         forward(&mut replica, node, Body::Ack(Ack { id: node.into(), index: 4 }));
     }
-    assert!(!replica.take_turn(true) && replica.turns.has_requested);
+    assert!(!replica.take_turn(true) && replica.turns.has_requested());
 }
 
 #[test]
@@ -86,12 +88,12 @@ fn a_ballot_has_one_path_and_one_connection() {
     replica.receive(1, command());
     let message = encode(ballot(20), command());
     receive(&mut replica, 3, ballot(20), Content::Ordered(Ordered { from: 3, message }));
-    assert_eq!(replica.log.last().index, 3);
+    assert_eq!(replica.consensus.log().last().index, 3);
     forward(&mut replica, 3, command());
-    assert_eq!(replica.log.last().index, 4);
-    replica.on_connected(1);
+    assert_eq!(replica.consensus.log().last().index, 4);
+    replica.take(Input::Connected(1));
     forward(&mut replica, 3, command());
-    assert_eq!((replica.log.last().index, replica.sequencer()), (4, None));
+    assert_eq!((replica.consensus.log().last().index, replica.sequencer()), (4, None));
 }
 
 #[test]
@@ -101,7 +103,7 @@ fn a_prepare_returns_to_the_ring_unless_it_is_tentative() {
     {
         let mut replica = follower();
         let prepare = encode(ballot(number), Body::Prepare(Prepare { is_tentative }));
-        replica.on_message(3, prepare).unwrap();
+        replica.take(Input::Message(3, prepare));
         assert_eq!(replica.sent_kinds(), sent);
         assert_eq!(replica.sequencer(), is_tentative.then_some(1));
     }
@@ -113,16 +115,16 @@ fn a_change_of_the_members_ends_the_epoch_only_for_a_reason() {
         [(vec![1, 2], true), (vec![2, 3], false), (vec![2], false), (vec![1, 2, 3, 4], false)]
     {
         let mut replica = follower();
-        replica.set_members(members);
-        assert_eq!(replica.epoch.is_some(), continues);
+        replica.take(Input::Members(members));
+        assert_eq!(replica.consensus.epoch().is_some(), continues);
     }
 }
 
 #[test]
 fn a_replica_on_the_ring_notices_a_ballot_that_it_has_missed() {
     for (mut replica, notices) in [(connected(&[]), true), (follower(), false)] {
-        replica.on_message(3, encode(ballot(30), Body::Moved(()))).unwrap();
-        assert_eq!(replica.epoch.is_none(), notices);
+        replica.take(Input::Message(3, encode(ballot(30), Body::Moved(()))));
+        assert_eq!(replica.consensus.epoch().is_none(), notices);
     }
 }
 
@@ -159,9 +161,9 @@ fn a_follower_takes_over_after_its_own_timeout_and_with_the_vote_of_a_peer() {
 fn a_group_of_more_than_16_replicas_stays_on_the_ring() {
     for (count, connects) in [(16, true), (17, false)] {
         let mut replica = connected(&[]);
-        replica.group.roster.observers = (4..=count).collect();
-        replica.set_members((1..=count).collect());
-        assert_eq!(replica.may_connect(), connects);
+        replica.consensus.group_mut().roster.observers = (4..=count).collect();
+        replica.take(Input::Members((1..=count).collect()));
+        assert_eq!(replica.direct.may_connect(&replica.consensus), connects);
     }
 }
 
@@ -171,11 +173,11 @@ fn an_unlisted_member_keeps_all_on_the_ring_unless_it_reports_its_refusal() {
     let (prepare, promise) = (Prepare::default(), admitted.log.clone());
     for body in [Body::Prepare(prepare), Body::Promise(promise), Body::Report(admitted)] {
         let mut replica = connected(&[1, 3]);
-        replica.set_members(vec![1, 2, 3, 4]);
-        assert!(!replica.may_connect());
+        replica.take(Input::Members(vec![1, 2, 3, 4]));
+        assert!(!replica.direct.may_connect(&replica.consensus));
         for (body, connects) in [(Body::Report(Report::default()), true), (body, false)] {
-            replica.on_message(4, encode(ballot(1), body)).unwrap();
-            assert_eq!(replica.may_connect(), connects);
+            replica.take(Input::Message(4, encode(ballot(1), body)));
+            assert_eq!(replica.direct.may_connect(&replica.consensus), connects);
         }
     }
 }
@@ -183,7 +185,7 @@ fn an_unlisted_member_keeps_all_on_the_ring_unless_it_reports_its_refusal() {
 #[test]
 fn a_refused_node_keeps_its_reason_after_a_tentative_prepare() {
     let mut replica = Replica::with_log(1, history(7));
-    replica.group.roster.is_admitted = false;
+    replica.consensus.group_mut().roster.is_admitted = false;
     let without_it = |node| {
         let mut voters = history(7);
         voters.current.remove(&2);
@@ -192,13 +194,13 @@ fn a_refused_node_keeps_its_reason_after_a_tentative_prepare() {
     replica.begin_election(&[1, 3].map(without_it));
     replica.sent();
     let prepare = Body::Prepare(Prepare { is_tentative: true });
-    replica.on_message(1, encode(ballot(30), prepare)).unwrap();
+    replica.take(Input::Message(1, encode(ballot(30), prepare)));
     assert_eq!((replica.sent_kinds().as_str(), replica.wait()), ("Report", Some(Wait::Refused)));
 }
 
 /// Passes a message to the sequencer, and returns the nodes that get any frame at once.
 fn woken_by(replica: &mut Replica, from: u32, body: Body) -> Vec<u32> {
-    let epoch = replica.meta.promised;
+    let epoch = replica.consensus.promised();
     replica.outputs.clear();
     receive(replica, from, epoch, Content::Submit(encode(epoch, body)));
     replica.sent();
@@ -214,10 +216,10 @@ fn woken_by(replica: &mut Replica, from: u32, body: Body) -> Vec<u32> {
 #[test]
 fn the_sequencer_wakes_only_the_followers_that_wait() {
     let mut replica = connected(&[1, 3]);
-    replica.disk.is_durable = true;
-    replica.prepare_direct();
+    replica.consensus.store_mut().add_disk();
+    replica.on_path(Direct::prepare_direct);
     for node in [1, 3] {
-        let log = super::super::wire::Promise { id: node.into(), ..replica.promise() };
+        let log = super::super::wire::Promise { id: node.into(), ..replica.consensus.promise() };
         woken_by(&mut replica, node, Body::Promise(log));
     }
     let ack = |id, index| Body::Ack(Ack { id, index });
@@ -237,10 +239,10 @@ fn the_sequencer_wakes_only_the_followers_that_wait() {
 #[test]
 fn a_request_goes_at_once_only_to_its_sender_and_the_fastest_majority() {
     let mut replica = connected(&[1, 3]);
-    replica.prepare_direct();
+    replica.on_path(Direct::prepare_direct);
     let ack = |id, index| Body::Ack(Ack { id, index });
     for node in [1, 3] {
-        let log = super::super::wire::Promise { id: node.into(), ..replica.promise() };
+        let log = super::super::wire::Promise { id: node.into(), ..replica.consensus.promise() };
         woken_by(&mut replica, node, Body::Promise(log));
     }
     for node in [1, 3] {
@@ -263,13 +265,13 @@ fn a_request_goes_at_once_only_to_its_sender_and_the_fastest_majority() {
 fn a_follower_defers_only_the_acknowledgement_of_its_own_requests() {
     let mut replica = follower();
     replica.submit(None);
-    let requests = replica.requests.next_batch(ballot(20)).unwrap();
-    for (from, body) in [(2, Body::Requests(Requests { requests })), (3, command())] {
+    let batch = replica.calls.next_batch(&replica.consensus).unwrap();
+    for (from, body) in [(2, batch), (3, command())] {
         replica.outputs.clear();
         forward(&mut replica, from, body);
         replica.sent();
         let is_deferred = |it: &Output<_>| matches!(it, Output::Direct(Action::Defer(..)));
-        assert_eq!(replica.vote.acknowledged, replica.log.last().index);
+        assert_eq!(replica.consensus.acknowledged(), replica.consensus.log().last().index);
         assert_eq!(replica.outputs.iter().any(is_deferred), from == 2);
     }
 }
@@ -281,8 +283,8 @@ fn a_follower_acknowledges_a_large_batch_at_once() {
         for _ in 0..count {
             replica.submit(None);
         }
-        let requests = replica.requests.next_batch(ballot(20)).unwrap();
-        forward(&mut replica, 2, Body::Requests(Requests { requests }));
+        let batch = replica.calls.next_batch(&replica.consensus).unwrap();
+        forward(&mut replica, 2, batch);
         replica.sent();
         let is_deferred = |it: &Output<_>| matches!(it, Output::Direct(Action::Defer(..)));
         assert_eq!(replica.outputs.iter().any(is_deferred), count < urgency::LARGE_BATCH);
@@ -292,15 +294,16 @@ fn a_follower_acknowledges_a_large_batch_at_once() {
 #[test]
 fn the_sequencer_acknowledges_a_large_batch_at_once_to_the_fastest_majority() {
     let mut replica = connected(&[1, 3]);
-    replica.prepare_direct();
+    replica.on_path(Direct::prepare_direct);
     for node in [1, 3] {
-        let log = super::super::wire::Promise { id: node.into(), ..replica.promise() };
+        let log = super::super::wire::Promise { id: node.into(), ..replica.consensus.promise() };
         woken_by(&mut replica, node, Body::Promise(log));
     }
     woken_by(&mut replica, 3, Body::Ack(Ack { id: 3, index: 3 }));
     for count in 1..=urgency::LARGE_BATCH {
-        replica.append(|epoch| Some(epoch.on_request(Default::default())));
-        let are_urgent = [1, 3].map(|to| replica.is_urgent(Kind::Ack, 2, to));
+        replica.consensus.on_request(Default::default());
+        let are_urgent =
+            [1, 3].map(|to| replica.direct.is_urgent(&replica.consensus, Kind::Ack, 2, to));
         assert_eq!(are_urgent, [false, count == urgency::LARGE_BATCH]);
     }
 }
@@ -308,47 +311,47 @@ fn the_sequencer_acknowledges_a_large_batch_at_once_to_the_fastest_majority() {
 #[test]
 fn a_sequencer_keeps_ordering_while_it_decodes_a_snapshot() {
     let mut replica = connected(&[1, 3]);
-    replica.use_external_jobs();
-    replica.prepare_direct();
+    replica.applier.use_external_jobs(replica.consensus.log());
+    replica.on_path(Direct::prepare_direct);
     for node in [1, 3] {
-        let log = super::super::wire::Promise { id: node.into(), ..replica.promise() };
+        let log = super::super::wire::Promise { id: node.into(), ..replica.consensus.promise() };
         woken_by(&mut replica, node, Body::Promise(log));
     }
     replica.start_job(super::super::Job::Restore(Bytes::new())).unwrap();
-    replica.next_job().unwrap();
+    replica.applier.next_job(replica.consensus.now()).unwrap();
     assert_eq!(woken_by(&mut replica, 1, command()), [1, 3]);
-    assert_eq!((replica.vote.acknowledged, replica.sequencer()), (4, Some(2)));
+    assert_eq!((replica.consensus.acknowledged(), replica.sequencer()), (4, Some(2)));
 }
 
 #[test]
 fn a_sequencer_that_does_not_follow_its_epoch_ends_it_for_a_guest() {
     for is_excluded in [false, true] {
         let mut replica = connected(&[1, 3]);
-        replica.prepare_direct();
+        replica.on_path(Direct::prepare_direct);
         for node in [1, 3] {
             let (id, last) = (node.into(), position(10, 9));
-            let log = super::super::wire::Promise { id, last, ..replica.promise() };
+            let log = super::super::wire::Promise { id, last, ..replica.consensus.promise() };
             woken_by(&mut replica, node, Body::Promise(log));
         }
-        assert!(matches!(replica.role, Role::Behind(_)));
+        assert!(replica.consensus.is_behind());
         if is_excluded {
-            replica.role = Role::Excluded;
+            replica.consensus.exclude();
         }
-        let (old, purpose) = (replica.meta.promised, Purpose::End.into());
+        let (old, purpose) = (replica.consensus.promised(), Purpose::End.into());
         probe(&mut replica, 3, Probe { purpose, sequencer: Some(2), ..Probe::default() });
-        assert!(replica.meta.promised > old && replica.is_sequencer());
+        assert!(replica.consensus.promised() > old && replica.sequencer() == Some(2));
     }
 }
 
 #[test]
 fn a_reader_that_overflows_again_and_again_is_admitted_at_once() {
     let mut replica = connected(&[1, 3]);
-    replica.prepare_direct();
+    replica.on_path(Direct::prepare_direct);
     for round in 0..10 {
         replica.advance(20 * MILLISECOND);
-        replica.on_overflow(3);
+        replica.take(Input::Overflow(3));
         replica.sent();
-        replica.on_connected(3);
+        replica.take(Input::Connected(3));
         replica.sent();
         probe(&mut replica, 3, Probe { purpose: Purpose::Pong.into(), ..Probe::default() });
         replica.sent();

@@ -19,14 +19,15 @@ use std::time::Duration;
 use bytes::Bytes;
 use prost::Message;
 
+use super::super::consensus::Consensus;
 use super::super::epoch::Epoch;
-use super::super::{Core, State};
+use super::Direct;
 
 /// Number of entries that take longer to apply than a packet takes to send.
 pub(super) const LARGE_BATCH: u64 = 16;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(in crate::replication) enum Kind {
     Requests,
     Ack,
     Confirm,
@@ -66,11 +67,11 @@ pub(super) struct Awaited {
     barrier: u64,
 }
 
-impl<S: State> Core<S> {
+impl Direct {
     /// Notes what a follower waits for, after its message has been delivered here.
-    pub(super) fn note_awaited(&mut self, node: u32, kind: Kind) {
-        let connection = self.direct.peers.connections.get_mut(&node);
-        let (Some(epoch), Some(connection)) = (&self.epoch, connection) else { return };
+    pub(in crate::replication) fn note_awaited(&mut self, cx: &Consensus, node: u32, kind: Kind) {
+        let connection = self.peers.connections.get_mut(&node);
+        let (Some(epoch), Some(connection)) = (cx.epoch(), connection) else { return };
         match kind {
             Kind::Barrier => {
                 connection.awaited = Awaited { index: epoch.head, barrier: epoch.barriers };
@@ -82,18 +83,18 @@ impl<S: State> Core<S> {
 
     /// Whether the next acknowledgement of this follower covers only its own requests. It counts
     /// for those without being sent, so it can share a packet with the next request.
-    pub(super) fn may_defer_ack(&self, index: u64) -> bool {
-        let request = |index| self.log.get(index)?.request.as_ref();
-        let is_own = |index| request(index).is_some_and(|it| self.requests.is_own(it));
-        self.followed().is_some_and(|it| it.has_stable_voters() && it.alone.is_none())
-            && index < self.vote.acknowledged + LARGE_BATCH
-            && (self.vote.acknowledged + 1..=index).all(is_own)
+    pub(super) fn may_defer_ack(&self, cx: &Consensus, index: u64) -> bool {
+        let request = |index| cx.log().get(index)?.request.as_ref();
+        let is_own = |index| request(index).is_some_and(|it| cx.store().is_own(it));
+        cx.followed().is_some_and(|it| it.has_stable_voters() && it.alone.is_none())
+            && index < cx.acknowledged() + LARGE_BATCH
+            && (cx.acknowledged() + 1..=index).all(is_own)
     }
 
     /// Whether a request of any node may wait until node `to` has this message of node `from`.
-    pub(super) fn is_urgent(&self, kind: Kind, from: u32, to: u32) -> bool {
-        let epoch = self.followed().filter(|it| it.has_stable_voters() && it.alone.is_none());
-        let connection = self.direct.peers.connections.get(&to);
+    pub(super) fn is_urgent(&self, cx: &Consensus, kind: Kind, from: u32, to: u32) -> bool {
+        let epoch = cx.followed().filter(|it| it.has_stable_voters() && it.alone.is_none());
+        let connection = self.peers.connections.get(&to);
         let (Some(epoch), Some(connection)) = (epoch, connection) else { return true };
         match kind {
             // A follower counts its own acknowledgement by itself.
@@ -101,9 +102,9 @@ impl<S: State> Core<S> {
             Kind::Ack => {
                 let is_large = epoch.head >= epoch.acknowledged(from) + LARGE_BATCH;
                 let is_fast =
-                    || self.is_in_fastest_majority(epoch, to, |it| epoch.acknowledged(it));
+                    || self.is_in_fastest_majority(cx, epoch, to, |it| epoch.acknowledged(it));
                 epoch.commit < connection.awaited.index
-                    || (from == self.node && is_large && is_fast())
+                    || (from == cx.node() && is_large && is_fast())
             }
             Kind::Confirm => {
                 let id = epoch.voters.current.get(&to).copied().unwrap_or(0);
@@ -112,11 +113,11 @@ impl<S: State> Core<S> {
             Kind::Barrier => {
                 // The sender needs no confirmation of its own.
                 let rank = |node| (node == from, epoch.last_confirmed(node));
-                to == from || self.is_in_fastest_majority(epoch, to, rank)
+                to == from || self.is_in_fastest_majority(cx, epoch, to, rank)
             }
             Kind::Requests => {
                 let rank = |node| (epoch.acknowledged(node), node == from);
-                to == from || self.is_in_fastest_majority(epoch, to, rank)
+                to == from || self.is_in_fastest_majority(cx, epoch, to, rank)
             }
             Kind::Other => true,
         }
@@ -126,18 +127,18 @@ impl<S: State> Core<S> {
     /// followers with the highest `rank`. Among equal ones, the shorter round trip decides.
     fn is_in_fastest_majority<R: Ord>(
         &self,
+        cx: &Consensus,
         epoch: &Epoch,
         follower: u32,
         rank: impl Fn(u32) -> R,
     ) -> bool {
         let key = |node: u32| {
-            let connection =
-                self.direct.peers.connections.get(&node).filter(|it| it.is_receiver)?;
+            let connection = self.peers.connections.get(&node).filter(|it| it.is_receiver)?;
             Some((rank(node), Reverse((connection.round_trip().unwrap_or(Duration::MAX), node))))
         };
         let (seats, own) = (&epoch.voters.current, key(follower));
         let is_before = |node: &&u32| key(**node) > own && epoch.has_vote(**node);
-        let has_seat = seats.get(&self.node) == Some(&self.meta.id);
+        let has_seat = seats.get(&cx.node()) == Some(&cx.id());
         let before = usize::from(has_seat) + seats.keys().filter(is_before).count();
         seats.contains_key(&follower) && 2 * before <= seats.len()
     }

@@ -2,6 +2,7 @@
 
 use super::super::tests::{Replica, history, report};
 use super::super::wire::Seat;
+use super::super::{Outcome, Output};
 use super::*;
 
 /// A ready replica that has sent the barrier of one read.
@@ -34,7 +35,7 @@ fn a_read_needs_a_majority_of_the_seats_after_its_barrier() {
         confirm(&mut replica, 3, index);
         assert_eq!(returned(&mut replica), 1);
     }
-    assert_eq!(replica.log.last().index, 2);
+    assert_eq!(replica.consensus.log().last().index, 2);
 }
 
 #[test]
@@ -87,8 +88,8 @@ fn a_barrier_is_sent_again_in_the_next_epoch() {
 #[test]
 fn a_read_does_not_overtake_the_command_of_a_guest() {
     let mut replica = Replica::ready(1);
-    replica.receive_commands(super::super::MAX_UNCOMMITTED.try_into().unwrap());
-    let epoch = replica.meta.promised;
+    replica.receive_commands(super::super::consensus::MAX_UNCOMMITTED.try_into().unwrap());
+    let epoch = replica.consensus.promised();
     replica.submit_in(epoch, "given up".into());
     replica.read();
     assert_eq!(replica.sent_kinds(), "Ack");

@@ -11,7 +11,7 @@ use super::model::{Leases, Model};
 use super::traffic::{Network, Traffic};
 use crate::replication::epoch::is_majority;
 use crate::replication::wire::{Content, Frame, Ticket};
-use crate::replication::{Action, Core, announcement};
+use crate::replication::{Action, Core, Input, announcement};
 
 /// Steps of the clock, in milliseconds, in which a ping becomes due and then times out.
 const FAILOVER: [u64; 6] = [1000, 40, 40, 40, 40, 40];
@@ -69,7 +69,7 @@ impl Model {
             }
             let is_reached = traffic.ring[..traffic.reached].contains(&to) && passes(from, to);
             if is_reached && self.is_open(from, to) {
-                self.host_mut(to).running.core.on_frame(from, frame).unwrap();
+                self.host_mut(to).running.core.take(Input::Frame(from, frame));
             } else {
                 self.break_connection(from, to);
             }
@@ -84,17 +84,17 @@ impl Model {
     }
 
     fn connect(&mut self, a: u32, b: u32, passes: bool) -> bool {
-        let is_wanted = passes && self.core(a).wants(b) && self.core(b).wants(a);
-        let (change, next): (fn(&mut Core<Leases>, u32), _) = match self.connections.get(&(a, b)) {
-            None if is_wanted => (Core::on_connected, Some(Connection::Open)),
+        let is_wanted = passes && self.core(a).direct.wants(b) && self.core(b).direct.wants(a);
+        let (change, next): (fn(u32) -> Input<'static>, _) = match self.connections.get(&(a, b)) {
+            None if is_wanted => (Input::Connected, Some(Connection::Open)),
             Some(Connection::Open) if passes => return false,
-            Some(_) => (Core::on_disconnected, None),
+            Some(_) => (Input::Disconnected, None),
             None => return false,
         };
         self.connections.remove(&(a, b));
         self.connections.extend(next.map(|it| ((a, b), it)));
-        change(&mut self.host_mut(a).running.core, b);
-        change(&mut self.host_mut(b).running.core, a);
+        self.host_mut(a).running.core.take(change(b));
+        self.host_mut(b).running.core.take(change(a));
         true
     }
 
@@ -104,12 +104,15 @@ impl Model {
         let first = self.core(nodes[0]);
         let is_usable = |node: &u32| {
             let core = self.core(*node);
-            let is_direct = core.sequencer().is_some() && core.meta.promised == first.meta.promised;
+            let is_direct = core.sequencer().is_some()
+                && core.consensus.promised() == first.consensus.promised();
             let is_connected = nodes.iter().all(|it| it == node || self.is_open(*it, *node));
             is_direct && is_connected && core.wait().is_none() && self.intact.contains(node)
         };
-        let is_newest =
-            self.hosts.iter().all(|it| it.running.core.meta.promised <= first.meta.promised);
+        let is_newest = self
+            .hosts
+            .iter()
+            .all(|it| it.running.core.consensus.promised() <= first.consensus.promised());
         let must_work = is_newest
             && nodes.iter().all(is_usable)
             && is_majority(&self.latest.voters, |node| nodes.contains(node));
@@ -129,7 +132,7 @@ impl Model {
 
     /// Requires that entries with the same position are equal.
     pub(super) fn check_logs(&self) -> Result<(), String> {
-        let logs = || self.hosts.iter().map(|host| &host.running.core.log);
+        let logs = || self.hosts.iter().map(|host| host.running.core.consensus.log());
         for (a, b) in logs().flat_map(|a| logs().map(move |b| (a, b))) {
             let mut entries =
                 (1..=a.last().index).filter_map(|index| a.get(index).zip(b.get(index)));

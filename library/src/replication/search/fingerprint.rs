@@ -27,8 +27,8 @@ use super::model::{Config, Host, LEASE, Leases, Model, NAME, Replica};
 use super::register::{Register, TOPIC};
 use super::{Scope, THREE};
 use crate::replication::alone::copy;
-use crate::replication::wire::{Ballot, Meta, Position, Seats, Voters};
-use crate::replication::{Core, Role, Roster, Stored};
+use crate::replication::wire::{Ballot, Position, Seats, Voters};
+use crate::replication::{Core, Stored};
 
 pub(in crate::replication) struct Digest {
     pub(in crate::replication) now: Duration,
@@ -49,10 +49,10 @@ impl Digest {
             now: model.now,
             scope: model.scope,
             hasher: DefaultHasher::new(),
-            positions: cores().flat_map(|it| [it.log.last(), it.applied]).collect(),
-            ballots: hosts.iter().map(|host| host.running.core.meta.promised).collect(),
-            tokens: cores().map(|it| token(&it.state)).chain([model.last_token]).collect(),
-            nodes: hosts.iter().map(|host| host.running.core.node).collect(),
+            positions: cores().flat_map(|it| [it.consensus.log().last(), it.applied()]).collect(),
+            ballots: hosts.iter().map(|host| host.running.core.consensus.promised()).collect(),
+            tokens: cores().map(|it| token(it.applier.state())).chain([model.last_token]).collect(),
+            nodes: hosts.iter().map(|host| host.running.core.consensus.node()).collect(),
             numbers: vec![0, 1],
         }
     }
@@ -131,38 +131,28 @@ impl Digest {
     fn add_core(&mut self, core: &Core<Leases>) {
         #[rustfmt::skip]
         let Core {
-            state, applied, meta, log, requests, outputs, bootstrap, witness,
+            consensus, applier, calls, outputs, witness,
             // See `add_ballot`.
-            group: _, role: _, epoch: _, ballots: _, vote: _, watchdog: _, direct: _,
-            // Counts by its place in `nodes`.
-            node: _,
+            direct: _,
             // Constant in a search, or only checked.
-            limits: _, failure: _, checked: _,
-            // Clocks. A new ballot is higher than all earlier ones by its time.
-            random: _, now: _, wall: _,
-            // A search has no snapshots, no hashes of the state and no old copies of a disk.
-            transfer: _, jobs: _, turns: _, comparison: _, evidence: _,
-            // Reads run on copies of the replicas.
-            barriers: _,
-            // A write completes at once, and the next one precedes any statement.
-            disk: _,
+            limits: _, failure: _, checked: _, watchdog: _,
+            // A search has no snapshots and no hashes of the state.
+            download: _, donor: _, share: _, turns: _, comparison: _,
         } = core;
-        // `committed` is used only by `Core::load`. For `promised`, see `add_ballot`.
-        let Meta { id, promised, lineage, committed: _ } = *meta;
-        self.add_number(id);
-        self.add_number(lineage);
+        let (log, state, applied) = (consensus.log(), applier.state(), &applier.applied());
+        consensus.add_to(self);
         self.add_position(log.last());
         self.add_position(*applied);
         self.add(self.positions.iter().map(|it| log.contains(*it)).collect::<Vec<_>>());
         let voters = log.voters_at(u64::MAX);
         self.add_voters(voters);
-        self.add((log.voters_at(applied.index) == voters, core.is_empty()));
-        self.add((bootstrap.first_start.is_some(), outputs.is_empty()));
+        self.add((log.voters_at(applied.index) == voters, core.consensus.is_empty()));
+        self.add(outputs.is_empty());
         let is_free = state.0.observe(NAME, LEASE).map(|(_, free_at)| free_at <= self.now);
         self.add((self.tokens.range(..token(state)).count(), is_free));
-        requests.add_to(self);
+        calls.add_to(self);
         if self.scope.witness.is_some() {
-            let lasting = self.scope.is_direct.then_some(promised);
+            let lasting = self.scope.is_direct.then_some(consensus.promised());
             witness.add_to(self, lasting);
         }
     }
@@ -170,21 +160,10 @@ impl Digest {
     /// A node that is not in the ring of a step reads in its last epoch, and a direct epoch
     /// continues in the next step.
     fn add_ballot(&mut self, core: &Core<Leases>) {
-        // The voters are those of the configuration, and the model has no observers.
-        let Roster { voters: _, observers: _, is_admitted } = &core.group.roster;
-        self.add((self.ballots.range(..core.meta.promised).count(), is_admitted));
-        self.add((discriminant(&core.role), core.wait().as_ref().map(discriminant)));
-        self.add_nodes(&core.group.members);
-        if let Some(epoch) = &core.epoch {
-            epoch.add_to(self, matches!(core.role, Role::Behind(_)));
-            self.add((core.vote.acknowledged == epoch.head, core.vote.requested_seat));
-        }
+        self.add(self.ballots.range(..core.consensus.promised()).count());
+        self.add(core.wait().as_ref().map(discriminant));
+        core.consensus.add_ballot_to(self, self.scope.is_direct);
         if self.scope.is_direct {
-            self.add(core.ballots.must_report);
-            self.add_each(|node| core.ballots.reports.has_replied(node));
-            if let Role::Electing(election) = &core.role {
-                election.add_to(self);
-            }
             core.direct.add_to(self);
         }
     }
@@ -193,17 +172,25 @@ impl Digest {
     fn add_disk(&mut self, disk: &Stored, core: &Core<Leases>) {
         // The only snapshot is that of a recovery, which the log shows. No file is damaged.
         let Stored { meta, snapshot: _, entries, is_damaged: _ } = disk;
-        let (last, epoch) = (core.log.last(), entries.last().map(|it| it.epoch));
+        let (last, epoch) = (core.consensus.log().last(), entries.last().map(|it| it.epoch));
         self.add(u64::try_from(entries.len()) == Ok(last.index));
         self.add((epoch.unwrap_or_default() == last.epoch, applies_again(disk, core)));
-        self.add(meta.map(|it| it.lineage == core.meta.lineage));
+        self.add(meta.map(|it| it.lineage == core.consensus.store().lineage()));
     }
 
     /// The first seat has its own role, so node ids count here.
     fn add_arbiter(&mut self, arbiter: &Arbiter, core: &Core<Leases>, register: &Register) {
         let Memory { id, generation } = arbiter.memory();
-        self.add((core.node, arbiter.clone().poll().is_some(), arbiter.is_missing(TOPIC)));
-        self.add_number(copy(core.meta.id, id, core.log.voters_at(u64::MAX).lineage));
+        self.add((
+            core.consensus.node(),
+            arbiter.clone().poll().is_some(),
+            arbiter.is_missing(TOPIC),
+        ));
+        self.add_number(copy(
+            core.consensus.id(),
+            id,
+            core.consensus.log().voters_at(u64::MAX).lineage,
+        ));
         let own = arbiter.claims().find(|(topic, ..)| *topic == TOPIC);
         let order = |last: Option<&Claim>| Some(last?.term.cmp(&own?.1.term));
         self.add(own.map(|(.., standing)| discriminant(standing)));
@@ -217,7 +204,7 @@ impl Digest {
         // only the daemon uses.
         for Record { generation: written, topics, stored, .. } in record.iter().chain(late) {
             let is_newer = |it: &Memory| it.id == id && it.generation > generation;
-            let is_rolled_back = stored.get(&core.node).is_some_and(is_newer);
+            let is_rolled_back = stored.get(&core.consensus.node()).is_some_and(is_newer);
             self.add((generation > *written, is_rolled_back, order(topics.get(TOPIC))));
             self.add_seats(&topics.get(TOPIC).map(|it| it.copies.clone()).unwrap_or_default());
         }
@@ -230,7 +217,7 @@ fn token(state: &Leases) -> u64 {
 
 /// Whether a restart would forget that the last applied entries are committed.
 fn applies_again(disk: &Stored, core: &Core<Leases>) -> bool {
-    disk.meta.is_some_and(|it| it.committed < core.applied.index)
+    disk.meta.is_some_and(|it| it.committed < core.applied().index)
 }
 
 /// The replicas of a host that can still run.
@@ -251,10 +238,18 @@ impl Model {
         let mut hosts: Vec<&Host> = hosts.iter().map(|host| &**host).collect();
         hosts.sort_by_key(|Host { running, spare, program }| {
             let (core, config) = (&running.core, (program.voters.len(), running.config.version));
-            let spare = spare.as_ref().map(|it| it.core.log.last());
+            let spare = spare.as_ref().map(|it| it.core.consensus.log().last());
             let disks = has_restarts.then_some((spare, applies_again(&running.disk, core)));
-            let ballot = has_epochs.then_some((core.meta.promised, core.followed().is_some()));
-            (config, core.log.last(), core.applied, running.request.is_some(), disks, ballot)
+            let ballot = has_epochs
+                .then_some((core.consensus.promised(), core.consensus.followed().is_some()));
+            (
+                config,
+                core.consensus.log().last(),
+                core.applied(),
+                running.request.is_some(),
+                disks,
+                ballot,
+            )
         });
         let all: Vec<_> = hosts.iter().flat_map(|host| replicas(host, has_restarts)).collect();
         let mut digest = Digest::new(self, &hosts, &all);
@@ -272,7 +267,7 @@ impl Model {
             }
             if has_epochs {
                 digest.add_ballot(core);
-                digest.add_each(|node| connections.get(&pair(node, core.node)));
+                digest.add_each(|node| connections.get(&pair(node, core.consensus.node())));
             }
         }
         digest.hasher.finish()
@@ -282,9 +277,11 @@ impl Model {
 #[test]
 fn states_with_different_futures_are_distinguished() {
     let changes: [fn(&mut Model); 5] = [
-        |model| model.host_mut(1).running.core.meta.promised.number += 1,
-        |model| model.host_mut(1).running.core.role = Role::Idle,
-        |model| model.host_mut(1).running.core.epoch.iter_mut().for_each(|it| it.head += 1),
+        |model| {
+            model.host_mut(1).running.core.consensus.store_mut().meta_mut().promised.number += 1;
+        },
+        |model| model.host_mut(1).running.core.consensus.exclude(),
+        |model| model.host_mut(1).running.core.consensus.epoch_mut().head += 1,
         |model| model.host_mut(1).running.disk.entries.clear(),
         |model| model.added -= 1,
     ];

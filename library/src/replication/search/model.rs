@@ -31,9 +31,10 @@ use crate::group::{LEASES, group};
 use crate::leader::table::{Command, Table};
 use crate::recovery::survivor::Survivor;
 use crate::replication::epoch::is_majority;
+use crate::replication::tests::setup;
 use crate::replication::wire::Ballot;
 use crate::replication::{
-    Core, FirstStart, Limits, Outcome, Output, Reading, Roster, Rule, State, Stored,
+    Core, FirstStart, Input, Outcome, Output, Reading, Roster, Rule, Setup, State, Stored,
 };
 use crate::{Error, Machine, Risk};
 
@@ -192,21 +193,21 @@ impl Model {
         self.boots += 1;
         let new = (Stored::default(), Memory { id: self.boots, generation: 0 });
         let (disk, memory) = earlier.map_or(new, |it| (it.disk, it.arbiter.memory()));
-        let mut core = Core::new(node, Leases::default(), self.boots, Limits::default());
-        core.tolerate_loss();
+        let witness = self.scope.witness.map_or(0, |_| 1);
+        let setup = Setup { seed: self.boots, is_lease_table: true, witness, ..setup(node) };
+        let mut core = Core::new(setup, Leases::default());
         if self.scope.is_direct {
-            core.enable_direct();
+            core.direct.enable();
         }
         (1..=self.scope.nodes).for_each(|peer| self.break_connection(node, peer));
-        core.set_witness(self.scope.witness.map_or(0, |_| 1));
         let is_join_only = self.scope.is_join_only && self.origin.is_some();
         // With disks, the operator asks one node for the first start.
         let rule = if self.scope.is_durable { Rule::Founder } else { Rule::Unanimous };
         let may_found =
             !is_join_only && (node == 1 || !self.scope.is_durable || !self.scope.is_join_only);
-        core.set_first_start(may_found.then_some(FirstStart { at: Duration::ZERO, rule }));
+        core.take(Input::FirstStart(may_found.then_some(FirstStart { at: Duration::ZERO, rule })));
         // This allows all steps of embedded nodes, and more.
-        core.set_daemons(true);
+        core.take(Input::Daemons(true));
         if self.scope.is_durable {
             core.load(disk.clone()).unwrap();
         }
@@ -359,9 +360,13 @@ impl Model {
         for &node in ring {
             let (now, replica) = (self.now, &mut self.host_mut(node).running);
             let voters = replica.config.voters.clone();
-            replica.core.set_time(now, now);
-            replica.core.set_roster(Roster { voters, observers: Vec::new(), is_admitted: true });
-            replica.core.set_members(members.clone());
+            replica.core.consensus.set_time(now, now);
+            replica.core.take(Input::Roster(Roster {
+                voters,
+                observers: Vec::new(),
+                is_admitted: true,
+            }));
+            replica.core.take(Input::Members(members.clone()));
             // A direct epoch outlasts this step, so only the regular probe finds an empty witness.
             if replica.core.sequencer().is_some() {
                 replica.arbiter.probe();
@@ -378,7 +383,7 @@ impl Model {
                 replica.config = config.clone();
             }
             let voters = replica.config.voters.clone();
-            replica.core.set_roster(Roster { voters, observers: Vec::new(), is_admitted });
+            replica.core.take(Input::Roster(Roster { voters, observers: Vec::new(), is_admitted }));
         }
         self.settle(&mut traffic)?;
         let token = self.last_token;
@@ -430,13 +435,13 @@ impl Model {
     pub(super) fn lead(&mut self, traffic: &mut Traffic) -> Result<(), String> {
         let node = traffic.ring[0];
         let Replica { core, request, .. } = &self.host(node).running;
-        let observed = core.state.0.observe(NAME, LEASE);
-        let is_possible = request.is_none() && core.followed().is_some();
+        let observed = core.applier.state().0.observe(NAME, LEASE);
+        let is_possible = request.is_none() && core.consensus.followed().is_some();
         let Some((seen, free_at)) = observed.filter(|_| is_possible) else { return Ok(()) };
         self.now = self.now.max(free_at);
         let command = Command::Acquire { name: NAME.into(), node, duration: LEASE, seen, claim: 0 };
         let (now, replica) = (self.now, &mut self.host_mut(node).running);
-        replica.core.set_time(now, now);
+        replica.core.consensus.set_time(now, now);
         replica.core.submit(Some(rmp_serde::to_vec(&command).unwrap().into()));
         replica.request = Some(now);
         self.run(traffic)
@@ -461,7 +466,7 @@ impl Model {
             while let Some((from, message)) = traffic.queue.pop_front() {
                 traffic.on_message(&message);
                 for &node in &ring[..traffic.reached] {
-                    self.host_mut(node).running.core.on_message(from, message.clone()).unwrap();
+                    self.host_mut(node).running.core.take(Input::Message(from, message.clone()));
                 }
             }
         }
@@ -472,23 +477,23 @@ impl Model {
     fn flush(&mut self, node: u32, writes: bool, traffic: &mut Traffic) -> Result<bool, String> {
         let (now, added) = (self.now, self.added);
         let Replica { core, disk, request, arbiter, .. } = &mut self.host_mut(node).running;
-        core.set_time(now, now);
+        core.consensus.set_time(now, now);
         let (is_failing, is_foreign, delay) = Default::default();
-        core.read_witness(Reading { topic: TOPIC, arbiter, is_failing, is_foreign, delay });
+        core.take(Input::Witness(Reading { topic: TOPIC, arbiter, is_failing, is_foreign, delay }));
         core.flush(|_| false).unwrap();
         if core.has_new_claim() {
             core.write_witness(TOPIC, arbiter);
         }
-        core.state.0.stamp(now);
+        core.applier.state_mut().0.stamp(now);
         let (mut grant, mut actions) = (None, Vec::new());
-        while let Some(output) = core.next_output() {
+        while let Some(output) = core.outputs.pop_front() {
             match output {
-                _ if core.disk.is_durable && !is_stored(&output, node, disk) => {
+                _ if core.consensus.store().is_durable() && !is_stored(&output, node, disk) => {
                     return Err(format!("node {node} has not stored what it states"));
                 }
                 Output::Send(message) => traffic.queue.push_back((node, message)),
                 Output::Direct(action) => actions.push(action),
-                Output::Deposit(part) => core.route(part.content),
+                Output::Deposit(part) => core.take(Input::Deposited(part.content)),
                 Output::Collect(..) => unreachable!("all parts travel on the ring"),
                 Output::Write(_) | Output::Job(_) | Output::Stage(_) | Output::Notice(_) => {}
                 Output::Done(_, Outcome::Applied(Some(Some(token)))) => {
@@ -497,13 +502,14 @@ impl Model {
                 Output::Done(..) => *request = None,
             }
         }
-        let voters = core.log.voters_at(u64::MAX);
+        let voters = core.consensus.log().voters_at(u64::MAX);
         if let Some(node) = voters.current.keys().find(|node| **node > added) {
             return Err(format!("node {node} has a seat, and is not a voter"));
         }
         let origin = voters.origin;
         let write = if writes { core.next_write() } else { None };
-        let has_written = write.map(|write| (disk.apply(write), core.disk.on_written())).is_some();
+        let has_written =
+            write.map(|write| (disk.apply(write), core.take(Input::Written))).is_some();
         actions.into_iter().for_each(|action| self.execute(node, action, traffic));
         if let Some((token, start)) = grant {
             self.check_grant(node, origin, token, start)?;

@@ -29,7 +29,7 @@ impl Model {
             self.current.clone_from(&config.voters);
         } else if !is_served {
             self.current.clear();
-        } else if let Some(node) = ring.iter().find(|node| core(node).is_alone()) {
+        } else if let Some(node) = ring.iter().find(|node| core(node).consensus.is_alone()) {
             self.current = vec![*node];
         } else if !present.is_empty() {
             self.current = present;
@@ -64,7 +64,7 @@ impl Model {
     pub(super) fn check_progress(&mut self, ring: &[u32], config: &Config) -> Result<(), String> {
         let works = |node: &u32| {
             let core = &self.host(*node).running.core;
-            let origin = core.log.voters_at(u64::MAX).origin;
+            let origin = core.consensus.log().voters_at(u64::MAX).origin;
             let is_first = !self.scope.is_durable || origin == 0 || self.origin == Some(origin);
             ring.contains(node) && core.wait().is_none() && is_first
         };

@@ -7,9 +7,10 @@
 
 use std::collections::BTreeSet;
 
-use super::epoch::Epoch;
-use super::wire::{Ballot, Claim, Report, Seat, Seats, Voters};
-use super::{Core, Role, Roster, State};
+use super::super::epoch::{Epoch, is_majority};
+use super::super::group::Roster;
+use super::super::wire::{Ballot, Claim, Report, Seat, Seats, Voters};
+use super::{Consensus, Role};
 use crate::Wait;
 use crate::planted::{Bug, planted};
 
@@ -39,12 +40,15 @@ pub(crate) enum Seating {
     Stable(Vec<u32>),
 }
 
-impl<S: State> Core<S> {
-    pub(super) fn set_roster(&mut self, mut roster: Roster) {
-        roster.is_admitted |= planted(Bug::RefusedNodesTakePart) && !roster.voters.is_empty();
-        if roster.is_admitted != self.group.roster.is_admitted {
-            self.interrupt();
-        }
+impl Consensus {
+    /// Whether a roster admits or refuses this node. The caller must then leave the epoch before it
+    /// passes the roster.
+    pub(in crate::replication) fn changes_admission(&self, roster: &Roster) -> bool {
+        is_admitted(roster) != self.group.roster.is_admitted
+    }
+
+    pub(in crate::replication) fn set_roster(&mut self, roster: Roster) {
+        let roster = Roster { is_admitted: is_admitted(&roster), ..roster };
         self.ballots.must_report |= roster != self.group.roster;
         self.group.roster = roster;
     }
@@ -68,7 +72,7 @@ impl<S: State> Core<S> {
     }
 
     pub(super) fn is_listed_in(&self, epoch: &Epoch) -> bool {
-        self.ballots.reports.admits(self.node, &epoch.voters.current)
+        self.ballots.reports.admits(self.node(), &epoch.voters.current)
             || planted(Bug::RefusedNodesTakePart)
     }
 
@@ -89,20 +93,21 @@ impl<S: State> Core<S> {
         if !self.is_empty() && reports.any(is_rival) {
             Some(Wait::OtherHistory)
         } else {
-            self.ballots.reports.refuse(self.node, &self.group.members).then_some(Wait::Refused)
+            self.ballots.reports.refuse(self.node(), &self.group.members).then_some(Wait::Refused)
         }
     }
 
     /// Whether this node has the reason for its refusal, and no other replica lists it.
-    pub(super) fn is_shut_out(&self) -> bool {
+    pub(in crate::replication) fn is_shut_out(&self) -> bool {
         !self.group.roster.is_admitted
-            && self.ballots.reports.about(self.node).next().is_none()
+            && self.ballots.reports.about(self.node()).next().is_none()
             && self.exclusion().is_some()
     }
 
     /// The last voters in the log, committed or not.
-    pub(super) fn latest_voters(&self) -> &Voters {
-        self.followed().map_or_else(|| self.log.voters_at(self.log.last().index), |it| &it.voters)
+    pub(in crate::replication) fn latest_voters(&self) -> &Voters {
+        self.followed()
+            .map_or_else(|| self.log().voters_at(self.log().last().index), |it| &it.voters)
     }
 
     /// The nodes that have lost their seat in this history.
@@ -131,14 +136,14 @@ impl<S: State> Core<S> {
     /// forgotten a second seat.
     pub(crate) fn is_only_voter(&self) -> bool {
         let Voters { current, next, .. } = self.latest_voters();
-        next.is_empty() && current.iter().eq([(&self.node, &self.meta.id)])
+        next.is_empty() && current.iter().eq([(&self.node(), &self.id())])
     }
 
     /// The change that makes the vote of this replica agree with the configuration of its node.
     pub(super) fn own_seat(&self, epoch: &Epoch) -> Option<Seat> {
-        let wanted = self.group.roster.voters.contains(&self.node).then_some(self.meta.id);
-        let differs = epoch.voters.current.get(&self.node).copied() != wanted;
-        differs.then_some(Seat { node: self.node, id: wanted.unwrap_or(0) })
+        let wanted = self.group.roster.voters.contains(&self.node()).then_some(self.id());
+        let differs = epoch.voters.current.get(&self.node()).copied() != wanted;
+        differs.then_some(Seat { node: self.node(), id: wanted.unwrap_or(0) })
     }
 
     /// The change that takes the seat from a node that is no longer a voter. A node that reports as
@@ -150,105 +155,49 @@ impl<S: State> Core<S> {
         let node = epoch.voters.current.keys().find(is_obsolete);
         node.map(|&node| Seat { node, id: 0 })
     }
+
+    /// The other one of two seats.
+    pub(crate) fn peer(&self) -> Option<u32> {
+        self.latest_voters().current.keys().copied().find(|node| *node != self.node())
+    }
+
+    /// Whether a grant would let this replica continue alone.
+    pub(in crate::replication) fn may_claim(&self) -> bool {
+        let voters = self.latest_voters();
+        self.witness() != 0
+            && voters.witness == self.witness()
+            && voters.depends_on(self.node(), self.id())
+            && self.group.roster.is_admitted
+            && !self.group.was_disconnected
+    }
+
+    /// Whether this replica commits without its peer.
+    pub(crate) fn is_alone(&self) -> bool {
+        self.followed().is_some_and(|epoch| epoch.alone == Some(self.node()))
+    }
+
+    /// Whether this is the cluster of a guest that has followed `history`, and expects `voters`.
+    ///
+    /// A guest never leaves a history on disks. Voters in memory begin a new one at
+    /// each full restart, and a new guest has none. Most of the expected voters must then have or
+    /// have had a seat, so that they are missing in any other cluster.
+    pub(crate) fn is_cluster_of(&self, history: Option<&Voters>, voters: &[u32]) -> bool {
+        let own = self.latest_voters();
+        let continues = |it: &Voters| own.has_same_history(it);
+        if let Some(history) = history.filter(|_| self.store.is_durable()) {
+            return continues(history);
+        }
+        // A forced epoch gives each absent node an empty seat, which proves nothing about it.
+        let is_taken = |id: &u64| *id != 0 || planted(Bug::GuestCountsEmptySeats);
+        let has_seat = |node: &u32| own.current.get(node).is_some_and(is_taken);
+        history.is_some_and(continues)
+            || is_majority(voters, |it| has_seat(it) || own.unseated.contains(it))
+    }
+}
+
+fn is_admitted(roster: &Roster) -> bool {
+    roster.is_admitted || (planted(Bug::RefusedNodesTakePart) && !roster.voters.is_empty())
 }
 
 #[cfg(test)]
-mod tests {
-    use super::super::tests::{self as peers, Replica, Text, history};
-    use super::super::wire::{Entry, Meta, Position, Promise};
-    use super::super::{Limits, Stored};
-    use super::*;
-
-    fn report(voters: &[u32], seats: &[u32]) -> Report {
-        let current = seats.iter().map(|node| (*node, 1)).collect();
-        let last = Position { index: 1, ..Position::default() };
-        let log =
-            Promise { last, voters: Voters { current, ..Voters::default() }, ..Promise::default() };
-        Report { log, voters: voters.to_vec(), ..Report::default() }
-    }
-
-    #[test]
-    fn a_damaged_replica_does_not_trust_that_it_is_the_only_voter() {
-        for (id, is_only) in [(1, true), (2, false)] {
-            let voters = Some(Box::new(report(&[1], &[1]).log.voters));
-            let entries = vec![Entry { voters, ..Entry::default() }];
-            let meta = Some(Meta { id, ..Meta::default() });
-            let mut core = Replica::new(1, Text::default(), 0, Limits::default());
-            core.load(Stored { meta, entries, ..Stored::default() }).unwrap();
-            assert_eq!((core.claim().seats, core.is_only_voter()), (vec![1], is_only));
-        }
-    }
-
-    #[test]
-    fn a_node_without_a_view_is_refused_only_by_the_reports_of_a_majority() {
-        let mut core = Replica::new(3, Text::default(), 0, Limits::default());
-        core.set_members(vec![1, 2, 3]);
-        assert_eq!(core.wait(), Some(Wait::Majority));
-        core.on_report(1, report(&[1], &[1]));
-        assert_eq!(core.wait(), Some(Wait::Majority), "node 2 may list it");
-        for (second, wait) in [
-            (report(&[1, 2, 3], &[1, 2]), Wait::Majority),
-            (report(&[1, 2], &[1, 2, 3]), Wait::Majority),
-            (report(&[1, 2], &[1, 2]), Wait::Refused),
-        ] {
-            core.on_report(1, report(&[1, 2], &[1, 2]));
-            core.on_report(2, second);
-            assert_eq!(core.wait(), Some(wait));
-        }
-        core.set_members(vec![1, 3]);
-        assert_eq!(core.wait(), Some(Wait::Majority));
-    }
-
-    #[test]
-    fn another_roster_is_reported_and_only_a_refusal_ends_the_epoch() {
-        let mut replica = Replica::ready(1);
-        replica.sent();
-        for (is_admitted, sent) in [(true, "Report"), (true, ""), (false, "Report")] {
-            replica.set_roster(Roster { voters: vec![1, 2, 3], observers: vec![4], is_admitted });
-            assert_eq!(
-                (replica.sent_kinds().as_str(), replica.wait().is_none()),
-                (sent, is_admitted)
-            );
-        }
-        assert_eq!(replica.seating(), Seating::Changing);
-        assert_eq!(Replica::with_log(0, history(7)).seating(), Seating::Empty);
-    }
-
-    #[test]
-    fn a_node_outside_reports_another_history_only_if_that_would_replace_its_state() {
-        for (own, count, voters, is_rival) in [
-            (1, 1, history(8), true),
-            (0, 1, history(8), false),
-            (1, 0, history(8), false),
-            (1, 1, history(7), false),
-        ] {
-            let mut replica = Replica::with_log(own, history(7));
-            replica.group.roster.is_admitted = false;
-            replica.on_report(1, peers::report(1, count, voters));
-            assert_eq!(replica.exclusion(), is_rival.then_some(Wait::OtherHistory));
-        }
-    }
-
-    #[test]
-    fn only_a_history_of_release_0_4_after_a_loss_is_claimed_by_its_ids() {
-        let seats = || [(1, 11), (2, 12), (3, 0)].into();
-        for (origin, founded, expected) in [
-            (0, Ballot::default(), (0, vec![11, 12, 7])),
-            (7, Ballot::default(), (7, vec![])),
-            (0, peers::ballot(7), (7, vec![])),
-        ] {
-            let voters = Voters { current: seats(), origin, founded, ..history(7) };
-            let claim = Replica::with_log(1, voters).claim();
-            assert_eq!((claim.history, claim.ids), expected);
-        }
-    }
-
-    #[test]
-    fn a_node_that_is_no_voter_loses_its_seat_unless_it_reports_as_a_member() {
-        let mut replica = Replica::ready(1);
-        let obsolete = |replica: &Replica| replica.obsolete_seat(replica.followed().unwrap());
-        assert_eq!(obsolete(&replica), None);
-        replica.group.roster.voters = vec![2];
-        assert_eq!(obsolete(&replica), Some(Seat { node: 3, id: 0 }));
-    }
-}
+mod tests;

@@ -1,5 +1,6 @@
-//! Work on the whole state that runs outside of the replica's task: encoding and decoding
-//! snapshots, and the pause for a backup. There is no I/O.
+//! The state machine of a replica: applies the committed entries, and lends the state to jobs. A
+//! job runs outside of the replica's task, and encodes or decodes a snapshot, or pauses for a
+//! backup.
 //!
 //! During a job, the replica applies nothing. It still stores and acknowledges entries, so only
 //! its own callers wait. The lease table is small and must never pause, so its jobs run at once.
@@ -8,9 +9,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use super::feed::Share;
-use super::wire::{Body, Position, Request, Requests, Snapshot};
-use super::{Core, State};
+use super::State;
+use super::epoch::Epoch;
+use super::log::Log;
+use super::wire::{Entry, Opening, Position, Request, Snapshot, StateHash};
 use crate::large::freed_in_background;
 use crate::{Error, checksum};
 
@@ -68,10 +70,9 @@ fn encode(empty: Snapshot, state: &impl State) -> Result<Bytes, Error> {
 }
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Jobs {
-    pub(super) share: Share,
+struct Jobs {
     /// Whether the caller runs the jobs.
-    pub(super) are_external: bool,
+    are_external: bool,
     /// Only a [`Job::Restore`] waits behind a running job, and makes its product obsolete.
     next: Option<Job>,
     running_since: Option<Duration>,
@@ -84,44 +85,98 @@ pub(super) struct Jobs {
     paused_for: Duration,
 }
 
-impl<S: State> Core<S> {
+#[cfg_attr(test, derive(Clone))]
+pub(super) struct Applier<S> {
+    state: S,
+    applied: Position,
+    jobs: Jobs,
+}
+
+impl<S: State> Applier<S> {
+    pub(super) fn new(state: S) -> Self {
+        Self { state, applied: Position::default(), jobs: Jobs::default() }
+    }
+
+    pub(super) const fn applied(&self) -> Position {
+        self.applied
+    }
+
+    pub(super) fn hash(&self) -> Option<(StateHash, usize)> {
+        self.state.hash()
+    }
+
+    pub(super) fn opening(&self) -> Option<Opening> {
+        self.state.opening()
+    }
+
+    /// Renews the budget of [`MAX_APPLIED`].
+    pub(super) const fn on_flush(&mut self) {
+        self.jobs.applied = 0;
+    }
+
+    /// The entry for [`Self::apply`], if it is at most at index `commit` and the state is free.
+    pub(super) fn next_entry<'a>(&self, log: &'a Log, commit: u64) -> Option<&'a Entry> {
+        let may_apply =
+            self.applied.index < commit && !self.is_busy() && self.jobs.applied < MAX_APPLIED;
+        if may_apply { log.get(self.applied.index + 1) } else { None }
+    }
+
+    /// Returns the reply, if the entry has a command.
+    pub(super) fn apply(&mut self, entry: &Entry) -> Result<Option<S::Reply>, Error> {
+        if entry.after_loss {
+            self.state.after_loss(entry.epoch);
+        }
+        let command = entry.request.as_ref().and_then(|it| it.command.as_deref());
+        let reply = command.map(|command| self.state.apply(command)).transpose()?;
+        self.applied = Position { epoch: entry.epoch, index: self.applied.index + 1 };
+        Ok(reply)
+    }
+
+    /// A [`Job::Restore`] has begun with a snapshot at this position.
+    pub(super) const fn skip_to(&mut self, position: Position) {
+        self.applied = position;
+    }
+
     /// From now on, the caller runs the jobs.
-    pub(super) fn use_external_jobs(&mut self) {
+    pub(super) fn use_external_jobs(&mut self, log: &Log) {
         self.jobs.are_external = true;
         // The previous replica on this node may have ended during the pause for a marker.
-        self.on_applied();
+        self.on_applied(log);
     }
 
-    /// Returns the next job, unless one is running.
-    pub(super) fn next_job(&mut self) -> Option<Job> {
-        let is_idle = self.jobs.running_since.is_none();
-        let job = self.jobs.next.take_if(|_| is_idle)?;
-        self.jobs.running_since = Some(self.now);
-        Some(job)
+    pub(super) const fn has_external_jobs(&self) -> bool {
+        self.jobs.are_external
     }
 
-    /// Returns a snapshot that the caller must stage.
-    pub(super) fn on_job(&mut self, product: Product) -> Result<Option<Snapshot>, Error> {
-        self.jobs.running_since = None;
-        if matches!(self.jobs.share, Share::Encoding) {
-            self.jobs.share = Share::Idle;
+    /// Returns the product if the job has run at once. [`Self::finish_job`] must follow it.
+    pub(super) fn start_job(&mut self, job: Job) -> Result<Option<Product>, Error> {
+        if !self.jobs.are_external {
+            return job.run(&mut self.state).map(Some);
         }
-        if self.jobs.next.is_some() {
-            return Ok(None);
-        }
-        self.jobs.is_restoring = false;
-        self.send_digest();
-        match product {
-            Product::Saved(snapshot) => return Ok(self.on_saved(snapshot)),
-            Product::Offer(position, encoded) => self.on_offer(position, encoded)?,
-            Product::Shared(position, encoded) => self.jobs.share = Share::Done(position, encoded),
-            Product::Nothing => {}
-        }
+        self.jobs.is_restoring |= matches!(job, Job::Restore(_));
+        self.jobs.next = Some(job);
+        // The job may have replaced a pause.
+        self.jobs.paused_for = Duration::ZERO;
         Ok(None)
     }
 
+    /// Returns the next job, unless one is running.
+    pub(super) fn next_job(&mut self, now: Duration) -> Option<Job> {
+        let is_idle = self.jobs.running_since.is_none();
+        let job = self.jobs.next.take_if(|_| is_idle)?;
+        self.jobs.running_since = Some(now);
+        Some(job)
+    }
+
+    /// Returns whether the product of the job is still needed.
+    pub(super) const fn finish_job(&mut self) -> bool {
+        self.jobs.running_since = None;
+        self.jobs.is_restoring &= self.jobs.next.is_some();
+        self.jobs.next.is_none()
+    }
+
     /// Whether a job has the state.
-    pub(crate) const fn is_busy(&self) -> bool {
+    pub(super) const fn is_busy(&self) -> bool {
         self.jobs.next.is_some() || self.jobs.running_since.is_some()
     }
 
@@ -130,84 +185,51 @@ impl<S: State> Core<S> {
         self.jobs.is_restoring
     }
 
-    /// Whether the next flush would apply entries.
-    pub(crate) fn has_backlog(&self) -> bool {
-        !self.is_busy() && self.followed().is_some_and(|it| self.applied.index < it.commit)
-    }
-
-    /// Appends a marker to the log, unless the epoch ends first. Each replica that applies it has a
-    /// [`Job::Hold`].
-    pub(super) fn send_marker(&mut self, id: u64, hold_millis: u32) {
-        let marker = Request { id, hold_millis: Some(hold_millis), ..Request::default() };
-        if self.followed().is_some() {
-            self.send(Body::Requests(Requests { requests: vec![marker] }));
-        }
-    }
-
-    pub(super) fn start_job(&mut self, job: Job) -> Result<(), Error> {
-        if self.jobs.are_external {
-            self.jobs.is_restoring |= matches!(job, Job::Restore(_));
-            self.jobs.next = Some(job);
-            // The job may have replaced a pause.
-            self.jobs.paused_for = Duration::ZERO;
-            return Ok(());
-        }
-        let product = job.run(&mut self.state)?;
-        self.on_job(product).map(drop)
-    }
-
-    /// A snapshot at the applied position, without its state.
-    pub(super) fn empty_snapshot(&self) -> Snapshot {
-        let voters = self.log.voters_at(self.applied.index).clone();
-        let epoch_ends = self.log.epoch_ends(self.applied.index);
-        Snapshot { position: self.applied, voters, epoch_ends, ..Snapshot::default() }
-    }
-
-    pub(super) const fn may_apply(&self) -> bool {
-        !self.is_busy() && self.jobs.applied < MAX_APPLIED
-    }
-
     /// Counts the entry that was just applied, and pauses after a marker.
-    pub(super) fn on_applied(&mut self) {
+    pub(super) fn on_applied(&mut self, log: &Log) {
         if !self.jobs.are_external {
             return;
         }
-        let request = self.log.get(self.applied.index).and_then(|entry| entry.request.as_ref());
+        let request = log.get(self.applied.index).and_then(|entry| entry.request.as_ref());
         let size = request.and_then(|it| it.command.as_ref()).map_or(0, Bytes::len);
         self.jobs.applied += 1 + size / COMMAND_UNIT;
         if let Some(&Request { id, hold_millis: Some(millis), .. }) = request {
-            let time =
-                self.remaining_pause(Duration::from_millis(millis.min(MAX_HOLD_MILLIS).into()));
+            let time = self
+                .remaining_pause(log, Duration::from_millis(millis.min(MAX_HOLD_MILLIS).into()));
             self.jobs.next = Some(Job::Hold(id, time));
         }
     }
 
     /// A pause only has to end this `time` after its marker was sent. So it counts for all markers
     /// that the log has at its start, and a replica that catches up does not repeat each one.
-    fn remaining_pause(&mut self, time: Duration) -> Duration {
+    fn remaining_pause(&mut self, log: &Log, time: Duration) -> Duration {
         let Jobs { paused_after, paused_for, .. } = &mut self.jobs;
-        if self.applied.index > paused_after.index || !self.log.contains(*paused_after) {
-            (*paused_after, *paused_for) = (self.log.last(), Duration::ZERO);
+        if self.applied.index > paused_after.index || !log.contains(*paused_after) {
+            (*paused_after, *paused_for) = (log.last(), Duration::ZERO);
         }
         let remaining = time.saturating_sub(*paused_for);
         *paused_for += remaining;
         remaining
     }
 
-    /// Continues the work that jobs have delayed.
-    pub(super) fn resume(&mut self) -> Result<(), Error> {
-        self.jobs.applied = 0;
-        self.apply(self.followed().map_or(0, |epoch| epoch.commit))?;
-        self.serve_waiting()
-    }
-
     /// Whether jobs keep the state so far behind the log that the replica is not ready.
-    pub(super) fn is_delayed(&self) -> bool {
-        let is_late = self.jobs.running_since.is_some_and(|at| self.now >= at + LAG_TIMEOUT);
+    pub(super) fn is_delayed(&self, now: Duration, followed: Option<&Epoch>) -> bool {
+        let is_late = self.jobs.running_since.is_some_and(|at| now >= at + LAG_TIMEOUT);
         self.jobs.is_restoring
-            || self.followed().is_some_and(|epoch| {
+            || followed.is_some_and(|epoch| {
                 self.applied.index < epoch.commit && (is_late || self.applied.epoch != epoch.ballot)
             })
+    }
+}
+
+#[cfg(test)]
+impl<S> Applier<S> {
+    pub(super) const fn state(&self) -> &S {
+        &self.state
+    }
+
+    pub(super) const fn state_mut(&mut self) -> &mut S {
+        &mut self.state
     }
 }
 

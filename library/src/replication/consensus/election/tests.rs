@@ -1,9 +1,9 @@
 //! When a replica prepares, promises and forces, and which epochs it refuses to follow.
 
-use super::super::tests::{MILLISECOND, Replica, empty_report, history, report};
-use super::super::wire::Voters;
 use super::*;
-use crate::replication::FirstStart;
+use crate::replication::tests::{MILLISECOND, Replica, empty_report, history, report};
+use crate::replication::wire::Voters;
+use crate::replication::{FirstStart, Input, Notice, Output};
 
 fn peer(node: u32) -> (u32, Report) {
     (node, report(node, 2, history(7)))
@@ -28,11 +28,11 @@ fn the_first_member_of_a_majority_prepares_at_once_and_the_others_later() {
         [(vec![2, 3], prepared, ""), (vec![1, 2], "", prepared), (vec![2], "", "")]
     {
         let mut replica = Replica::with_log(1, history(7));
-        replica.set_members(members);
+        replica.take(Input::Members(members));
         assert_eq!(replica.sent_kinds(), at_once);
         replica.advance(PREPARE_DELAY);
         assert_eq!(replica.sent_kinds(), later);
-        assert!(replica.meta.promised.nonce > UNKNOWN_LINEAGE);
+        assert!(replica.consensus.promised().nonce > UNKNOWN_LINEAGE);
     }
 }
 
@@ -48,7 +48,7 @@ fn a_promise_waits_for_a_majority_with_its_lineage_or_for_all_members() {
         (4, vec![peer(1), stranger], Duration::ZERO),
     ] {
         let mut replica = Replica::with_log(2, history(7));
-        replica.set_members((1..=members).collect());
+        replica.take(Input::Members((1..=members).collect()));
         replica.begin_election(&reports);
         expect_promise_after(&mut replica, delay);
     }
@@ -79,9 +79,10 @@ fn a_volatile_replica_that_was_disconnected_lets_the_others_promise_first() {
         (false, 7, 7, Duration::ZERO),
     ] {
         let mut replica = Replica::with_log(2, history(7));
-        (replica.bootstrap.tolerates_loss, replica.meta.lineage) = (is_volatile, own);
-        replica.disconnect();
-        replica.set_members(vec![1, 2, 3]);
+        replica.consensus.bootstrap_mut().tolerates_loss = is_volatile;
+        replica.consensus.store_mut().set_lineage(own);
+        replica.take(Input::Left);
+        replica.take(Input::Members(vec![1, 2, 3]));
         let mut other = peer(1);
         other.1.log.lineage = others;
         replica.begin_election(&[other]);
@@ -105,8 +106,11 @@ type Setup = fn(&mut Replica);
 /// Lets the peers report and promise. If the replica forces an epoch, returns whether that
 /// follows a loss.
 fn forced(mut replica: Replica, setup: Setup, peers: &[(u32, Report)]) -> Option<bool> {
-    replica.set_members((1..=1 + u32::try_from(peers.len()).unwrap()).collect());
-    replica.set_first_start(Some(FirstStart { at: replica.now, rule: Rule::Unanimous }));
+    replica.take(Input::Members((1..=1 + u32::try_from(peers.len()).unwrap()).collect()));
+    replica.take(Input::FirstStart(Some(FirstStart {
+        at: replica.consensus.now(),
+        rule: Rule::Unanimous,
+    })));
     setup(&mut replica);
     replica.start_epoch_of(peers);
     let Body::Force(force) = replica.sent().into_iter().next()? else { panic!("not forced") };
@@ -115,10 +119,10 @@ fn forced(mut replica: Replica, setup: Setup, peers: &[(u32, Report)]) -> Option
 
 const PLAIN: Setup = |_| {};
 const VOLATILE: Setup = |replica| {
-    replica.tolerate_loss();
-    replica.set_daemons(true);
+    replica.consensus.bootstrap_mut().tolerates_loss = true;
+    replica.take(Input::Daemons(true));
 };
-const EMBEDDED: Setup = Replica::tolerate_loss;
+const EMBEDDED: Setup = |replica| replica.consensus.bootstrap_mut().tolerates_loss = true;
 
 fn volatile_report() -> Report {
     Report { is_volatile: true, ..empty_report() }
@@ -132,8 +136,8 @@ fn a_first_start_needs_all_voters_or_only_volatile_replicas() {
     let other_list = (3, Report { voters: vec![2, 3], ..empty_report() });
     assert_eq!(forced(PLAIN, &[one(), other_list]), None);
     let listening: Setup = |replica| {
-        let at = replica.now + MILLISECOND;
-        replica.set_first_start(Some(FirstStart { at, rule: Rule::Unanimous }));
+        let at = replica.consensus.now() + MILLISECOND;
+        replica.take(Input::FirstStart(Some(FirstStart { at, rule: Rule::Unanimous })));
     };
     assert_eq!(forced(listening, &[one(), three()]), None);
     assert_eq!(forced(PLAIN, &[one()]), None);
@@ -148,7 +152,10 @@ fn a_first_start_needs_all_voters_or_only_volatile_replicas() {
 #[test]
 fn a_forced_epoch_waits_for_the_promise_of_each_node_that_has_reported() {
     let mut replica = Replica::with_log(0, history(7));
-    replica.set_first_start(Some(FirstStart { at: replica.now, rule: Rule::Founder }));
+    replica.take(Input::FirstStart(Some(FirstStart {
+        at: replica.consensus.now(),
+        rule: Rule::Founder,
+    })));
     replica.begin_election(&[(1, empty_report()), (3, empty_report())]);
     replica.receive(1, Body::Promise(empty_report().log));
     assert_eq!(replica.sent_kinds(), "Report Promise");
@@ -188,15 +195,19 @@ fn another_history_replaces_only_a_volatile_state() {
 #[test]
 fn an_excluded_replica_tries_again_when_a_rival_leaves() {
     let events: [(Setup, bool); 3] = [
-        (|replica| replica.on_report(1, Report::default()), true),
-        (|replica| replica.on_report(1, report(1, 6, history(8))), false),
-        (|replica| replica.on_report(4, Report::default()), false),
+        (|replica| replica.receive(1, Body::Report(Report::default())), true),
+        (|replica| replica.receive(1, Body::Report(report(1, 6, history(8)))), false),
+        (|replica| replica.receive(4, Body::Report(Report::default())), false),
     ];
     for (case, (event, tries_again)) in events.into_iter().enumerate() {
         let (mut excluded, mut ready) = (overruled(2, PLAIN, &history(8)), Replica::ready(1));
         event(&mut excluded);
         event(&mut ready);
-        assert_eq!((excluded.epoch.is_none(), ready.wait()), (tries_again, None), "case {case}");
+        assert_eq!(
+            (excluded.consensus.epoch().is_none(), ready.wait()),
+            (tries_again, None),
+            "case {case}"
+        );
     }
 }
 
@@ -223,7 +234,7 @@ fn a_replica_that_has_lost_acknowledged_entries_reports_it_and_promises_last() {
         let mut replica = Replica::with_log(2, history(7));
         replica.begin_election(&[(1, other.clone()), peer(3)]);
         assert_eq!(replica.sent_kinds() == "Report", has_forgotten);
-        let notice = replica.next_output();
+        let notice = replica.poll();
         assert_eq!(matches!(notice, Some(Output::Notice(Notice::Forgotten(1)))), has_forgotten);
         replica.receive(1, Body::Promise(other.log));
         assert_eq!(replica.sent_kinds().starts_with("Promise"), has_forgotten);

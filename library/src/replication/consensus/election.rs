@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use super::catch_up::{CatchUp, Download};
-use super::epoch::{Epoch, Promises, is_given_up, is_majority};
-use super::reads::Barriers;
-use super::reports::Reports;
-use super::wire::{Alone, Ballot, Body, Entry, Force, Prepare, Promise, Report};
-use super::{Core, Notice, Output, Role, Rule, State, Vote, encode};
+use super::super::bootstrap::Rule;
+use super::super::epoch::{Epoch, Promises, is_given_up, is_majority};
+use super::super::reports::Reports;
+use super::super::wire::{Alone, Ballot, Body, Entry, Force, Opening, Position, Promise, Report};
+use super::behind::CatchUp;
+use super::{Consensus, Role, Vote};
 use crate::Wait;
 use crate::planted::{Bug, planted};
 
@@ -15,7 +15,7 @@ use crate::planted::{Bug, planted};
 const PREPARE_DELAY: Duration = Duration::from_millis(100);
 
 /// Interval between attempts to start an epoch.
-pub(super) const RETRY_INTERVAL: Duration = Duration::from_secs(5);
+pub(in crate::replication) const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Time that an election waits for all members, unless a majority has the same lineage. A late
 /// member may have a newer log.
@@ -32,8 +32,10 @@ pub(super) struct Ballots {
     pub(super) reports: Reports,
     pub(super) must_report: bool,
     /// The time of the next `Prepare`, and the highest number that any has had.
-    pub(super) prepare_at: Duration,
-    pub(super) last_prepared: u64,
+    prepare_at: Duration,
+    last_prepared: u64,
+    /// The part of the next promise that comes from the state machine.
+    opening: Option<Opening>,
 }
 
 impl Ballots {
@@ -54,79 +56,92 @@ pub(super) struct Election {
     has_forced: bool,
 }
 
-impl<S: State> Core<S> {
-    /// Leaves the epoch. Messages after this point may not have reached all of its replicas.
-    pub(super) fn interrupt(&mut self) {
-        if matches!(self.role, Role::Behind(_)) {
-            self.transfer.download.on_interruption();
-        }
-        if let Some(epoch) = self.epoch.take().filter(|_| self.disk.is_durable) {
-            self.evidence.keep(&epoch);
+impl Consensus {
+    /// `seeks_sequencer` if the next ballot on the connections has precedence.
+    pub(in crate::replication) fn leave_epoch(&mut self, seeks_sequencer: bool) {
+        if let Some(epoch) = self.epoch.take() {
+            self.store.keep_evidence(&epoch);
         }
         self.role = Role::Idle;
-        // After a direct ballot, the next one on the connections has precedence.
-        let is_first = !self.leave_sequencer() && self.group.listed().first() == Some(&self.node);
-        self.ballots.prepare_at = self.now + if is_first { Duration::ZERO } else { PREPARE_DELAY };
+        let is_first = !seeks_sequencer && self.group.listed().first() == Some(&self.node());
+        self.ballots.prepare_at =
+            self.now() + if is_first { Duration::ZERO } else { PREPARE_DELAY };
+    }
+
+    pub(in crate::replication) fn must_prepare(&self) -> bool {
+        self.has_majority() && self.ballots.prepare_at <= self.now()
+    }
+
+    /// Makes the next ballot of this replica higher than one that it ignores.
+    pub(in crate::replication) fn note_ballot(&mut self, ballot: Ballot) {
+        self.ballots.last_prepared = self.ballots.last_prepared.max(ballot.number);
+    }
+
+    pub(in crate::replication) const fn reports(&self) -> &Reports {
+        &self.ballots.reports
+    }
+
+    pub(in crate::replication) const fn report_again(&mut self) {
+        self.ballots.must_report = true;
+    }
+
+    /// Forgets the reports of the nodes that have left during a direct epoch.
+    pub(in crate::replication) fn forget_absent(&mut self) {
+        self.ballots.reports.retain(&self.group.members);
+    }
+
+    pub(in crate::replication) const fn electing_since(&self) -> Option<Duration> {
+        if let Role::Electing(election) = &self.role { Some(election.since) } else { None }
     }
 
     /// Whether the members may suffice for an epoch, perhaps with the witness.
-    pub(super) fn has_majority(&self) -> bool {
+    fn has_majority(&self) -> bool {
         let is_present = |node: &u32| self.group.members.contains(node);
         self.group.is_usable()
-            && (self.counts_as_majority(is_present) || (is_present(&self.node) && self.may_claim()))
+            && (self.counts_as_majority(is_present)
+                || (is_present(&self.node()) && self.may_claim()))
     }
 
-    pub(super) fn wall_micros(&self) -> u64 {
-        u64::try_from(self.wall.as_micros()).unwrap_or(0)
+    pub(in crate::replication) fn next_ballot(&mut self) -> Ballot {
+        let floor = self.local.wall_micros();
+        let number = self.ballots.next_number(self.store.promised(), floor, self.local.now);
+        Ballot { number, nonce: self.local.nonce() }
     }
 
-    /// Proposes a new epoch on the ring.
-    pub(super) fn prepare(&mut self) {
-        self.prepare_on_ring(self.is_tentative());
-    }
-
-    pub(super) fn prepare_on_ring(&mut self, is_tentative: bool) {
-        let message = encode(self.next_ballot(), Body::Prepare(Prepare { is_tentative }));
-        self.outputs.push_back(Output::Send(message));
-    }
-
-    pub(super) fn next_ballot(&mut self) -> Ballot {
-        let floor = self.wall_micros();
-        let number = self.ballots.next_number(self.meta.promised, floor, self.now);
-        Ballot { number, nonce: self.nonce() }
-    }
-
-    pub(super) fn on_prepare(&mut self, ballot: Ballot) {
-        if ballot <= self.meta.promised {
+    /// Promises a ballot if it is new. The caller must then leave the epoch, and begin the
+    /// election.
+    pub(in crate::replication) fn accept(&mut self, ballot: Ballot) -> bool {
+        if ballot <= self.promised() {
             // The other replicas may accept this ballot, so this one needs a higher one.
             if matches!(self.role, Role::Idle) {
-                self.ballots.prepare_at = self.now;
+                self.ballots.prepare_at = self.now();
             }
-            return;
+            return false;
         }
-        self.meta.promised = ballot;
+        self.store.promise(ballot);
         (self.ballots.reports, self.ballots.must_report) = (Reports::default(), true);
-        self.interrupt();
+        true
+    }
+
+    pub(in crate::replication) fn begin_election(&mut self) {
         if self.has_majority() {
-            self.role = Role::Electing(Election { since: self.now, ..Election::default() });
-            self.ballots.prepare_at = self.now + RETRY_INTERVAL;
+            self.role = Role::Electing(Election { since: self.now(), ..Election::default() });
+            self.ballots.prepare_at = self.now() + RETRY_INTERVAL;
         }
     }
 
-    /// Names the members that hang, if the loss of a sequencer has left no epoch that shows them.
-    pub(super) fn name_silent_members(&mut self) {
-        let Role::Electing(Election { since, .. }) = self.role else { return };
-        if self.sequencer().is_none() && self.now >= since + REPORT_TIMEOUT {
-            let mut silent = self.group.listed();
-            silent.retain(|node| *node != self.node && !self.ballots.reports.has_replied(*node));
-            self.watchdog.set_unresponsive(silent);
-        }
+    /// The members that have not replied to an election in time.
+    pub(in crate::replication) fn silent_members(&self) -> Option<Vec<u32>> {
+        self.electing_since().filter(|since| self.now() >= *since + REPORT_TIMEOUT)?;
+        let mut silent = self.group.listed();
+        silent.retain(|node| *node != self.node() && !self.ballots.reports.has_replied(*node));
+        Some(silent)
     }
 
-    /// Sends a report, if one is due.
-    pub(super) fn report(&mut self) {
+    /// The report of this replica, if one is due.
+    pub(in crate::replication) fn next_report(&mut self) -> Option<Body> {
         if !std::mem::take(&mut self.ballots.must_report) || self.group.members.is_empty() {
-            return;
+            return None;
         }
         let report = self.group.roster.is_admitted.then(|| Report {
             log: self.promise(),
@@ -134,120 +149,109 @@ impl<S: State> Core<S> {
             observers: self.group.roster.observers.clone(),
             is_volatile: self.is_volatile(),
             is_founder: self.is_founder(),
-            acknowledged: self.evidence.acks().clone(),
+            acknowledged: self.store.evidence().clone(),
         });
-        self.send(Body::Report(report.unwrap_or_default()));
+        Some(Body::Report(report.unwrap_or_default()))
     }
 
-    pub(super) fn on_report(&mut self, from: u32, report: Report) {
-        if self.has_forgotten(&report) && self.evidence.must_notify() {
-            self.outputs.push_back(Output::Notice(Notice::Forgotten(from)));
-        }
-        if report.log.voters.succeeds(self.latest_voters()) {
-            self.outputs.push_back(Output::Notice(Notice::Replaced));
-        }
+    /// Returns whether the replica must leave its epoch.
+    pub(in crate::replication) fn on_report(&mut self, from: u32, report: Report) -> bool {
+        self.store.check_report(self.local.node, from, &report);
         let was_admitted = self.ballots.reports.get(from).is_some();
         self.ballots.reports.insert(from, report);
         // A node learns late that it is outside, and may have started this epoch before.
         let has_left = was_admitted && self.ballots.reports.get(from).is_none();
         let is_listed = || self.epoch.as_ref().is_some_and(|epoch| self.is_listed_in(epoch));
-        if (matches!(self.role, Role::Unlisted) && is_listed())
+        (matches!(self.role, Role::Unlisted) && is_listed())
             || (matches!(self.role, Role::Excluded) && has_left)
-        {
-            self.interrupt();
-        }
     }
 
-    pub(super) fn on_promise(&mut self, from: u32, promise: Promise) {
-        let Role::Electing(election) = &mut self.role else { return };
+    pub(in crate::replication) fn on_promise(
+        &mut self,
+        from: u32,
+        promise: Promise,
+    ) -> Option<(Epoch, Entry)> {
+        let ballot = self.promised();
+        let Role::Electing(election) = &mut self.role else { return None };
         election.promises.insert(from, promise);
-        if let Some((epoch, first)) = Epoch::start(self.meta.promised, &election.promises) {
-            self.enter(epoch, first);
-        }
+        Epoch::start(ballot, &election.promises)
     }
 
-    pub(super) fn on_force(&mut self, force: &Force) {
-        let Role::Electing(election) = &self.role else { return };
-        if let Some((epoch, first)) = Epoch::force(self.meta.promised, &election.promises, force) {
-            if epoch.base.index == 0 {
-                self.outputs.push_back(Output::Notice(Notice::BeganEmpty));
-            }
-            self.enter(epoch, first);
-        }
+    pub(in crate::replication) fn on_force(&self, force: &Force) -> Option<(Epoch, Entry)> {
+        let Role::Electing(election) = &self.role else { return None };
+        Epoch::force(self.promised(), &election.promises, force)
     }
 
-    pub(super) fn on_alone(&mut self, from: u32, message: Alone) {
-        let Role::Electing(election) = &self.role else { return };
-        let (epoch, first) =
-            Epoch::start_alone(self.meta.promised, &election.promises, from, message);
-        self.enter(epoch, first);
+    pub(in crate::replication) fn on_alone(
+        &self,
+        from: u32,
+        message: Alone,
+    ) -> Option<(Epoch, Entry)> {
+        let Role::Electing(election) = &self.role else { return None };
+        Some(Epoch::start_alone(self.promised(), &election.promises, from, message))
     }
 
-    /// Sends the messages that are due before an epoch has started.
-    pub(super) fn elect(&mut self) {
-        if self.has_majority() && self.ballots.prepare_at <= self.now {
-            self.prepare();
-        }
-        let Role::Electing(Election { since, .. }) = self.role else { return };
-        let is_on_ring = self.sequencer().is_none();
-        if is_on_ring && self.elect_alone(since) {
-            return;
-        }
-        let Role::Electing(election) = &self.role else { return };
+    /// The promise or the `Force` of this replica, when it is due.
+    pub(in crate::replication) fn next_vote(&mut self, is_on_ring: bool) -> Option<Body> {
+        let Role::Electing(election) = &self.role else { return None };
         let message = if election.has_promised {
             self.force(election).filter(|_| is_on_ring && !election.has_forced).map(Body::Force)
         } else {
-            self.may_promise(election).then(|| Body::Promise(self.promise()))
-        };
-        if let (Some(message), Role::Electing(election)) = (message, &mut self.role) {
+            self.may_promise(election, is_on_ring).then(|| Body::Promise(self.promise()))
+        }?;
+        if let Role::Electing(election) = &mut self.role {
             election.has_forced = std::mem::replace(&mut election.has_promised, true);
-            self.send(message);
         }
+        Some(message)
     }
 
-    pub(super) fn promise(&self) -> Promise {
-        let last = self.log.last();
-        let voters = self.log.voters_at(last.index).clone();
-        let lineage = if self.group.was_disconnected { UNKNOWN_LINEAGE } else { self.meta.lineage };
-        Promise { id: self.meta.id, last, voters, lineage, opening: self.state.opening() }
+    pub(in crate::replication) fn set_opening(&mut self, opening: Option<Opening>) {
+        self.ballots.opening = opening;
     }
 
-    fn may_promise(&self, election: &Election) -> bool {
-        let is_stored = self.durable().promised == self.meta.promised;
-        if !is_stored && !planted(Bug::PromisesBeforeWrite) {
+    pub(in crate::replication) fn promise(&self) -> Promise {
+        let last = self.log().last();
+        let voters = self.log().voters_at(last.index).clone();
+        let lineage =
+            if self.group.was_disconnected { UNKNOWN_LINEAGE } else { self.store.lineage() };
+        Promise { id: self.id(), last, voters, lineage, opening: self.ballots.opening.clone() }
+    }
+
+    fn may_promise(&self, election: &Election, is_on_ring: bool) -> bool {
+        if !self.has_stored_promise() && !planted(Bug::PromisesBeforeWrite) {
             return false;
         }
-        let Some(own) = self.ballots.reports.get(self.node) else { return false };
+        let Some(own) = self.ballots.reports.get(self.node()) else { return false };
         let lineage = own.log.voters.lineage;
         let is_undisputed = self.have_strangers_replied()
             && self.ballots.reports.is_majority(&own.voters, |it| it.log.voters.lineage == lineage);
         // The ring decides all other cases, because it reaches every member.
-        if self.sequencer().is_some() && (!is_undisputed || self.group.was_disconnected) {
+        if !is_on_ring && (!is_undisputed || self.group.was_disconnected) {
             return false;
         }
         // A newer lineage promises first, and so does a replica with entries that this disk has
         // lost. Otherwise the epoch could start without them.
         let goes_first = |(node, other): (u32, &Report)| {
-            (other.log.voters.lineage != lineage || self.has_forgotten(other))
+            (other.log.voters.lineage != lineage || self.store.has_forgotten(self.node(), other))
                 && other.log.last > own.log.last
                 && self.awaits(election, node)
         };
         // This promise would mark a loss, so the others first try to start without it.
         let holds_back = self.group.was_disconnected
-            && self.now < election.since + REPORT_TIMEOUT
-            && self.ballots.reports.about(self.node).any(|(node, other)| {
+            && self.now() < election.since + REPORT_TIMEOUT
+            && self.ballots.reports.about(self.node()).any(|(node, other)| {
                 other.log.lineage != UNKNOWN_LINEAGE && self.awaits(election, node)
             });
         let is_in_turn = (is_undisputed || self.has_all_reports(election))
-            && !self.ballots.reports.about(self.node).any(goes_first)
+            && !self.ballots.reports.about(self.node()).any(goes_first)
             && !holds_back;
         (is_in_turn || planted(Bug::SeatsIgnoreConfiguration))
-            && !self.ballots.reports.must_abstain(self.node)
+            && !self.ballots.reports.must_abstain(self.node())
             && !self.lacks_cluster()
     }
 
     /// Whether a node has reported the lineage of this replica, and can promise in a direct ballot.
-    pub(super) fn is_undisputed(&self, node: u32) -> bool {
+    pub(in crate::replication) fn is_undisputed(&self, node: u32) -> bool {
         let lineage = self.latest_voters().lineage;
         self.ballots.reports.get(node).is_some_and(|it| {
             it.has_state() && it.log.voters.lineage == lineage && it.log.lineage != UNKNOWN_LINEAGE
@@ -255,7 +259,11 @@ impl<S: State> Core<S> {
     }
 
     /// Whether the promise of a node that has reported is still to come.
-    pub(super) fn awaits(&self, election: &Election, node: u32) -> bool {
+    pub(in crate::replication) fn awaits_promise(&self, node: u32) -> bool {
+        matches!(&self.role, Role::Electing(election) if self.awaits(election, node))
+    }
+
+    fn awaits(&self, election: &Election, node: u32) -> bool {
         !election.promises.contains_key(&node) && !self.ballots.reports.must_abstain(node)
     }
 
@@ -263,7 +271,7 @@ impl<S: State> Core<S> {
     /// cluster whose newer configuration this node is about to receive.
     fn have_strangers_replied(&self) -> bool {
         let has_replied =
-            |node: u32| self.ballots.reports.has_replied(node) || self.is_refused(node);
+            |node: u32| self.ballots.reports.has_replied(node) || self.group.is_refused(node);
         self.group.members.iter().all(|node| self.group.roster.lists(*node) || has_replied(*node))
     }
 
@@ -273,11 +281,11 @@ impl<S: State> Core<S> {
         let is_complete =
             self.group.listed().iter().all(has_reported) && self.have_strangers_replied();
         self.counts_as_majority(has_reported)
-            && (is_complete || self.now >= election.since + REPORT_TIMEOUT)
+            && (is_complete || self.now() >= election.since + REPORT_TIMEOUT)
     }
 
-    pub(super) fn any_report(&self, matches: impl Fn(&Report) -> bool) -> bool {
-        self.ballots.reports.about(self.node).any(|(_, report)| matches(report))
+    fn any_report(&self, matches: impl Fn(&Report) -> bool) -> bool {
+        self.ballots.reports.about(self.node()).any(|(_, report)| matches(report))
     }
 
     /// Whether only a first start is possible, in which this replica must not take part.
@@ -293,7 +301,7 @@ impl<S: State> Core<S> {
             return false;
         }
         // The other voters may be about to open the name, and would then need no change of seats.
-        let has_waited = self.now >= election.since + REPORT_TIMEOUT;
+        let has_waited = self.now() >= election.since + REPORT_TIMEOUT;
         // The host of a daemon may never run the program, and the operator has asked for this.
         let is_requested = self.bootstrap.has_daemons && (is_restored || self.is_founder());
         let is_enough = is_complete || (is_requested && has_waited);
@@ -301,7 +309,7 @@ impl<S: State> Core<S> {
             return is_enough && (is_restored || planted(Bug::AlwaysFounds));
         };
         let is_new = first_start.rule == Rule::Majority && !is_restored && has_waited;
-        first_start.at <= self.now && (is_enough || is_new)
+        first_start.at <= self.now() && (is_enough || is_new)
     }
 
     /// Returns the message that starts the epoch without a majority of the seats, if that is
@@ -314,7 +322,7 @@ impl<S: State> Core<S> {
             |node: &u32| self.ballots.reports.get(*node).is_some_and(|it| it.voters == *nodes);
         if !is_majority(nodes, has_promised)
             || !election.promises.keys().all(agrees)
-            || self.ballots.reports.about(self.node).any(|(node, _)| self.awaits(election, node))
+            || self.ballots.reports.about(self.node()).any(|(node, _)| self.awaits(election, node))
         {
             return None;
         }
@@ -336,20 +344,29 @@ impl<S: State> Core<S> {
         } else {
             self.may_start(election, is_complete)
         };
-        is_allowed.then(|| Force { nodes: nodes.clone(), is_restart, wall: self.wall_micros() })
+        is_allowed.then(|| Force {
+            nodes: nodes.clone(),
+            is_restart,
+            wall: self.local.wall_micros(),
+        })
     }
 
     /// Why the election so far does not start an epoch.
     pub(super) fn obstacle(&self, election: &Election) -> Wait {
-        let with_state = || self.ballots.reports.about(self.node).filter(|(_, it)| it.has_state());
+        let with_state =
+            || self.ballots.reports.about(self.node()).filter(|(_, it)| it.has_state());
         let abstains = |node: u32| self.ballots.reports.must_abstain(node);
         if !self.has_all_reports(election) {
             Wait::Majority
         } else if with_state().all(|(node, it)| it.log.voters.is_restored() && !abstains(node)) {
             if self.lacks_cluster() { Wait::NoCluster } else { Wait::FirstStart }
-        } else if abstains(self.node) || with_state().all(|(node, _)| abstains(node)) {
+        } else if abstains(self.node()) || with_state().all(|(node, _)| abstains(node)) {
             Wait::OtherHistory
-        } else if self.ballots.reports.about(self.node).any(|(node, _)| self.awaits(election, node))
+        } else if self
+            .ballots
+            .reports
+            .about(self.node())
+            .any(|(node, _)| self.awaits(election, node))
         {
             Wait::Majority
         } else {
@@ -359,43 +376,31 @@ impl<S: State> Core<S> {
 
     /// Whether the epoch would replace the state of another history. After a restart, the
     /// first commands may be committed and not yet applied.
-    fn is_foreign(&self, epoch: &Epoch) -> bool {
+    fn is_foreign(&self, epoch: &Epoch, applied: u64) -> bool {
         let is_call = |it: &Entry| it.request.is_some() && it.voters.is_none();
-        let has_state = self.applied.index > 0 || self.log.entries_after(0).any(is_call);
-        let own = self.log.voters_at(self.applied.index.max(1));
+        let has_state = applied > 0 || self.log().entries_after(0).any(is_call);
+        let own = self.log().voters_at(applied.max(1));
         has_state && !epoch.voters.has_same_history(own)
     }
 
-    fn enter(&mut self, epoch: Epoch, first: Entry) {
+    /// Begins an epoch with its first entry. The state machine is at `applied`.
+    pub(in crate::replication) fn enter(&mut self, epoch: Epoch, first: Entry, applied: Position) {
         let (base, is_listed) = (epoch.base, self.is_listed_in(&epoch));
-        let is_foreign = self.is_foreign(&epoch);
-        self.watchdog.restart(self.now, epoch.head);
-        self.reset_lag();
-        self.on_epoch();
-        self.barriers = Barriers::default();
+        let is_foreign = self.is_foreign(&epoch, applied.index);
         (self.epoch, self.vote) = (Some(epoch), Vote::default());
         if !is_listed {
             self.role = Role::Unlisted;
         } else if is_foreign && !self.is_volatile() {
             self.role = Role::Excluded;
-        } else if base.index >= self.applied.index && self.log.contains(base) {
-            self.erase_after(base.index);
-            self.log.push(first);
+        } else if base.index >= applied.index && self.log().contains(base) {
+            self.store.erase_after(base.index);
+            self.store.push(first);
             self.follow();
         } else {
-            let mut progress = CatchUp::at(self.applied);
+            let mut progress = CatchUp::at(applied);
             progress.keep(first);
             self.role = Role::Behind(progress);
-            self.fetch();
         }
-    }
-
-    /// The log of this replica is now that of the epoch.
-    pub(super) fn follow(&mut self) {
-        self.role = Role::Following;
-        self.meta.lineage = self.epoch.as_ref().map_or(0, |epoch| epoch.voters.lineage);
-        self.transfer.download = Download::new(self.limits);
-        self.group.was_disconnected = false;
     }
 }
 
