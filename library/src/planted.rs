@@ -25,6 +25,7 @@ pub(crate) enum Bug {
     PairOverwritesRecord,
     BallotOutlastsConnection,
     NoFallback,
+    TrustsOldDisk,
 }
 
 #[cfg(test)]

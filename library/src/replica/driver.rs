@@ -425,9 +425,9 @@ impl<M: Machine> Driver<M> {
             ),
             Notice::Discarded => warn!(
                 group,
-                "discarding the last writes from before the start of this node, which the cluster \
-                 lacks. They were never acknowledged, unless another voter has started from an old \
-                 copy of its state_dir"
+                "discarding the last writes that this node has stored, which the cluster lacks. \
+                 They were never acknowledged, unless another voter has started from an old copy \
+                 of its state_dir"
             ),
         }
     }

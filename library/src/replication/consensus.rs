@@ -219,7 +219,7 @@ impl Consensus {
 
     fn follow(&mut self) {
         self.role = Role::Following;
-        self.store.set_lineage(self.epoch.as_ref().map_or(0, |epoch| epoch.voters.lineage));
+        self.store.on_followed(self.epoch.as_ref().map_or(0, |epoch| epoch.voters.lineage));
         self.group.was_disconnected = false;
     }
 

@@ -5,11 +5,12 @@
 //!
 //! | they meet | result |
 //! |---|---|
-//! | before the next epoch | they report its acknowledgement. It logs that, and promises last |
-//! | after an epoch without their entries | they stop, and keep their state |
+//! | before the next epoch | a replica that has just started lets each newer log promise first. It logs the loss if they report its acknowledgement |
+//! | after an epoch without their entries | they stop if they have applied one, and keep their state |
 //!
-//! The commit index is stored late. So a replica that has restarted cannot tell whether its last
-//! entries were acknowledged, and logs a warning if the cluster lacks them.
+//! Only the replica of the caller is sure to see a commit, and it stores that late. So a replica
+//! cannot tell whether the last commands of other processes were acknowledged, and logs a warning
+//! if the cluster lacks them.
 //!
 //! A donor whose log lacks the applied position of a replica sends a snapshot. That lists the ends
 //! of the last epochs, so the replica can tell a log that was shortened from one that differs.
@@ -18,7 +19,6 @@ use std::collections::{BTreeMap, VecDeque};
 
 use super::Notice;
 use super::epoch::Epoch;
-use super::log::Log;
 use super::wire::{Ack, Position, Snapshot};
 
 /// The acknowledgements of committed entries that this replica has seen since its start.
@@ -27,22 +27,11 @@ pub(super) struct Evidence {
     acks: BTreeMap<u32, Ack>,
     has_forgotten: bool,
     notices: VecDeque<Notice>,
-    /// The last command that was on the disk at the start.
-    last_loaded: Option<Position>,
 }
 
 impl Evidence {
     pub(super) fn keep(&mut self, epoch: &Epoch) {
         self.acks.extend(epoch.committed_acks().filter(|(_, ack)| ack.index > 0));
-    }
-
-    pub(super) fn on_load(&mut self, log: &Log) {
-        let has_command = |index: &u64| {
-            let request = log.get(*index).and_then(|entry| entry.request.as_ref());
-            request.is_some_and(|it| it.command.is_some())
-        };
-        let mut indexes = (1..=log.last().index).rev().take_while(|it| log.get(*it).is_some());
-        self.last_loaded = indexes.find(has_command).and_then(|it| log.position(it));
     }
 
     pub(super) const fn acks(&self) -> &BTreeMap<u32, Ack> {
@@ -56,10 +45,8 @@ impl Evidence {
         }
     }
 
-    pub(super) fn note_discarded(&mut self, is_lost: impl Fn(Position) -> bool) {
-        if self.last_loaded.take_if(|last| is_lost(*last)).is_some() {
-            self.notices.push_back(Notice::Discarded);
-        }
+    pub(super) fn note_discarded(&mut self) {
+        self.notices.push_back(Notice::Discarded);
     }
 
     pub(super) fn next_notice(&mut self) -> Option<Notice> {

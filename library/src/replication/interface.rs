@@ -129,7 +129,7 @@ pub(crate) enum Notice {
     BeganEmpty,
     /// This node has seen an acknowledgement of entries that the disk of this replica lacks.
     Forgotten(u32),
-    /// The cluster lacks commands that this replica had stored before its start.
+    /// The cluster lacks commands of other processes that this replica had stored.
     Discarded,
 }
 

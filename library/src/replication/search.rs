@@ -39,6 +39,8 @@ struct Scope {
     witness: Option<u8>,
     /// Whether the operator may recover from one node. The old disks of the others can return.
     recovers: bool,
+    /// Whether the disk faults are restarts and old copies. Such a node first meets all others.
+    rolls_back: bool,
     /// Whether each node reads after each step. A loss would make a read outdated.
     reads: bool,
     /// Whether the replicas have direct connections.
@@ -60,6 +62,7 @@ const THREE: Scope = Scope {
     tears: 0,
     witness: None,
     recovers: false,
+    rolls_back: false,
     reads: false,
     is_direct: false,
     tear_at: &[Tear::Promise, Tear::Force, Tear::Seat, Tear::Request, Tear::Ack],
@@ -95,6 +98,10 @@ impl Scope {
     fn steps(&self) -> Vec<Step> {
         let mut steps = Vec::new();
         for node in 1..=self.nodes {
+            if self.rolls_back {
+                steps.extend([Fault::Restart, Fault::RollBack].map(|it| Step::Disk(node, it)));
+                continue;
+            }
             steps.push(Step::Disk(node, Fault::Wipe));
             steps.extend(self.is_durable.then_some(Step::Disk(node, Fault::Swap)));
             steps.extend(self.recovers.then_some(Step::Recover(node)));
@@ -191,6 +198,15 @@ fn a_disk_that_returns_revives_no_history() {
     STANDBY.expect_safety();
 }
 
+const OLD_COPY: Scope = Scope { rolls_back: true, disks: 2, depth: 4, ..THREE };
+
+#[test]
+#[ignore = "slow"]
+fn an_old_copy_of_a_disk_loses_nothing_beside_the_other_voters() {
+    OLD_COPY.expect_violation(Bug::TrustsOldDisk, "RollBack");
+    OLD_COPY.expect_safety();
+}
+
 #[test]
 #[ignore = "slow"]
 fn a_recovery_raises_the_tokens_and_an_old_disk_revives_no_cluster() {
@@ -265,7 +281,7 @@ fn all_faults_together() {
 
 /// Larger scopes. They need the optimised build of `tests/campaign`.
 mod long {
-    use super::{ADDED, ALL_FAULTS, DIRECT, PAIR, Scope};
+    use super::{ADDED, ALL_FAULTS, DIRECT, OLD_COPY, PAIR, Scope};
 
     const IN_MEMORY: Scope = Scope { is_durable: false, is_join_only: false, ..ALL_FAULTS };
 
@@ -314,6 +330,12 @@ mod long {
     #[ignore = "slow"]
     fn a_cluster_is_recovered_between_faults_and_changes() {
         Scope { recovers: true, disks: 1, changes: 1, depth: 4, ..ALL_FAULTS }.expect_safety();
+    }
+
+    #[test]
+    #[ignore = "slow"]
+    fn old_copies_of_disks_return() {
+        Scope { disks: 3, depth: 6, ..OLD_COPY }.expect_safety();
     }
 
     #[test]

@@ -160,12 +160,21 @@ pub(super) struct Store {
     log: Log,
     disk: Disk,
     evidence: Evidence,
+    /// Whether the log is from the disk, and has not been that of an epoch since the start.
+    may_be_old_copy: bool,
 }
 
 impl Store {
     pub(super) fn new(id: u64, session: u64) -> Self {
         let (log, disk, evidence) = Default::default();
-        Self { meta: Meta { id, ..Meta::default() }, session, log, disk, evidence }
+        Self {
+            meta: Meta { id, ..Meta::default() },
+            session,
+            log,
+            disk,
+            evidence,
+            may_be_old_copy: false,
+        }
     }
 
     /// Takes the content of the disk after its snapshot, and returns the commit index.
@@ -174,7 +183,7 @@ impl Store {
         self.meta = meta.unwrap_or(self.meta);
         entries.into_iter().for_each(|entry| self.log.push(entry));
         self.log.take_changes();
-        self.evidence.on_load(&self.log);
+        self.may_be_old_copy = self.log.last().index > 0;
         self.disk.committed = self.meta.committed;
         self.meta.committed
     }
@@ -203,8 +212,13 @@ impl Store {
         self.meta.lineage
     }
 
-    pub(super) const fn set_lineage(&mut self, lineage: u64) {
-        self.meta.lineage = lineage;
+    /// The log has become that of an epoch with this lineage.
+    pub(super) const fn on_followed(&mut self, lineage: u64) {
+        (self.meta.lineage, self.may_be_old_copy) = (lineage, false);
+    }
+
+    pub(super) const fn may_be_old_copy(&self) -> bool {
+        self.may_be_old_copy
     }
 
     pub(super) const fn log(&self) -> &Log {
@@ -217,8 +231,19 @@ impl Store {
 
     /// Removes the entries after `index`, which the log of the epoch lacks.
     pub(super) fn erase_after(&mut self, index: u64) {
-        self.evidence.note_discarded(|last| last.index > index);
+        if self.last_foreign_command(index).is_some() {
+            self.evidence.note_discarded();
+        }
         self.log.truncate(index);
+    }
+
+    /// The last command after `index` whose caller may have had a reply from another process.
+    fn last_foreign_command(&self, index: u64) -> Option<Position> {
+        let is_foreign = |it: &Request| it.command.is_some() && !self.is_own(it);
+        let last = self.is_durable().then(|| self.log.last().index)?;
+        let mut entries = (index + 1..=last).rev().map_while(|it| Some((it, self.log.get(it)?)));
+        let (index, entry) = entries.find(|(_, it)| it.request.as_ref().is_some_and(is_foreign))?;
+        Some(Position { epoch: entry.epoch, index })
     }
 
     /// Fails unless a snapshot may replace the log, and the state at `applied`.
@@ -231,7 +256,9 @@ impl Store {
         if self.is_durable() && applied.index > 0 && is_lost(applied) {
             return Err(Error::RolledBack);
         }
-        self.evidence.note_discarded(is_lost);
+        if self.last_foreign_command(applied.index).is_some_and(is_lost) {
+            self.evidence.note_discarded();
+        }
         Ok(())
     }
 

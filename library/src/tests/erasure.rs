@@ -50,6 +50,21 @@ fn a_node_stops_if_an_old_disk_has_made_the_cluster_forget_its_writes() {
 }
 
 #[test]
+pub(super) fn an_old_disk_loses_no_write_that_a_running_voter_has() {
+    Simulation::new(3).durable().run(async |cluster| {
+        roll_back(cluster).await;
+        for id in 1..=3 {
+            cluster.start(id).await;
+        }
+        sleep(3 * SECOND).await;
+        // Node 1 has forgotten the acknowledgement of node 2, and would be the last to promise.
+        cluster.set_disk_delay(1, SECOND / 3);
+        let [_a, b, _c] = open_all(cluster).await;
+        assert_eq!(value(&b, 1).await, Some(11));
+    });
+}
+
+#[test]
 fn a_node_stops_if_its_peer_has_continued_alone_from_an_old_disk() {
     Simulation::new(2).witness().run(async |cluster| {
         let [a, _b] = [restart(cluster, 1).await, restart(cluster, 2).await];

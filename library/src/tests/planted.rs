@@ -2,7 +2,7 @@
 
 use std::panic::catch_unwind;
 
-use super::{admission, direct, reads, returns};
+use super::{admission, direct, erasure, reads, returns};
 use crate::planted::{Bug, PLANTED};
 
 #[test]
@@ -13,6 +13,7 @@ fn planted_bugs_are_found() {
             Bug::BallotOutlastsConnection,
             direct::no_write_is_lost_or_repeated_when_connections_are_reset,
         ),
+        (Bug::TrustsOldDisk, erasure::an_old_disk_loses_no_write_that_a_running_voter_has),
         (Bug::AlwaysFounds, admission::a_node_that_only_joins_founds_nothing),
         (Bug::InheritedReplyCounts, returns::a_request_from_before_a_loss_is_no_grant),
         (Bug::DisksTolerateLoss, returns::a_standby_with_its_own_disk_gives_no_second_leader),

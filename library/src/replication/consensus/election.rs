@@ -21,6 +21,9 @@ pub(in crate::replication) const RETRY_INTERVAL: Duration = Duration::from_secs(
 /// member may have a newer log.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
 
+/// Time that a replica waits for all reports after its start. A report needs no disk.
+const START_TIMEOUT: Duration = Duration::from_millis(300);
+
 /// Lineage in the promises of a volatile replica that was disconnected. Another process may have
 /// voted for its node in the meantime.
 const UNKNOWN_LINEAGE: u64 = 1;
@@ -229,10 +232,16 @@ impl Consensus {
         if !is_on_ring && (!is_undisputed || self.group.was_disconnected) {
             return false;
         }
-        // A newer lineage promises first, and so does a replica with entries that this disk has
-        // lost. Otherwise the epoch could start without them.
+        // Only the reports of all members can show that the disk has lost entries.
+        let doubts_disk = self.store.may_be_old_copy()
+            && self.now() < election.since + REPORT_TIMEOUT
+            && !planted(Bug::TrustsOldDisk);
+        let lacks_reports = doubts_disk && self.now() < election.since + START_TIMEOUT;
+        // A newer lineage promises first, and so does a replica with entries that this disk may
+        // have lost. Otherwise the epoch could start without them.
         let goes_first = |(node, other): (u32, &Report)| {
-            (other.log.voters.lineage != lineage || self.store.has_forgotten(self.node(), other))
+            let has_forgotten = doubts_disk || self.store.has_forgotten(self.node(), other);
+            (other.log.voters.lineage != lineage || has_forgotten)
                 && other.log.last > own.log.last
                 && self.awaits(election, node)
         };
@@ -242,7 +251,7 @@ impl Consensus {
             && self.ballots.reports.about(self.node()).any(|(node, other)| {
                 other.log.lineage != UNKNOWN_LINEAGE && self.awaits(election, node)
             });
-        let is_in_turn = (is_undisputed || self.has_all_reports(election))
+        let is_in_turn = ((is_undisputed && !lacks_reports) || self.has_all_reports(election))
             && !self.ballots.reports.about(self.node()).any(goes_first)
             && !holds_back;
         (is_in_turn || planted(Bug::SeatsIgnoreConfiguration))

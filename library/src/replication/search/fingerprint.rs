@@ -230,7 +230,9 @@ impl Model {
         #[rustfmt::skip]
         let Self {
             scope, hosts, now, used, register, connections, current, latest, added, intact, origin,
-            last_token, led_until, is_recovered,
+            last_token, led_until, is_recovered, rolled_back,
+            // Constant.
+            copies: _,
             // The source of random numbers, and the fault of the step that has ended.
             boots: _, service: _,
         } = self;
@@ -256,6 +258,7 @@ impl Model {
         digest.add((used, now < led_until, digest.tokens.range(..*last_token).count()));
         digest.add_number(origin.unwrap_or(1));
         digest.add(is_recovered);
+        digest.add_nodes(rolled_back.as_slice());
         digest.add_each(|node| (node <= *added, intact.contains(&node), current.contains(&node)));
         digest.add_config(latest);
         for host in hosts {

@@ -11,6 +11,7 @@
 //! - A read returns the last grant, also on a node that has not noticed that it is cut off.
 //! - A node that is not a voter gets no lease and no seat.
 //! - A replica has stored everything that it promises or acknowledges.
+//! - No replica stops, also beside one with an old copy of its disk.
 //! - A majority of the voters that has kept its state is ready, with that state.
 //! - Nodes that must not found a cluster do not begin a second history.
 //! - Two voters that reach the witness are both current, and a current one works alone.
@@ -76,6 +77,8 @@ pub(super) enum Fault {
     Restart,
     /// The node restarts with its other disk, which is empty at first.
     Swap,
+    /// The node restarts with a copy of its disk from the beginning of the search.
+    RollBack,
 }
 
 #[derive(Clone, Default)]
@@ -132,6 +135,9 @@ pub(super) struct Model {
     pub(super) now: Duration,
     pub(super) boots: u64,
     pub(super) is_recovered: bool,
+    /// The hosts at the beginning, and the node that has an old copy and has not met the others.
+    pub(super) copies: Rc<[Rc<Host>]>,
+    pub(super) rolled_back: Option<u32>,
     /// Number of changes, disk faults, tears and faults of the witness so far.
     pub(super) used: [u8; 4],
     pub(super) register: Register,
@@ -162,6 +168,8 @@ impl Model {
             now: Duration::from_secs(1),
             boots: 0,
             is_recovered: false,
+            copies: Rc::new([]),
+            rolled_back: None,
             used: [0; 4],
             register: Register::default(),
             service: Service::Working,
@@ -186,7 +194,7 @@ impl Model {
             model.take(&Step::Ring(up_to(voters)))?;
             assert_eq!(model.intact, up_to(voters), "the cluster does not start");
         }
-        Ok(Self { used: [0; 4], ..model })
+        Ok(Self { used: [0; 4], copies: model.hosts.clone().into(), ..model })
     }
 
     fn boot(&mut self, node: u32, config: Config, earlier: Option<Replica>) -> Replica {
@@ -237,7 +245,12 @@ impl Model {
         let [changes, disks, tears, outages] = self.used;
         match step {
             Step::Torn(..) | Step::Network(_, Network::Reset(_)) => tears < self.scope.tears,
-            Step::Ring(_) | Step::Network(..) | Step::Probe(_) => true,
+            Step::Ring(ring) => {
+                ring.len() == self.hosts.len()
+                    || self.rolled_back.is_none_or(|it| !ring.contains(&it))
+            }
+            Step::Network(..) | Step::Probe(_) => true,
+            Step::Disk(_, Fault::RollBack) if self.rolled_back.is_some() => false,
             Step::Faulty(..) | Step::Empty => self.scope.witness.is_some_and(|max| outages < max),
             Step::Arrive => self.register.late.is_some(),
             Step::LateViews(ring) => {
@@ -289,7 +302,10 @@ impl Model {
                 (self.register, self.current) = (Register::default(), Vec::new());
                 Ok(())
             }
-            Step::Ring(ring) => self.form(Traffic::new(ring, Network::Working), false),
+            Step::Ring(ring) => {
+                self.rolled_back.take_if(|it| ring.contains(it));
+                self.form(Traffic::new(ring, Network::Working), false)
+            }
             Step::LateViews(ring) => self.form(Traffic::new(ring, Network::Working), true),
             Step::Torn(ring, at, reached) => self.form(Traffic::torn(ring, *at, *reached), false),
             Step::Network(nodes, Network::Stalled) => self.stall(nodes),
@@ -346,6 +362,10 @@ impl Model {
             Fault::Wipe => (None, spare),
             Fault::Restart => (Some(running), spare),
             Fault::Swap => (spare, Some(running)),
+            Fault::RollBack => {
+                self.rolled_back = Some(node);
+                (Some(self.copies[usize::try_from(node).unwrap() - 1].running.clone()), spare)
+            }
         };
         let config = next.as_ref().map_or(program, |it| it.config.clone());
         let running = self.boot(node, config, next);
@@ -466,7 +486,9 @@ impl Model {
             while let Some((from, message)) = traffic.queue.pop_front() {
                 traffic.on_message(&message);
                 for &node in &ring[..traffic.reached] {
-                    self.host_mut(node).running.core.take(Input::Message(from, message.clone()));
+                    let core = &mut self.host_mut(node).running.core;
+                    let result = core.dispatch(Input::Message(from, message.clone()));
+                    result.map_err(|why| format!("node {node} has stopped: {why}"))?;
                 }
             }
         }

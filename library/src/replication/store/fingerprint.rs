@@ -8,7 +8,7 @@ impl Store {
     pub(in crate::replication) fn add_to(&self, digest: &mut Digest) {
         #[rustfmt::skip]
         let Self {
-            meta,
+            meta, may_be_old_copy,
             // Counts by the results of its methods.
             log: _,
             // Only identifies the requests.
@@ -20,6 +20,7 @@ impl Store {
         } = self;
         // `committed` is used only at a start. `promised` counts with the epoch.
         let Meta { id, lineage, promised: _, committed: _ } = *meta;
+        digest.add(may_be_old_copy);
         digest.add_number(id);
         digest.add_number(lineage);
     }

@@ -80,7 +80,7 @@ fn a_volatile_replica_that_was_disconnected_lets_the_others_promise_first() {
     ] {
         let mut replica = Replica::with_log(2, history(7));
         replica.consensus.bootstrap_mut().tolerates_loss = is_volatile;
-        replica.consensus.store_mut().set_lineage(own);
+        replica.consensus.store_mut().on_followed(own);
         replica.take(Input::Left);
         replica.take(Input::Members(vec![1, 2, 3]));
         let mut other = peer(1);
@@ -238,6 +238,47 @@ fn a_replica_that_has_lost_acknowledged_entries_reports_it_and_promises_last() {
         assert_eq!(matches!(notice, Some(Output::Notice(Notice::Forgotten(1)))), has_forgotten);
         replica.receive(1, Body::Promise(other.log));
         assert_eq!(replica.sent_kinds().starts_with("Promise"), has_forgotten);
+    }
+}
+
+#[test]
+fn a_replica_that_has_just_started_waits_for_all_reports_and_for_newer_logs() {
+    let newer = (1, report(1, 3, history(7)));
+    for (reports, delay) in [
+        (vec![peer(1), peer(3)], Duration::ZERO),
+        (vec![peer(3)], START_TIMEOUT),
+        (vec![newer, peer(3)], REPORT_TIMEOUT),
+    ] {
+        let mut replica = Replica::with_log(2, history(7));
+        replica.consensus.store_mut().load(None, Vec::new());
+        replica.begin_election(&reports);
+        replica.next_write().unwrap();
+        replica.take(Input::Written);
+        expect_promise_after(&mut replica, delay);
+    }
+}
+
+#[test]
+fn a_running_replica_reports_that_it_discards_the_command_of_another_one() {
+    for is_own in [false, true] {
+        let mut replica = Replica::ready(1);
+        if is_own {
+            replica.submit(Some("it".into()));
+        } else {
+            replica.receive_commands(1);
+        }
+        replica.sent();
+        replica.consensus.store_mut().add_disk();
+        let without_it = |node| {
+            let mut peer = report(node, 2, history(7));
+            peer.log.last = replica.applied();
+            (node, peer)
+        };
+        let peers = [1, 3].map(without_it);
+        replica.start_epoch_of(&peers);
+        assert_eq!(replica.consensus.log().last().epoch, replica.consensus.promised());
+        let notice = replica.consensus.store_mut().next_notice();
+        assert_eq!(matches!(notice, Some(Notice::Discarded)), !is_own);
     }
 }
 
