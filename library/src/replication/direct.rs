@@ -21,7 +21,7 @@
 //! A replica without an epoch prepares on the ring, and marks its first `Prepare` as tentative.
 //! Replicas in a direct ballot ignore that one, because their sequencer is about to admit the
 //! sender. If that does not happen in time, the sender repeats it without the mark, and all return
-//! to the ring.
+//! to the ring. They also return when a request has waited for silent connections ([`failover`]).
 //!
 //! # Safety
 //!
@@ -197,6 +197,11 @@ impl Direct {
             }
             return;
         }
+        // The sender may have found that the connections have stalled. With a witness, the
+        // reason is a peer that is late.
+        if self.sequencer().is_some() && !cx.may_claim() {
+            self.peers.connections.values_mut().for_each(Connection::measure_again);
+        }
         self.on_prepare(cx, ballot);
         if is_new {
             self.is_lost = false;
@@ -364,7 +369,10 @@ impl Direct {
         self.drop_peers(cx);
         self.connect_peers(cx);
         self.probe_peers(cx);
-        if self.has_election_timed_out(cx, witness) || self.has_admission_timed_out(cx) {
+        if self.has_election_timed_out(cx, witness)
+            || self.has_admission_timed_out(cx)
+            || self.is_cut_off(cx)
+        {
             self.fall_back(cx);
         }
         let may_order = self.backoff.has_passed(cx.now())

@@ -32,7 +32,7 @@ impl<S: State> Core<S> {
             Input::Message(from, message) => self.deliver(from, message, true)?,
             Input::Connected(node) => self.on_path(|it, cx| it.on_connected(cx, node)),
             Input::Frame(from, frame) => self.on_frame(from, frame)?,
-            Input::Progress(node) => self.direct.on_progress(consensus, node),
+            Input::Progress(node) => self.on_path(|it, cx| it.on_progress(cx, node)),
             Input::Disconnected(node) => self.on_path(|it, cx| it.on_disconnected(cx, node)),
             Input::Overflow(node) => self.on_path(|it, cx| it.on_overflow(cx, node)),
             Input::Deposited(message) => self.on_path(|it, cx| it.route(cx, message)),

@@ -174,6 +174,24 @@ fn writes_move_to_the_ring_behind_a_firewall_and_back() {
 }
 
 #[test]
+fn a_short_lease_outlasts_the_move_to_the_ring() {
+    let firewall: Fault = |cluster, _| cluster.set_firewall(true);
+    let cut: Fault = |cluster, id| cluster.set_connection_cut(1, id, true);
+    for (id, fault) in [(1, firewall), (2, firewall), (3, cut)] {
+        Simulation::new(3).durable().run(async |cluster| {
+            let (maps, node) = (open_direct(cluster).await, cluster.node(id));
+            let leader = node.lead("job", Safety::Lease(2 * SECOND)).await.unwrap();
+            sleep(SECOND).await;
+            fault(cluster, id);
+            let map = &maps[usize::try_from(id).unwrap() - 1];
+            let longest = leader.run(longest_write(map, 4 * SECOND)).await.unwrap();
+            assert!(longest < 750 * MILLISECOND, "node {id}: {longest:?}");
+            assert_eq!(sequencers(&maps), [None; 3]);
+        });
+    }
+}
+
+#[test]
 fn the_log_names_a_connection_that_cannot_be_opened() {
     let log = crate::captured::warnings(|| {
         Simulation::new(3).run(async |cluster| {
@@ -193,7 +211,8 @@ fn one_cut_connection_deposes_nobody_and_then_keeps_all_on_the_ring() {
         cluster.set_connection_cut(1, 3, true);
         let before = cluster.epochs(2);
         let others = async {
-            sleep(SECOND).await;
+            // A lost sequencer would have been replaced by now.
+            sleep(SECOND / 3).await;
             assert_eq!((sequencers(&maps), cluster.epochs(2)), ([Some(1); 3], before));
         };
         tokio::join!(maps[2].put(1, 10), others).0.unwrap();

@@ -4,6 +4,9 @@
 //! sends a `Doubt` to the other replicas, which then ping, too. It proposes a ballot only when a
 //! majority of the voters lacks a sequencer (the pre-vote of Raft). So one bad connection deposes
 //! nobody, and a false suspicion costs one election: no view changes, and no lease ends.
+//!
+//! If no ballot follows, TCP may be blocked. A replica whose request still waits then returns all
+//! to the ring, long before its connections time out.
 
 use std::time::Duration;
 
@@ -19,6 +22,10 @@ const PROBE_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Time that the sequencer has for its reply, in addition to two round trips.
 const SEQUENCER_TIMEOUT: Duration = Duration::from_millis(100);
+
+/// Silence of the connections that a request needs, after which the ring takes over. A lease of two
+/// seconds must outlast it.
+const STALL_TIMEOUT: Duration = Duration::from_millis(400);
 
 /// Interval between the pings of each connection, and the silence after which it is closed.
 const PING_INTERVAL: Duration = Duration::from_secs(1);
@@ -115,14 +122,39 @@ impl Direct {
 
     /// Whether the sequencer is another node, whose reply is late by this time.
     pub(in crate::replication) fn is_sequencer_late(&self, time: Duration) -> bool {
-        let is_late = |it: &Connection| it.round_trip().is_some_and(|t| it.silence >= time + 2 * t);
-        self.sequencer_connection().is_some_and(is_late)
+        self.sequencer_connection().is_some_and(|it| it.is_late(time))
+    }
+
+    /// Whether a request waits for a silent sequencer, or here for a silent majority. One of two
+    /// voters with a witness has its own timeout.
+    pub(super) fn is_cut_off<R>(&self, cx: &Context<R>) -> bool {
+        let is_late = |it: &Connection| it.is_late(STALL_TIMEOUT);
+        if !cx.has_requests || !self.peers.connections.values().any(is_late) || cx.may_claim() {
+            return false;
+        }
+        let responds = |node: &u32| {
+            *node == cx.node() || self.peers.connections.get(node).is_some_and(|it| !is_late(it))
+        };
+        self.is_sequencer_late(STALL_TIMEOUT)
+            || (self.is_sequencer(cx) && !is_majority(&cx.group().roster.voters, responds))
+    }
+
+    /// A part of a frame has arrived. On a slow link, a whole one takes longer than a timeout, and
+    /// the pings of the sender wait behind it.
+    pub(in crate::replication) fn on_progress<R>(&mut self, cx: &mut Context<R>, node: u32) {
+        let Some(it) = self.peers.connections.get_mut(&node) else { return };
+        it.on_frame(cx.now());
+        if cx.now() >= it.noticed_at + SEQUENCER_TIMEOUT {
+            it.noticed_at = cx.now();
+            self.send_notice(cx, node);
+        }
     }
 
     /// Sends the pings that are due, and closes the connections that are silent.
     pub(super) fn probe_peers<R>(&mut self, cx: &mut Context<R>) {
         let (now, sequencer, is_waiting) =
             (cx.now(), self.sequencer(), self.is_waiting(cx, cx.has_requests));
+        let needs_followers = cx.has_requests && self.is_sequencer(cx) && !cx.may_claim();
         let (mut due, mut dead) = (Vec::new(), Vec::new());
         for (&node, it) in &mut self.peers.connections {
             let is_sequencer = sequencer == Some(node);
@@ -132,6 +164,7 @@ impl Direct {
                 dead.extend((it.silence >= CONNECTION_TIMEOUT).then_some(node));
             } else if it.pinged_at.is_none_or(|at| now >= at + PING_INTERVAL)
                 || (is_sequencer && is_waiting && now >= it.heard_at + PROBE_INTERVAL)
+                || (needs_followers && now >= it.heard_at + SEQUENCER_TIMEOUT)
             {
                 (it.pinged_at, it.awaits_pong) = (Some(now), true);
                 due.push(node);

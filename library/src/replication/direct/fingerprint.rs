@@ -27,7 +27,7 @@ impl Direct {
                 awaited: _,
                 // Timers and measurements. `responds` has their result.
                 heard_at: _, pinged_at: _, awaits_pong: _, silence: _, counted_at: _,
-                round_trips: _, votes_until: _, distance: _,
+                noticed_at: _, round_trips: _, votes_until: _, distance: _,
             } = connection;
             (*is_receiver, connection.responds())
         };

@@ -55,6 +55,8 @@ pub(super) struct Connection {
     pub(super) heard_at: Duration,
     pub(super) pinged_at: Option<Duration>,
     pub(super) awaits_pong: bool,
+    /// The last reply to a part of a frame.
+    pub(super) noticed_at: Duration,
     /// Time without a frame while a ping was open and this replica was running.
     pub(super) silence: Duration,
     pub(super) counted_at: Duration,
@@ -75,6 +77,17 @@ impl Connection {
         self.awaits_pong = false;
         self.round_trips.truncate(SAMPLES - 1);
         self.round_trips.push_front(now.saturating_sub(at));
+    }
+
+    /// The connection counts as silent until the next ping has a reply.
+    pub(super) fn measure_again(&mut self) {
+        self.round_trips.clear();
+        self.pinged_at.take_if(|_| !self.awaits_pong);
+    }
+
+    /// Whether the reply to a ping is late by this time.
+    pub(super) fn is_late(&self, time: Duration) -> bool {
+        self.silence >= time && self.round_trip().is_some_and(|it| self.silence >= time + 2 * it)
     }
 
     pub(super) fn responds(&self) -> bool {
@@ -208,13 +221,6 @@ impl Direct {
         self.on_disconnected(cx, node);
         if self.wants(node) {
             self.peers.connections.entry(node).or_default().on_frame(cx.now());
-        }
-    }
-
-    /// A part of a frame has arrived. On a slow link, a whole one takes longer than a timeout.
-    pub(in crate::replication) fn on_progress(&mut self, cx: &Consensus, node: u32) {
-        if let Some(connection) = self.peers.connections.get_mut(&node) {
-            connection.on_frame(cx.now());
         }
     }
 
