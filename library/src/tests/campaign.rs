@@ -26,8 +26,21 @@ use crate::{Change, Error, Node, Safety, lock};
 const KEYS: u32 = 4;
 const LEASE_MILLIS: [u64; 4] = [600, 600, 2000, 4000];
 
+/// The rare events, each of which a long campaign must contain.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+enum Rare {
+    WipedDisk,
+    DamagedDisk,
+    SecondFounding,
+    OldCopy,
+    Recovery,
+    AddedVoter,
+    RemovedVoter,
+}
+
 #[derive(Debug, Default)]
 struct Observations {
+    rare: Vec<Rare>,
     clock: u64,
     records: Vec<Option<Record>>,
     /// The write with each revision, as replies and the watches of all nodes show it.
@@ -252,13 +265,17 @@ fn histories_are_linearizable() {
 
 fn check_histories(has_witness: bool) {
     let (seeds, mut operations, mut paths) = (kit::seeds(0..6), 0, BTreeSet::new());
+    let mut rare = BTreeMap::<Rare, usize>::new();
     kit::check_seeds(seeds.clone(), |seed| -> Result<(), String> {
         let seen = run(seed, has_witness)?;
+        seen.rare.iter().for_each(|it| *rare.entry(*it).or_default() += 1);
         operations += seen.records.iter().flatten().count();
         paths.extend(seen.paths.iter().filter(|[a, b]| a != b).map(|it| it.map(|it| it.is_some())));
         Ok(())
     });
-    println!("seeds {seeds:?}: {operations} operations");
+    println!("seeds {seeds:?}: {operations} operations, {rare:?}");
+    let is_long = seeds.clone().count() >= 100 && !has_witness;
+    assert!(rare.len() == 7 || !is_long, "an event has not happened: {rare:?}");
     // A single seed need not move to the ring, and back.
     let has_both = paths.contains(&[true, false]) && paths.contains(&[false, true]);
     assert!(has_both || seeds.clone().count() < 6, "the path has not changed: {paths:?}");

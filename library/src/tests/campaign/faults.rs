@@ -6,7 +6,7 @@ use std::time::Duration;
 use fastrand::Rng;
 use tokio::time::{sleep, timeout};
 
-use super::{KEYS, Shared, batches, candidate, client, impatient, pause, watcher};
+use super::{KEYS, Rare, Shared, batches, candidate, client, impatient, pause, watcher};
 use crate::testing::Cluster;
 use crate::tests::history::{LOCK, Operation};
 use crate::tests::{Numbers, open, recover};
@@ -71,6 +71,10 @@ impl Run<'_> {
         self.maps.insert(id, map);
     }
 
+    fn note(&self, event: Rare) {
+        lock(&self.seen).rare.push(event);
+    }
+
     pub(super) fn crash(&mut self, id: u32, disk: Disk) {
         if disk != Disk::Intact || !self.is_durable {
             let mut seen = lock(&self.seen);
@@ -85,12 +89,17 @@ impl Run<'_> {
             Disk::Intact => self.cluster.crash(id),
             Disk::Wiped => {
                 self.cluster.wipe(id);
+                self.note(Rare::WipedDisk);
                 // An operator repeats the first step of the guide.
                 if self.is_durable && self.random.bool() {
                     self.cluster.found(id);
+                    self.note(Rare::SecondFounding);
                 }
             }
-            Disk::Damaged => self.cluster.damage_disk(id),
+            Disk::Damaged => {
+                self.cluster.damage_disk(id);
+                self.note(Rare::DamagedDisk);
+            }
         }
         self.maps.remove(&id);
     }
@@ -171,21 +180,25 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// A node returns with an old copy of its disk, after the others have continued without it.
+    /// A node returns with an old copy of its disk: at once, or after the others have continued.
     async fn roll_back(&mut self, id: u32) -> Result<(), String> {
         self.repair_all().await?;
         self.settle().await?;
         let copy = self.cluster.copy_disk(id);
         pause(&mut self.random, 1500).await;
         self.crash(id, Disk::Intact);
-        sleep(Duration::from_secs(3)).await;
+        if id.is_multiple_of(2) {
+            sleep(Duration::from_secs(3)).await;
+        }
         self.cluster.restore_disk(id, &copy);
+        self.note(Rare::OldCopy);
         self.repair(id).await;
         self.settle().await
     }
 
     /// Makes a new cluster from node 1, which has kept its disk.
     async fn recover(&self) -> Result<(), String> {
+        self.note(Rare::Recovery);
         let maps = recover(self.cluster, &self.voters).await;
         let stalled = |_| format!("stalled: {:?}", self.cluster.node(1).status());
         timeout(RECOVERY, maps[0].ready()).await.map_err(stalled)?.map_err(|it| it.to_string())?;
@@ -263,12 +276,14 @@ impl Run<'_> {
         match change {
             Change::Add(id) => {
                 self.voters.push(id);
+                self.note(Rare::AddedVoter);
                 lock(&self.seen).empty.insert(id);
                 self.cluster.set_voters(id, &self.voters);
                 self.repair(id).await;
             }
             Change::Remove(id) => {
                 self.removed.push(id);
+                self.note(Rare::RemovedVoter);
                 // Until its seat is gone, a loss elsewhere could leave no majority.
                 sleep(Duration::from_secs(1)).await;
             }
