@@ -1099,7 +1099,7 @@ pub struct KeyStatus {
     /// The node uses a key that the nodes have agreed on.
     #[prost(bool, tag = "1")]
     pub agreed: bool,
-    /// A former host may have that key. It changes when all nodes are members.
+    /// A former host may have that key. It changes when a quorum uses the latest configuration.
     #[prost(bool, tag = "2")]
     pub changing: bool,
     /// Former nodes that have a key which only an operator can change.
@@ -1117,6 +1117,12 @@ pub struct KeyStatus {
     /// The configuration is a `corosync.conf`.
     #[prost(bool, tag = "7")]
     pub corosync_conf: bool,
+    /// Ids of running nodes that have agreed on an unrelated key.
+    #[prost(uint32, repeated, tag = "8")]
+    pub unrelated: ::prost::alloc::vec::Vec<u32>,
+    /// The highest `config_version` under the agreed key, if the node uses an earlier version.
+    #[prost(uint64, optional, tag = "9")]
+    pub later_version: ::core::option::Option<u64>,
 }
 /// Daemon release of a node.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

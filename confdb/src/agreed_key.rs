@@ -6,11 +6,13 @@
 //! ```text
 //! cluster NAME
 //! identity SECRET
+//! own SEAT
 //! current SECRET random|authkey GENERATION
 //! next SECRET random|authkey GENERATION
 //! earlier SECRET
 //! version NUMBER
-//! seat SEAT NODE EPOCH dropped MARK|vacant|held HOST
+//! era NUMBER REVOCATIONS
+//! seat SEAT NODE ERA EPOCH dropped MARK|vacant|held HOST
 //! sha256 DIGEST
 //! ```
 
@@ -21,7 +23,7 @@ use std::fmt;
 
 use sha2::{Digest, Sha256};
 
-pub use self::roster::{HostId, MAX_SEATS, Roster, SeatId, Tenancy};
+pub use self::roster::{HostId, MAX_DROPPED, Roster, SeatId, Tenancy};
 
 /// Name of the file in the state directory.
 pub const FILE: &str = "agreed_key";
@@ -103,6 +105,8 @@ pub struct KeyRecord {
     pub cluster: String,
     /// The private key of this host, which never leaves it.
     pub identity: Option<Secret>,
+    /// The seat of the node that this host has started as.
+    pub own: SeatId,
     /// `None` while the node uses the key that is derived from that name.
     pub current: Option<AgreedKey>,
     /// A key that other nodes may use already.
@@ -124,6 +128,7 @@ impl KeyRecord {
     pub fn encode(&self) -> Vec<u8> {
         let mut lines = vec![format!("cluster {}\n", const_hex::encode(&self.cluster))];
         lines.extend(self.identity.iter().map(|it| format!("identity {}\n", it.encode())));
+        lines.push(format!("own {:x}\n", self.own.0));
         lines.extend(self.current.iter().map(|key| format!("current {}\n", key.encode())));
         lines.extend(self.next.iter().map(|key| format!("next {}\n", key.encode())));
         lines.extend(self.earlier.iter().map(|it| format!("earlier {}\n", it.encode())));
@@ -145,6 +150,8 @@ impl KeyRecord {
                     record.cluster = String::from_utf8(const_hex::decode(name).ok()?).ok()?;
                 }
                 ("identity", secret) => record.identity = Some(Secret::decode(secret)?),
+                ("own", seat) => record.own = SeatId(u64::from_str_radix(seat, 16).ok()?),
+                ("era", era) => record.roster.decode_era(era)?,
                 ("version", number) => record.roster.version = number.parse().ok()?,
                 ("seat", seat) => record.roster.decode_seat(seat)?,
                 ("current", key) => record.current = Some(AgreedKey::decode(key)?),
@@ -174,11 +181,16 @@ mod tests {
         let mut roster = Roster::default();
         roster.version = 9;
         roster.advance(SeatId(1), 1, Tenancy::Held(HostId(u128::MAX)));
+        for name in (10..).take(MAX_DROPPED + 1) {
+            roster.revoke(SeatId(name), 2, Tenancy::Dropped { mark: 1 });
+        }
+        roster.forget_dropped(2);
         roster.advance(SeatId(2), 2, Tenancy::Vacant);
         roster.revoke(SeatId(u64::MAX), u32::MAX, Tenancy::Dropped { mark: 3 });
         let record = KeyRecord {
             cluster: "a b\n".to_owned(),
             identity: Some(secret(5)),
+            own: SeatId(0xab),
             current: Some(AgreedKey { secret: secret(1), is_authkey: false, generation: 1 }),
             next: Some(AgreedKey { secret: secret(2), is_authkey: true, generation: 2 }),
             earlier: vec![secret(3), secret(4)],

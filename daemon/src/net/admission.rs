@@ -6,7 +6,7 @@
 //! - its address in the configuration in use, or one that its name resolves to now;
 //! - the address of any configured node, if the id is unknown: the log then reports the wrong id;
 //! - its address in a configuration that an operator has tried to activate, other than in a dry
-//!   run, since new nodes may have to start first;
+//!   run, for a limited time, since new nodes may have to start first;
 //! - any address, once, if another admitted node reports in a join that it receives this node,
 //!   and this daemon has never received it. A node that missed a version of the configuration
 //!   could not join its ring otherwise.
@@ -51,6 +51,8 @@ pub(super) struct Admission {
     resolved: BTreeMap<(NodeId, usize), Vec<IpAddr>>,
     /// Addresses in the configuration that was tried last.
     proposed: BTreeSet<(NodeId, IpAddr)>,
+    /// The time at which these expire.
+    proposed_end: Option<Instant>,
     /// Addresses of nodes that another node receives.
     vouched: BTreeMap<NodeId, IpAddr>,
     /// Nodes whose packets were accepted since the start.
@@ -156,10 +158,11 @@ impl Net {
         flags.into_iter().flatten().collect()
     }
 
-    /// Admits the nodes of a configuration that is not in use yet.
-    pub(crate) fn expect_nodes(&mut self, nodes: &[NodeEntry]) {
+    /// Admits the nodes of a configuration that is not in use yet, until the `end`.
+    pub(crate) fn expect_nodes(&mut self, nodes: &[NodeEntry], end: Instant) {
         let addresses = nodes.iter().flat_map(|it| it.addresses.iter().map(|at| (it.id, *at)));
         self.admission.proposed = addresses.collect();
+        self.admission.proposed_end = Some(end);
     }
 
     /// Forgets additional addresses, because a new configuration is in use.
@@ -200,6 +203,9 @@ impl Net {
 
     /// Whether an encrypted packet from this source address may be decrypted.
     pub(super) fn admits(&mut self, now: Instant, sealed: &[u8], source: Option<IpAddr>) -> bool {
+        if self.admission.proposed_end.take_if(|end| *end <= now).is_some() {
+            self.admission.proposed.clear();
+        }
         let (Some((cluster, public)), Some(claim)) =
             (&self.admission.public_key, Claim::of(sealed))
         else {

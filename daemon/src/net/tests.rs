@@ -382,3 +382,19 @@ async fn a_voter_with_a_port_never_shares_its_address() {
     net.readdress(addresses);
     assert!(net.make_room(0, node(3), at(4)) && net.addresses().of(node(4)).is_none());
 }
+
+#[tokio::test]
+async fn the_address_of_a_proposed_node_is_admitted_for_a_limited_time() {
+    let secret = confdb::cluster::identity::name_key("shop");
+    let mut net = open(21_471, 2, 1, &secret).expect("the port is free");
+    net.set_cluster("shop", 7, false);
+    let (key, mut sealed) = (ClusterKey::new(&secret).expect("not empty"), bytes::BytesMut::new());
+    Seal::new(key, 7, node(3), 1).seal(b"data", &mut sealed).expect("it is short");
+    let (address, end) = (IpAddr::from(own_address(3)), Instant::from_nanos(600));
+    assert!(!net.admits(Instant::ORIGIN, &sealed, Some(address)));
+    let (id, name) = (node(3), "three".to_owned());
+    let entry = crate::stack::command::NodeEntry { id, name, votes: 1, addresses: vec![address] };
+    net.expect_nodes(&[entry], end);
+    assert!(net.admits(Instant::from_nanos(599), &sealed, Some(address)));
+    assert!(!net.admits(end, &sealed, Some(address)));
+}

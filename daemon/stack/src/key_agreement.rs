@@ -17,7 +17,7 @@
 //!
 //! Every other host asks for the key (`outsiders.rs`). Keys are ordered, so nodes that have made
 //! different ones end with the same. Only the first meeting and a vacant seat trust the address of
-//! a node (`seating.rs`).
+//! a node (`seating.rs`). Hosts with the keys of two clusters stay apart (`unrelated.rs`).
 
 mod keys;
 mod message;
@@ -25,6 +25,7 @@ mod outsiders;
 mod round;
 mod seating;
 mod shell_interface;
+mod unrelated;
 
 use confdb::agreed_key::{Ids, SeatId};
 use confdb::replica::version;
@@ -61,6 +62,8 @@ pub(super) struct KeyAgreement {
     is_blocked: bool,
     /// Whether the vote counter denies this node a quorum.
     is_excluded: bool,
+    /// The nodes with an unrelated key to which the vote counter leaves the quorum.
+    rivals: NodeSet,
 }
 
 /// The nodes of the cluster, as this one sees them.
@@ -78,10 +81,13 @@ impl View {
     fn of(members: &Members, seating: &Seating) -> Self {
         let nodes = &members.nodes;
         let configured = nodes.configured().map(NodeId::get).collect();
+        // This node may have the text of the cluster with a later revision.
+        let own = members.database.edition();
+        let edition = members.database.target().filter(|it| it.digest == own.digest).unwrap_or(own);
         Self {
             me: nodes.me().get(),
             seat: seating.own,
-            version: ordinal(nodes.cluster().config_version),
+            version: ordinal(edition.version),
             configured,
             members: ids(&nodes.admitted()),
             is_quorate: members.is_quorate(),
@@ -93,6 +99,11 @@ impl View {
 const fn ordinal(version: u64) -> u64 {
     let (number, revision) = version::rank(version);
     (number << 32) | revision
+}
+
+/// The `config_version` in an [`ordinal`].
+const fn number(ordinal: u64) -> u64 {
+    ordinal >> 32
 }
 
 fn ids(nodes: &NodeSet) -> Ids {
@@ -119,11 +130,14 @@ impl Service for KeyAgreement {
     }
 
     fn deadline(&self) -> Option<Instant> {
-        self.seating.guests_end
+        self.seating.guests_end.into_iter().chain(self.outsiders.unrelated.deadline()).min()
     }
 
-    fn on_time(&mut self, _context: &mut Context<'_>) {
-        self.seating.forget_guests();
+    fn on_time(&mut self, context: &mut Context<'_>) {
+        if self.seating.guests_end.is_some_and(|end| end <= context.now) {
+            self.seating.forget_guests();
+        }
+        self.outsiders.unrelated.on_time(context.now);
         self.has_news = true;
     }
 
@@ -143,8 +157,7 @@ impl Service for KeyAgreement {
     }
 
     fn on_reconfigured(&mut self, new: &Reconfiguration, context: &mut Context<'_>) {
-        let view =
-            View { version: ordinal(new.version), ..View::of(context.members, &self.seating) };
+        let view = View::of(context.members, &self.seating);
         let keys = self.keys.as_mut().filter(|_| view.members.contains(&view.me));
         self.seating.reconfigure(&new.nodes, &view, keys);
         // The next offer aborts a proposal that was made for other nodes.
@@ -163,6 +176,7 @@ impl KeyAgreement {
             has_news: false,
             is_blocked: false,
             is_excluded: false,
+            rivals: NodeSet::new(),
         }
     }
 
@@ -202,6 +216,12 @@ impl KeyAgreement {
         let is_excluded = self.outsiders.refusal.is_some();
         if std::mem::replace(&mut self.is_excluded, is_excluded) != is_excluded {
             members.voting.set_excluded(is_excluded, outbox);
+            members.note_quorum();
+        }
+        let rivals = self.outsiders.unrelated.with_priority();
+        if rivals != self.rivals {
+            self.rivals.clone_from(&rivals);
+            members.voting.set_rivals(rivals, outbox);
             members.note_quorum();
         }
         true

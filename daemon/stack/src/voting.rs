@@ -47,6 +47,10 @@ pub(crate) struct Voting {
     has_shrunk: bool,
     /// `None` until the states of the ring are exchanged.
     confirmations: Option<Confirmations>,
+    /// Running nodes that cannot join because of their release.
+    too_old: NodeSet,
+    /// Running nodes with an unrelated key that have priority over this one.
+    rivals: NodeSet,
 }
 
 /// A client request, with the node table.
@@ -87,6 +91,8 @@ impl Voting {
             ring: None,
             has_shrunk: false,
             confirmations: None,
+            too_old: NodeSet::new(),
+            rivals: NodeSet::new(),
         }
     }
 
@@ -146,7 +152,19 @@ impl Voting {
 
     /// Sets the running nodes that the ring refuses.
     pub(crate) fn set_refused_nodes(&mut self, nodes: NodeSet, outbox: &mut Outbox) {
-        self.quorum.set_refused_nodes(nodes);
+        self.too_old = nodes;
+        self.count_refused(outbox);
+    }
+
+    /// Sets the running nodes with an unrelated key to which this one leaves the quorum.
+    pub(crate) fn set_rivals(&mut self, nodes: NodeSet, outbox: &mut Outbox) {
+        self.rivals = nodes;
+        self.count_refused(outbox);
+    }
+
+    fn count_refused(&mut self, outbox: &mut Outbox) {
+        let nodes = self.too_old.iter().chain(self.rivals.iter());
+        self.quorum.set_refused_nodes(nodes.copied().collect());
         self.publish(outbox);
     }
 

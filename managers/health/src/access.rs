@@ -66,18 +66,33 @@ pub(crate) fn refusals(picture: &Picture) -> List {
         name,
         since: None,
     });
-    let own = own.map(|found| (Code::KeyRefused, found));
-    own.into_iter().chain(others.map(|found| (Code::NodeRefused, found))).collect()
+    let replace = |node: &str| format!("cluster replace {}", operand(node));
+    let unrelated = key.unrelated.iter().map(|id| name(picture, *id)).map(|name| Found {
+        predicate: "has an unrelated key".to_owned(),
+        why: "its host and this one have agreed on their keys in different clusters".to_owned(),
+        remedy: format!(
+            "to keep this side: {}; to keep the other, run there: {}",
+            replace(&name),
+            replace(&me.name)
+        ),
+        name,
+        since: None,
+    });
+    let mut list = List::from_iter(own.map(|found| (Code::KeyRefused, found)));
+    list.extend(unrelated.map(|found| (Code::KeyUnrelated, found)));
+    list.extend(others.map(|found| (Code::NodeRefused, found)));
+    list
 }
 
 fn exposed_key(picture: &Picture) -> Option<Found> {
     let key = &picture.status.key;
     let former: Vec<&str> = key.former_nodes.iter().map(String::as_str).collect();
     let (why, remedy) = if key.changing {
-        (
-            "the key changes when a quorum uses the latest configuration".to_owned(),
-            "start the missing nodes; if the files were set back, activate a higher version",
-        )
+        let remedy = key.later_version.map_or_else(
+            || "start the missing nodes".to_owned(),
+            |later| format!("start the missing nodes, or activate a config_version above {later}"),
+        );
+        ("the key changes when a quorum uses the latest configuration".to_owned(), remedy)
     } else if former.is_empty() {
         return None;
     } else {
@@ -85,10 +100,13 @@ fn exposed_key(picture: &Picture) -> Option<Found> {
             true => "replace the key file on all nodes, then: corosync-cfgtool -R",
             false => "cluster key revoke",
         };
-        (format!("the key has not changed since the removal of {}", several(&former)), remedy)
+        (
+            format!("the key has not changed since the removal of {}", several(&former)),
+            remedy.to_owned(),
+        )
     };
     let predicate = "a former host has the key, and can become root on all nodes".to_owned();
-    Some(Found { predicate, why, remedy: remedy.to_owned(), ..Found::default() })
+    Some(Found { predicate, why, remedy, ..Found::default() })
 }
 
 fn key_in_memory(picture: &Picture, id: u32) -> Found {

@@ -64,6 +64,8 @@ codes! {
         "the cluster daemon of this node does not answer";
     KeyRefused, "key_refused", NotQuorate, Critical,
         "this node has no quorum, because it lacks the key that the others have agreed on";
+    KeyUnrelated, "key_unrelated", NodeMissing, Critical,
+        "a node runs with the agreed key of another cluster";
     NotQuorate, "not_quorate", NotQuorate, Critical, "this node has no quorum";
     WitnessRefuses, "witness_refuses", NotQuorate, Critical,
         "this node has no quorum, because the witness does not know it to be current";

@@ -22,7 +22,8 @@ pub(crate) const TARGETS: &[Target] = &[
 ];
 
 const AGREED_KEY: &str = "cluster 61\nidentity 05\ncurrent 0102 random 1\nnext 03 authkey 2\n\
-                          earlier 04\nversion 5\nseat a 1 0 held b\nseat c 2 1 dropped d\n";
+                          earlier 04\nown a\nversion 5\nera 1 7\nseat a 1 0 0 held b\n\
+                          seat c 2 1 1 dropped d\n";
 
 const SAMPLE: &str = include_str!("../samples/cluster.conf");
 const THREE: &str = include_str!("../../../confdb/src/load/testdata/three.conf");

@@ -4,10 +4,11 @@ use super::{Line, Reporter, error, info, warning};
 use crate::stack::effect::KeyEvent;
 
 pub(super) fn line(reporter: &Reporter, event: KeyEvent) -> Line {
-    let admit = |node| {
+    let operand = |node| {
         let name = reporter.nodes.get(&node).map_or("NODE", |(name, _)| name.as_str());
-        format!("cluster key admit {}", text::operand(name))
+        text::operand(name)
     };
+    let admit = |node| format!("cluster key admit {}", operand(node));
     match event {
         KeyEvent::Agreed { is_authkey } => {
             let key = if is_authkey { "the authkey of all nodes" } else { "a random key" };
@@ -29,6 +30,16 @@ pub(super) fn line(reporter: &Reporter, event: KeyEvent) -> Line {
             admit(reporter.me)
         ))
         .about_node(node),
+        KeyEvent::Unrelated(node) => error(format!(
+            "{} has an unrelated key, such as that of another cluster with this name. To keep this \
+             side: cluster replace {}",
+            reporter.name(node),
+            operand(node)
+        ))
+        .about_node(node),
+        KeyEvent::GaveUp => {
+            info("TOTEM", "giving up the key that this node made alone, to join others".to_owned())
+        }
         KeyEvent::Dropped => {
             warning("the others have dropped this node, and change the key without it".to_owned())
         }

@@ -79,6 +79,10 @@ pub enum KeyEvent {
     RefusedBy(NodeId),
     /// The others change the key without this node, which is not in their configuration.
     Dropped,
+    /// Another node has a key that is unrelated to that of this one.
+    Unrelated(NodeId),
+    /// This node has given up a key that it shared with nobody, to get that of the others.
+    GaveUp,
 }
 
 /// State of the key agreement.
@@ -96,4 +100,8 @@ pub struct KeyStatus {
     pub refused: Ids,
     /// The node that refuses this one.
     pub refused_by: Option<NodeId>,
+    /// Running nodes with a key that is unrelated to that of this one.
+    pub unrelated: Ids,
+    /// The highest `config_version` under this key, if this node uses an earlier version.
+    pub later_version: Option<u64>,
 }

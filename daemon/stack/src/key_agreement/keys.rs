@@ -1,11 +1,12 @@
 //! The keys of this node: their record, its copy on the disk, and the keys for the packets.
 
 use bytes::Bytes;
-use confdb::agreed_key::{AgreedKey, HostId, KeyRecord, MAX_EARLIER, Secret};
+use confdb::agreed_key::{AgreedKey, HostId, KeyRecord, MAX_EARLIER, Secret, Tenancy};
 use totem::seal::cipher::Cipher;
 use totem::seal::{ClusterKey, Keyring, Seal};
 
 use super::message::{Rank, Signature};
+use super::seating::Seating;
 use crate::api::keys::{Crypto, KeyEvent, KeyJob, KeySetup};
 use crate::effect::{Effect, Report};
 use crate::outbox::Outbox;
@@ -23,6 +24,21 @@ pub(super) fn mark(secret: &Secret) -> u64 {
 /// Shows that a key is outdated. Only its holders can compute this, and none sends it earlier.
 pub(super) fn proof(secret: &Secret) -> u64 {
     packet_key(secret).mark(u32::MAX, 1)
+}
+
+/// The first key of a host with this `authkey`. The others may have agreed on it.
+fn first_key(authkey: Option<&Secret>) -> Option<AgreedKey> {
+    authkey.cloned().map(|secret| AgreedKey { secret, is_authkey: true, generation: 1 })
+}
+
+/// Whether a record was copied from the disk of another configured node, as by cloning a virtual
+/// machine. With the key pair of that node, this host would keep a seat after its own drop.
+fn is_cloned(record: &KeyRecord, seating: &Seating, crypto: &dyn Crypto) -> bool {
+    let public_key = record.identity.as_ref().and_then(|it| crypto.public_key(it));
+    let held = public_key.map(|it| Tenancy::Held(HostId::of(&it)));
+    record.own != seating.own
+        && seating.lists(record.own)
+        && held != Some(record.roster.tenancy(seating.own))
 }
 
 #[derive(Debug)]
@@ -50,21 +66,21 @@ pub(super) struct Keys {
 }
 
 impl Keys {
-    /// The keys of a node whose configuration has this many `nodes`. `None` if the system has no
-    /// random numbers for its first identity.
-    pub(super) fn new(setup: KeySetup, nodes: usize) -> Option<Self> {
+    /// `None` if the system has no random numbers for the first identity.
+    pub(super) fn new(setup: KeySetup, seating: &Seating) -> Option<Self> {
         let KeySetup { mut record, name_key, authkey, configured_next, is_in_memory, mut crypto } =
             setup;
-        // Hosts that have each run as a cluster of one, as after an installation, must still meet.
-        if nodes > 1 && record.roster.seats().count() == 1 {
+        let is_cloned = is_cloned(&record, seating, &*crypto);
+        let has_new_name = record.identity.is_some() && record.own != seating.own;
+        // A cluster of one, as after an installation, may have been the image of all hosts.
+        if is_cloned || seating.count() > 1 && record.roster.seats().count() == 1 {
             record = KeyRecord::new(&record.cluster);
         }
+        record.own = seating.own;
         if record.current.is_none() && record.next.is_none() {
-            // The others may have agreed on it.
-            let key = |secret| AgreedKey { secret, is_authkey: true, generation: 1 };
-            record.next = authkey.clone().map(key);
+            record.next = first_key(authkey.as_ref());
         }
-        let has_file = record.identity.is_some();
+        let has_file = record.identity.is_some() && !has_new_name;
         record.identity = record.identity.or_else(|| crypto.new_secret());
         let public_key = Bytes::from(crypto.public_key(record.identity.as_ref()?)?);
         Some(Self {
@@ -73,7 +89,7 @@ impl Keys {
             record,
             is_writing: false,
             has_file,
-            needs_file: false,
+            needs_file: has_new_name,
             host: HostId::of(&public_key),
             public_key,
             name_key,
@@ -146,6 +162,22 @@ impl Keys {
         earlier.extend(missing);
         earlier.truncate(MAX_EARLIER);
         *next = granted.current;
+    }
+
+    /// Whether this node has a key, and has given it to no host that still has a seat.
+    pub(super) fn is_unshared(&self) -> bool {
+        let is_other = |it| matches!(it, Tenancy::Held(host) if host != self.host);
+        let KeyRecord { current, roster, .. } = &self.record;
+        current.is_some() && !roster.seats().any(|(.., tenancy)| is_other(tenancy))
+    }
+
+    /// Continues as a host that has never had a key.
+    pub(super) fn give_up(&mut self, outbox: &mut Outbox) {
+        outbox.report(Report::Key(KeyEvent::GaveUp));
+        let KeyRecord { cluster, identity, own, .. } = std::mem::take(&mut self.record);
+        let next = first_key(self.authkey.as_ref());
+        self.record = KeyRecord { cluster, identity, own, next, ..KeyRecord::default() };
+        self.mark = mark(&self.name_key);
     }
 
     /// Makes the next key the current one.

@@ -49,6 +49,10 @@ impl Signature {
     }
 }
 
+fn read_host(reader: &mut Reader) -> Result<HostId, MessageError> {
+    Ok(HostId((u128::from(reader.u64()?) << 64) | u128::from(reader.u64()?)))
+}
+
 /// The state of one node.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Offer {
@@ -87,7 +91,7 @@ impl Offer {
             rank: Rank::read(reader)?,
             is_in_memory: reader.u8()? != 0,
             is_paused: reader.u8()? != 0,
-            host: HostId((u128::from(reader.u64()?) << 64) | u128::from(reader.u64()?)),
+            host: read_host(reader)?,
             seat: SeatId(reader.u64()?),
             listed: reader.u64()?,
             guests: list(reader, |it| it.u64().map(SeatId))?,
@@ -188,6 +192,10 @@ fn list<T: Ord>(
     Ok(items)
 }
 
+/// Seconds since the start of a node that has been alone so far, and the maximum for any other.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(super) struct Seniority(pub(super) u32);
+
 /// A host asks for the key.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Request {
@@ -195,6 +203,11 @@ pub(super) struct Request {
     pub(super) rank: Rank,
     /// Whether its identity is on its disk.
     pub(super) is_stored: bool,
+    /// Whether the recipient has a seat in its roster.
+    pub(super) knows_host: bool,
+    /// Whether it gives up its key if the two are unrelated.
+    pub(super) gives_way: bool,
+    pub(super) seniority: Seniority,
     /// The ephemeral key for the grant.
     pub(super) public_key: Bytes,
     pub(super) signature: Signature,
@@ -227,14 +240,17 @@ impl Grant {
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum Datagram {
-    /// The key that the sender uses.
-    Hello(Rank),
+    /// The key that the sender uses, and the host that it claims to be.
+    Hello(Rank, HostId),
     Request(Request),
     /// The key of the recipient is outdated. It gets the current one soon if it `is_invited`.
     Refusal {
         proof: u64,
         is_invited: bool,
+        signature: Signature,
     },
+    /// The reply to a request if neither host knows the other one or its key.
+    Unrelated(Seniority),
     /// A part of a [`Grant`].
     Fragment {
         index: u8,
@@ -247,19 +263,27 @@ impl Datagram {
     pub(super) fn encode(&self, from: NodeId) -> Vec<u8> {
         let mut bytes = [&MAGIC[..], &from.get().to_be_bytes()].concat();
         match self {
-            Self::Hello(rank) => {
+            Self::Hello(rank, host) => {
                 bytes.push(1);
                 rank.put(&mut bytes);
+                bytes.extend(host.0.to_be_bytes());
             }
-            Self::Request(Request { rank, is_stored, public_key, signature }) => {
-                bytes.extend([2, u8::from(*is_stored)]);
-                rank.put(&mut bytes);
-                put_short(&mut bytes, public_key);
-                signature.put(&mut bytes);
+            Self::Request(it) => {
+                bytes.push(2);
+                bytes.extend([it.is_stored, it.knows_host, it.gives_way].map(u8::from));
+                bytes.extend(it.seniority.0.to_be_bytes());
+                it.rank.put(&mut bytes);
+                put_short(&mut bytes, &it.public_key);
+                it.signature.put(&mut bytes);
             }
-            Self::Refusal { proof, is_invited } => {
+            Self::Refusal { proof, is_invited, signature } => {
                 bytes.extend([3, u8::from(*is_invited)]);
                 bytes.extend(proof.to_be_bytes());
+                signature.put(&mut bytes);
+            }
+            Self::Unrelated(Seniority(seconds)) => {
+                bytes.push(5);
+                bytes.extend(seconds.to_be_bytes());
             }
             Self::Fragment { index, is_last, bytes: part } => {
                 bytes.extend([4, *index, u8::from(*is_last)]);
@@ -271,19 +295,27 @@ impl Datagram {
 
     fn decode(mut reader: Reader) -> Result<Self, MessageError> {
         let datagram = match reader.u8()? {
-            1 => Self::Hello(Rank::read(&mut reader)?),
+            1 => Self::Hello(Rank::read(&mut reader)?, read_host(&mut reader)?),
             2 => Self::Request(Request {
                 is_stored: reader.u8()? != 0,
+                knows_host: reader.u8()? != 0,
+                gives_way: reader.u8()? != 0,
+                seniority: Seniority(reader.u32()?),
                 rank: Rank::read(&mut reader)?,
                 public_key: reader.short()?,
                 signature: Signature::read(&mut reader)?,
             }),
-            3 => Self::Refusal { is_invited: reader.u8()? != 0, proof: reader.u64()? },
+            3 => Self::Refusal {
+                is_invited: reader.u8()? != 0,
+                proof: reader.u64()?,
+                signature: Signature::read(&mut reader)?,
+            },
             4 => Self::Fragment {
                 index: reader.u8()?,
                 is_last: reader.u8()? != 0,
                 bytes: reader.long()?,
             },
+            5 => Self::Unrelated(Seniority(reader.u32()?)),
             unknown => return Err(reader.bad("kind", unknown)),
         };
         reader.end().map(|()| datagram)

@@ -9,19 +9,23 @@
 //!   gives up its quorum          ◀──    no: refusal, with a proof that the key is outdated
 //! ```
 //!
-//! A node accepts a grant from a host that has a seat, or that knows the key which it replaces.
-//! Addresses matter only for a vacant seat, a refusal, and a node without a key. Every step is
-//! repeated with the next packet, so none needs a timer.
+//! A node accepts a grant or a refusal from a host that has a seat, or that knows the key which it
+//! replaces. Addresses matter only for a vacant seat, a refusal, and a node without a key. Every
+//! step is repeated with the next packet, so none needs a timer.
+//!
+//! If the node can accept neither, the keys are *unrelated*. A node that shares its key with nobody
+//! and trusts the address of the other one then gives its key up. For the rest, see `unrelated.rs`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use confdb::agreed_key::{Ids, KeyRecord, MAX_IDS, MAX_LEN, SeatId, Tenancy};
+use confdb::agreed_key::{HostId, Ids, KeyRecord, MAX_IDS, MAX_LEN, SeatId, Tenancy};
 use totem::{Instant, NodeId};
 
 use super::keys::{Keys, mark, proof};
-use super::message::{Datagram, Grant, Rank, Request};
+use super::message::{Datagram, Grant, Rank, Request, Signature};
+use super::unrelated::{FORGET_DELAY, Unrelated};
 use crate::api::keys::{KeyEvent, KeyPeer, Recipient};
 use crate::effect::Report;
 use crate::outbox::Outbox;
@@ -29,15 +33,13 @@ use crate::outbox::Outbox;
 /// Minimum interval between two replies of one kind to one peer.
 const MIN_REPLY_INTERVAL: Duration = Duration::from_millis(100);
 
-/// A refused node counts as stopped after this time without a request.
-const FORGET_DELAY: Duration = Duration::from_secs(10);
-
 /// Bytes of a grant in one datagram, which then fits the minimum MTU of IPv6.
 const FRAGMENT_LEN: usize = 1100;
 
 /// Prefixes of signed messages.
 const REQUEST: &[u8] = b"key request";
 const GRANT: &[u8] = b"key grant";
+const REFUSAL: &[u8] = b"key refusal";
 
 #[derive(Debug, Default)]
 pub(super) struct Outsiders {
@@ -49,6 +51,7 @@ pub(super) struct Outsiders {
     /// Set while this node is an outsider itself.
     pub(super) refusal: Option<Refusal>,
     pending: BTreeMap<KeyPeer, Pending>,
+    pub(super) unrelated: Unrelated,
 }
 
 /// A request of this node, and the fragments of its grant so far.
@@ -56,6 +59,8 @@ pub(super) struct Outsiders {
 struct Pending {
     recipient: Box<dyn Recipient>,
     grant: Vec<u8>,
+    /// Whether the peer has claimed to be a host with a seat.
+    knows_host: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -74,6 +79,8 @@ pub(super) struct Arrival {
     pub(super) from: KeyPeer,
     /// The seat that any host at this address may take.
     pub(super) vacancy: Option<SeatId>,
+    /// Whether this node gives up its key if that of the sender is unrelated.
+    pub(super) gives_way: bool,
 }
 
 #[derive(Debug, Default)]
@@ -93,11 +100,15 @@ const fn is_heard(peer: KeyPeer, keys: &Keys) -> bool {
 }
 
 impl Outsiders {
+    pub(super) fn new(now: Instant) -> Self {
+        Self { unrelated: Unrelated::new(now), ..Self::default() }
+    }
+
     /// The reply to a peer whose key is unknown, or has a lower rank. Both sides send it, because
     /// only one node of a ring sends packets to others.
     pub(super) fn hello(&mut self, now: Instant, to: KeyPeer, keys: &Keys) -> Option<Datagram> {
         let is_due = is_heard(to, keys) && self.hellos.allows(now, to);
-        is_due.then(|| Datagram::Hello(keys.rank()))
+        is_due.then(|| Datagram::Hello(keys.rank(), keys.host))
     }
 
     pub(super) fn denied(&self, now: Instant) -> Ids {
@@ -109,6 +120,7 @@ impl Outsiders {
     pub(super) fn on_present(&mut self, present: &Ids, keys: &Keys) {
         self.denied.retain(|node, _| !present.contains(&node.get()));
         self.refusal.take_if(|it| present.contains(&it.by.get()) || it.mark != keys.mark);
+        self.unrelated.on_present(present, keys.mark);
     }
 
     /// Handles a datagram, and returns the replies.
@@ -119,25 +131,37 @@ impl Outsiders {
         keys: &mut Keys,
         outbox: &mut Outbox,
     ) -> Vec<Datagram> {
-        let Arrival { now, from, .. } = arrival;
+        let Arrival { now, from, gives_way, .. } = arrival;
         if !is_heard(from, keys) {
             return Vec::new();
         }
         match datagram {
-            Datagram::Hello(rank) if rank.mark == keys.mark => {}
-            Datagram::Hello(rank) if keys.stored_next().map(mark) == Some(rank.mark) => {
+            Datagram::Hello(rank, _) if rank.mark == keys.mark => {}
+            Datagram::Hello(rank, _) if keys.stored_next().map(mark) == Some(rank.mark) => {
                 keys.commit(outbox);
             }
-            Datagram::Hello(rank) if rank < keys.rank() => {
+            Datagram::Hello(rank, _) if rank < keys.rank() => {
                 return Vec::from_iter(self.hello(now, from, keys));
             }
-            Datagram::Hello(_) => return Vec::from_iter(self.request(now, from, keys)),
+            Datagram::Hello(_, host) => return Vec::from_iter(self.request(arrival, host, keys)),
             Datagram::Request(request) => {
                 return self.on_request(arrival, &request, keys, outbox).unwrap_or_default();
             }
-            Datagram::Refusal { proof: shown, is_invited } => {
-                if let Some(by) = from.listed.filter(|_| shown == proof(keys.secret())) {
+            Datagram::Refusal { proof: shown, is_invited, signature } => {
+                let is_signed = |it: &Pending| it.is_refused_by_seated_host(&signature, keys);
+                if let Some(by) = from.listed
+                    && (shown == proof(keys.secret())
+                        || self.pending.get(&from).is_some_and(is_signed))
+                {
                     self.on_refused(Refusal { by, mark: keys.mark, is_invited }, outbox);
+                }
+            }
+            Datagram::Unrelated(seniority) => {
+                let is_due = self.pending.get(&from).is_some_and(|it| !it.knows_host);
+                match from.listed.filter(|_| is_due && keys.record.current.is_some()) {
+                    Some(_) if gives_way => keys.give_up(outbox),
+                    Some(node) => self.unrelated.insert(now, (node, seniority), keys.mark, outbox),
+                    None => {}
                 }
             }
             Datagram::Fragment { index, is_last, bytes } => {
@@ -153,7 +177,9 @@ impl Outsiders {
         Vec::new()
     }
 
-    fn request(&mut self, now: Instant, to: KeyPeer, keys: &mut Keys) -> Option<Datagram> {
+    /// The request to the sender of a hello, which claims to be this `host`.
+    fn request(&mut self, hello: Arrival, host: HostId, keys: &mut Keys) -> Option<Datagram> {
+        let Arrival { now, from: to, gives_way, .. } = hello;
         if !self.requests.allows(now, to) {
             return None;
         }
@@ -162,19 +188,27 @@ impl Outsiders {
                 self.pending.pop_first();
             }
             let recipient = keys.crypto.new_recipient()?;
-            self.pending.insert(to, Pending { recipient, grant: Vec::new() });
+            self.pending.insert(to, Pending { recipient, grant: Vec::new(), knows_host: false });
         }
         keys.needs_file = true;
-        let public_key = Bytes::copy_from_slice(self.pending.get(&to)?.recipient.public_key());
-        let signature = keys.sign(&[REQUEST, &public_key])?;
-        let (rank, is_stored) = (keys.rank(), keys.has_file);
-        Some(Datagram::Request(Request { rank, is_stored, public_key, signature }))
+        let pending = self.pending.get_mut(&to)?;
+        pending.knows_host = keys.record.roster.has_host(host);
+        let public_key = Bytes::copy_from_slice(pending.recipient.public_key());
+        Some(Datagram::Request(Request {
+            rank: keys.rank(),
+            is_stored: keys.has_file,
+            knows_host: pending.knows_host,
+            gives_way,
+            seniority: self.unrelated.seniority(now),
+            signature: keys.sign(&[REQUEST, &public_key])?,
+            public_key,
+        }))
     }
 
     /// A host gets the key when both sides have stored what entitles it.
     fn on_request(
         &mut self,
-        Arrival { now, from, vacancy }: Arrival,
+        Arrival { now, from, vacancy, gives_way }: Arrival,
         request: &Request,
         keys: &mut Keys,
         outbox: &mut Outbox,
@@ -183,6 +217,21 @@ impl Outsiders {
             return None;
         }
         let host = keys.signer(&[REQUEST, &request.public_key], &request.signature)?;
+        let known = keys.outdated(request.rank.mark).map(proof);
+        if known.is_none() && !request.knows_host {
+            match from.listed.filter(|_| !request.gives_way) {
+                Some(_) if gives_way => {
+                    keys.give_up(outbox);
+                    return None;
+                }
+                Some(node) => {
+                    self.unrelated.insert(now, (node, request.seniority), keys.mark, outbox);
+                }
+                None => {}
+            }
+            return Some(vec![Datagram::Unrelated(self.unrelated.seniority(now))]);
+        }
+        from.listed.into_iter().for_each(|node| self.unrelated.remove(node));
         let (node, roster) = (from.listed.unwrap_or(from.claimed), &mut keys.record.roster);
         if let Some(seat) = vacancy.filter(|_| request.is_stored && !roster.has_host(host)) {
             roster.advance(seat, node.get(), Tenancy::Held(host));
@@ -193,7 +242,7 @@ impl Outsiders {
             return grant(request, keys);
         }
         // An unlisted host may be part of a running cluster that this node was dropped from.
-        let (node, outdated) = (from.listed?, keys.outdated(request.rank.mark)?);
+        let node = from.listed?;
         let is_invited = has_seat || vacancy.is_some() && !request.is_stored;
         if is_invited {
             self.denied.remove(&node);
@@ -203,13 +252,16 @@ impl Outsiders {
             }
             self.denied.insert(node, now);
         }
-        Some(vec![Datagram::Refusal { proof: proof(outdated), is_invited }])
+        let mark = request.rank.mark.to_be_bytes();
+        let signature = keys.sign(&[REFUSAL, &request.public_key, &mark])?;
+        Some(vec![Datagram::Refusal { proof: known.unwrap_or_default(), is_invited, signature }])
     }
 
     fn on_refused(&mut self, new: Refusal, outbox: &mut Outbox) {
         if self.refusal.is_none() && !new.is_invited {
             outbox.report(Report::Key(KeyEvent::RefusedBy(new.by)));
         }
+        self.unrelated.remove(new.by);
         let known = self.refusal.get_or_insert(new);
         known.is_invited = new.is_invited || known.is_invited && known.by != new.by;
     }
@@ -245,6 +297,12 @@ fn grant(request: &Request, keys: &mut Keys) -> Option<Vec<Datagram>> {
 }
 
 impl Pending {
+    /// Whether a host with a seat has signed a refusal of this request, for the key in use.
+    fn is_refused_by_seated_host(&self, signature: &Signature, keys: &Keys) -> bool {
+        let parts = [REFUSAL, self.recipient.public_key(), &keys.mark.to_be_bytes()];
+        keys.signer(&parts, signature).is_some_and(|host| keys.record.roster.has_host(host))
+    }
+
     /// The content of the complete grant, if its sender is trusted and its key has a higher rank.
     fn open(self, keys: &Keys) -> Option<KeyRecord> {
         let Grant { knows_key, signature, sealed } = Grant::decode(self.grant.into()).ok()?;

@@ -33,7 +33,6 @@ pub(super) struct Seating {
     listed: Seats,
     /// New nodes of a version that an operator has tried to activate. They may have to join first.
     guests: Seats,
-    guest_version: u64,
     /// The time at which the guests lose that status, and any seat that they have taken.
     pub(super) guests_end: Option<Instant>,
     /// Seats that this daemon has seen become vacant, and that no host has taken since.
@@ -45,15 +44,24 @@ impl Seating {
         let listed = seats(nodes);
         let own = listed.get(&me.get()).copied().unwrap_or_default();
         let (guests, invited) = (Seats::new(), BTreeSet::new());
-        Self { own, listed, guests, guest_version: 0, guests_end: None, invited }
+        Self { own, listed, guests, guests_end: None, invited }
     }
 
     pub(super) fn seat(&self, node: NodeId) -> Option<SeatId> {
         self.listed.get(&node.get()).copied()
     }
 
-    pub(super) fn expect(&mut self, nodes: &[NodeEntry], version: u64, end: Instant) {
-        (self.guests, self.guest_version, self.guests_end) = (seats(nodes), version, Some(end));
+    pub(super) fn lists(&self, seat: SeatId) -> bool {
+        has(&self.listed, seat)
+    }
+
+    /// Number of configured nodes.
+    pub(super) fn count(&self) -> usize {
+        self.listed.len()
+    }
+
+    pub(super) fn expect(&mut self, nodes: &[NodeEntry], end: Instant) {
+        (self.guests, self.guests_end) = (seats(nodes), Some(end));
         self.guests.retain(|id, seat| !self.listed.contains_key(id) && !has(&self.listed, *seat));
     }
 
@@ -168,6 +176,7 @@ impl Seating {
             for (node, seat) in &self.listed {
                 roster.advance(*seat, *node, Tenancy::Vacant);
             }
+            roster.forget_dropped(mark);
         }
         self.seat_present(round, view, keys);
         self.invited.retain(|seat| keys.record.roster.tenancy(*seat) == Tenancy::Vacant);
@@ -195,7 +204,10 @@ impl Seating {
         let is_open = match roster.tenancy(seat) {
             Tenancy::Held(_) => false,
             Tenancy::Vacant => guest.is_some() || is_informed || self.invited.contains(&seat),
-            Tenancy::Dropped { .. } if guest.is_some() => self.guest_version > roster.version,
+            // The version of a guest follows the one that a member uses.
+            Tenancy::Dropped { .. } if guest.is_some() => {
+                view.members.contains(&view.me) && view.version >= roster.version
+            }
             Tenancy::Dropped { .. } => is_informed && view.version > roster.version,
         };
         is_open.then_some(seat)

@@ -8,7 +8,7 @@ use totem::seal::{ClusterKey, Keyring, Seal};
 use super::keys::Keys;
 use super::message::Datagram;
 use super::outsiders::{Arrival, Outsiders};
-use super::{KeyDatagram, View, ordinal};
+use super::{KeyDatagram, View, number};
 use crate::Stack;
 use crate::api::keys::{KeyJob, KeyPeer, KeySetup, KeyStatus};
 use crate::effect::Effect;
@@ -17,9 +17,9 @@ use crate::reconfigure::Reconfiguration;
 impl Stack {
     /// Starts the agreement, or ends it because the configuration has got a key.
     pub(crate) fn set_key_setup(&mut self, now: Instant, setup: Option<KeySetup>) {
-        let (nodes, service) = (self.members.nodes.configured().count(), &mut self.services.key);
-        service.keys = setup.and_then(|setup| Keys::new(setup, nodes));
-        service.outsiders = Outsiders::default();
+        let service = &mut self.services.key;
+        service.keys = setup.and_then(|setup| Keys::new(setup, &service.seating));
+        service.outsiders = Outsiders::new(now);
         self.on_key_news(now);
     }
 
@@ -52,7 +52,7 @@ impl Stack {
     /// Lets the new nodes of a version that is being activated get the key before it is in use.
     /// Unless it is in use by the `end`, they count as dropped.
     pub fn expect_nodes(&mut self, now: Instant, new: &Reconfiguration, end: Instant) {
-        self.services.key.seating.expect(&new.nodes, ordinal(new.version), end);
+        self.services.key.seating.expect(&new.nodes, end);
         self.change_keys(now, |_| {});
     }
 
@@ -74,7 +74,9 @@ impl Stack {
         let Some(keys) = &mut service.keys else { return };
         let (view, round) = (View::of(&self.members, &service.seating), service.round.as_ref());
         let vacancy = from.listed.and_then(|it| service.seating.vacancy(it, round, &view, keys));
-        let (arrival, outbox) = (Arrival { now, from, vacancy }, &mut self.outbox);
+        // Without the sender in its configuration, this node would only make another key.
+        let gives_way = vacancy.is_some_and(|it| service.seating.lists(it)) && keys.is_unshared();
+        let (arrival, outbox) = (Arrival { now, from, vacancy, gives_way }, &mut self.outbox);
         let replies = service.outsiders.on_datagram(arrival, datagram.content, keys, outbox);
         self.reply_to_outsider(from, replies);
         self.on_key_news(now);
@@ -92,6 +94,7 @@ impl Stack {
             in_memory: in_memory.chain(keys.is_in_memory.then_some(me)).collect(),
             refused: service.outsiders.denied(now),
             refused_by: service.outsiders.refusal.filter(|it| !it.is_invited).map(|it| it.by),
+            unrelated: service.outsiders.unrelated.nodes(),
             ..KeyStatus::default()
         };
         if let Some(key) = &keys.record.current {
@@ -103,6 +106,9 @@ impl Stack {
                 status.is_changing |=
                     matches!(tenancy, Tenancy::Held(_)) && !service.seating.is_wanted(seat, round);
             }
+            let latest = keys.record.roster.version;
+            let is_set_back = View::of(&self.members, &service.seating).version < latest;
+            status.later_version = is_set_back.then(|| number(latest));
         }
         Some(status)
     }

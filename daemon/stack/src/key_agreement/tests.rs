@@ -4,7 +4,9 @@ mod layout;
 mod model;
 mod world;
 
-use confdb::agreed_key::{KeyRecord, MAX_EARLIER, Secret};
+use std::time::Duration;
+
+use confdb::agreed_key::{KeyRecord, MAX_DROPPED, MAX_EARLIER, SeatId, Secret, Tenancy};
 
 use self::layout::{Entry, Layout};
 use self::world::{GUEST_SECS, World, host_id, secret};
@@ -302,6 +304,7 @@ fn a_quorum_with_an_old_file_drops_nobody() {
     boot(&mut world, &[1, 2], &Layout::new(2));
     world.wait(10);
     assert!(world.is_quorate(1) && world.status(1).is_changing);
+    assert_eq!(world.status(1).later_version, Some(2));
     world.crash(&[1, 2], false);
     boot(&mut world, &new.hosts(), &new);
     assert_eq!(world.agree(&new.hosts()), first);
@@ -343,4 +346,189 @@ fn nodes_that_have_changed_the_key_apart_end_with_one() {
     }
     world.start(&[1, 2], file);
     assert!(!keys.contains(&world.agree(&[1, 2])), "each key is known to a replaced host");
+}
+
+/// Activates a version on all members of the ring of a host.
+fn activate(world: &mut World, host: u32, layout: &Layout) {
+    world.reload(host, layout, true);
+    world.until("the version", |world| {
+        world.host(host).file.as_ref() == Some(layout) && !world.is_staged(layout)
+    });
+}
+
+#[test]
+fn running_clusters_of_one_meet_when_they_list_each_other() {
+    let (mut world, both) = (World::new(), Layout { version: 2, ..Layout::new(2) });
+    for host in [1, 2] {
+        let mut alone = Layout::new(2);
+        alone.nodes.retain(|at, _| *at == host);
+        boot(&mut world, &[host], &alone);
+        world.agree(&[host]);
+    }
+    [1, 2].into_iter().for_each(|host| activate(&mut world, host, &both));
+    world.agree(&[1, 2]);
+}
+
+#[test]
+fn a_cluster_keeps_its_key_when_it_adds_a_cluster_of_one_with_any_rank() {
+    for higher in [&[1, 2][..], &[3]] {
+        let (mut world, all) = (World::new(), Layout { version: 2, ..Layout::new(3) });
+        let mut alone = Layout::new(3);
+        alone.nodes.retain(|at, _| *at == 3);
+        boot(&mut world, &[3], &alone);
+        world.agree(&[3]);
+        boot(&mut world, &[1, 2], &Layout::new(2));
+        world.agree(&[1, 2]);
+        world.crash(&ALL, false);
+        for host in higher {
+            world.host(*host).disk.current.iter_mut().for_each(|key| key.generation = 5);
+        }
+        ALL.into_iter().for_each(|host| world.boot(host));
+        world.agree(&[3]);
+        let key = world.agree(&[1, 2]);
+        [1, 3].into_iter().for_each(|host| activate(&mut world, host, &all));
+        assert_eq!(world.agree(&ALL), key);
+    }
+}
+
+/// A stopped pair in which the second host has the disk of a node of a namesake pair. The key of
+/// the host `higher` has the higher rank.
+fn unrelated_pair(higher: u32) -> World {
+    let (mut world, _) = keyed(&[1, 2], TWO);
+    world.crash(&[1, 2], false);
+    let foreign = std::mem::take(&mut world.host(2).disk);
+    world.host(1).disk = KeyRecord::default();
+    world.start(&[1, 2], TWO);
+    world.agree(&[1, 2]);
+    world.crash(&[1, 2], false);
+    world.host(2).disk = foreign;
+    world.host(higher).disk.current.iter_mut().for_each(|key| key.generation = 5);
+    world
+}
+
+#[test]
+fn of_a_pair_with_unrelated_keys_the_node_that_starts_later_has_no_quorum() {
+    for higher in [1, 2] {
+        let mut world = unrelated_pair(higher);
+        let quorate = |world: &mut World| {
+            world.wait(20);
+            let unrelated = [1, 2].map(|host| world.status(host).unrelated);
+            assert_eq!(unrelated, [[2].into(), [1].into()]);
+            [1, 2].map(|host| world.is_quorate(host))
+        };
+        world.start(&[1, 2], TWO);
+        assert_eq!(quorate(&mut world), [false, false]);
+        // A node that has been fenced does not fence the other one after its boot.
+        for (fenced, expected) in [(1, [false, true]), (2, [true, false])] {
+            world.crash(&[fenced], false);
+            world.until("the quorum of the other", |world| world.is_quorate(3 - fenced));
+            world.start(&[fenced], TWO);
+            assert_eq!(quorate(&mut world), expected);
+        }
+
+        world.crash(&[2], false);
+        world.host(2).disk = KeyRecord::default();
+        world.start(&[2], TWO);
+        world.admit(1, 2);
+        world.agree(&[1, 2]);
+        assert!(world.status(1).unrelated.is_empty() && world.is_quorate(2));
+    }
+}
+
+#[test]
+fn a_host_with_an_unrelated_key_takes_no_quorum_from_a_node_that_has_met_its_peer() {
+    for generation in [1, 10] {
+        let mut world = unrelated_pair(1);
+        let mut foreign = std::mem::take(&mut world.host(2).disk);
+        foreign.current.iter_mut().for_each(|key| key.generation = generation);
+        world.start(&[1, 2], TWO);
+        world.admit(1, 2);
+        let key = world.agree(&[1, 2]);
+        world.crash(&[2], false);
+        world.until("the loss", |world| world.has_ring(&[1]) && world.is_quorate(1));
+        world.host(2).disk = foreign;
+        world.start(&[2], TWO);
+        assert!(!world.run(Duration::from_secs(20), |world| !world.is_quorate(1)));
+        assert!(!world.is_quorate(2) && world.status(1).unrelated == [2].into());
+        assert_eq!(world.agree(&[1]), key);
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_replaced_host_is_refused_after_more_changes_than_there_are_earlier_keys() {
+    let (mut world, _) = keyed(&[1, 2], TWO);
+    world.crash(&[2], false);
+    let old = std::mem::take(&mut world.host(2).disk);
+    world.agree(&[1]);
+    for _ in 0..=MAX_EARLIER {
+        world.admit(1, 2);
+        world.agree(&[1]);
+    }
+    world.start(&[2], TWO);
+    world.agree(&[1, 2]);
+    world.crash(&[2], false);
+    world.host(2).disk = old;
+    world.start(&[2], TWO);
+    world.wait(20);
+    assert!(world.is_quorate(1) && !world.is_quorate(2));
+    assert_eq!((world.status(1).refused, world.status(2).refused_by), ([2].into(), Some(node(1))));
+    world.admit(1, 2);
+    world.agree(&[1, 2]);
+}
+
+#[test]
+fn a_node_that_was_cloned_from_another_is_locked_out_by_its_drop() {
+    let (mut world, four) = (World::new(), Layout { version: 2, ..Layout::new(4) });
+    boot(&mut world, &ALL, &Layout::new(3));
+    world.agree(&ALL);
+    world.host(4).disk = world.host(2).disk.clone();
+    activate(&mut world, 1, &four);
+    boot(&mut world, &[4], &four);
+    let first = world.agree(&four.hosts());
+    world.crash(&[4], false);
+    world.agree(&ALL);
+    activate(&mut world, 1, &Layout { version: 3, ..Layout::new(3) });
+    assert_ne!(world.agree(&ALL), first);
+    world.boot(4);
+    world.wait(20);
+    assert_eq!(world.host(4).disk.current.as_ref().map(|key| &key.secret), Some(&first));
+}
+
+#[test]
+fn a_node_that_has_missed_the_end_of_an_era_brings_no_dropped_host_back() {
+    let (mut world, _) = keyed(&[1, 2, 3, 4], FOUR);
+    world.crash(&[1, 2, 3, 4], false);
+    world.start(&[1, 2], THREE);
+    world.agree(&[1, 2]);
+    world.crash(&[1, 2], false);
+    for name in (100..).take(MAX_DROPPED) {
+        world.host(1).disk.roster.revoke(SeatId(name), 9, Tenancy::Dropped { mark: 0 });
+    }
+    world.start(&[1, 2], THREE);
+    let key = world.agree(&[1, 2]);
+    assert_eq!(world.host(2).disk.roster.seats().count(), 3);
+    world.start(&[3], THREE);
+    world.start(&[4], FOUR);
+    world.wait(20);
+    assert_eq!(world.agree(&ALL), key);
+    assert!(world.host(4).disk.current.as_ref().is_some_and(|it| it.secret != key));
+
+    world.crash(&ALL, false);
+    world.start(&ALL, FOUR);
+    assert_eq!(world.agree(&[1, 2, 3, 4]), key);
+}
+
+#[test]
+fn files_that_were_set_back_drop_a_node_with_the_version_that_the_status_names() {
+    let (mut world, new) = (World::new(), Layout { version: 7, ..Layout::new(3) });
+    boot(&mut world, &ALL, &new);
+    let first = world.agree(&ALL);
+    world.crash(&ALL, false);
+    boot(&mut world, &[1, 2], &Layout::new(2));
+    world.wait(10);
+    let later = world.status(1).later_version.expect("the files are older than the roster");
+    activate(&mut world, 1, &Layout { version: later + 1, ..Layout::new(2) });
+    assert_ne!(world.agree(&[1, 2]), first);
+    assert_eq!(world.status(1).later_version, None);
 }

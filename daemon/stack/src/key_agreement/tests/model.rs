@@ -1,12 +1,14 @@
 //! Random histories of a cluster, checked against both halves of the invariant.
 //!
 //! An administrator adds, drops, renames, renumbers and replaces nodes, with plain and forced
-//! versions and with edits of a stopped cluster. Hosts lose power and the network splits, at any
-//! event. Then the hosts return in a random order with the files that they have. The oracle knows
-//! only what the administrator did: the hosts of the last version must end with one key, without a
-//! further command, and no dropped, replaced or foreign host may have it.
+//! versions and with edits of a stopped cluster. New hosts are blank or clones. Hosts lose power
+//! and the network splits, at any event. Then the hosts return in a random order with the files
+//! that they have. The oracle knows only what the administrator did: the hosts of the last version
+//! must end with one key, without a further command, and no dropped, replaced or foreign host may
+//! have it. Only if the cluster may have missed a replacement, the administrator follows the remedy
+//! of the status.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use confdb::agreed_key::{KeyRecord, SeatId, Secret, Tenancy};
@@ -26,8 +28,10 @@ struct Model {
     former: Vec<KeyRecord>,
     /// Addresses that have had a new node or host since all nodes last met. They are trusted.
     unsettled: BTreeSet<u32>,
-    /// Hosts that have admitted one since then. They stay, since no other may know of that yet.
-    admitting: BTreeSet<u32>,
+    /// The hosts that were admitted since then, each with the host that has admitted it.
+    admitted: BTreeMap<u32, u32>,
+    /// Hosts with a new machine, of whose admission or seat no remaining node may know.
+    doubtful: BTreeSet<u32>,
     /// Whether a version was made without quorum since then. The administrator distributes it.
     has_edit: bool,
 }
@@ -45,8 +49,10 @@ impl Model {
             world.boot(host);
         }
         world.agree(&latest.hosts());
-        let (former, unsettled, admitting) = (Vec::new(), BTreeSet::new(), BTreeSet::new());
-        Self { world, rng, latest, counter: HOSTS, former, unsettled, admitting, has_edit: false }
+        let (former, admitted) = (Vec::new(), BTreeMap::new());
+        let (unsettled, doubtful) = (BTreeSet::new(), BTreeSet::new());
+        let (counter, has_edit) = (HOSTS, false);
+        Self { world, rng, latest, counter, former, unsettled, admitted, doubtful, has_edit }
     }
 
     const fn fresh(&mut self) -> u32 {
@@ -73,12 +79,41 @@ impl Model {
         }
     }
 
-    /// Puts a new machine at an address.
-    fn install(&mut self, host: u32) {
+    /// Puts a new machine at an address: a blank one, or a clone of the `console`.
+    fn install(&mut self, host: u32, console: u32) {
         self.power_off(host);
-        self.former.push(std::mem::take(&mut self.world.host(host).disk));
-        let latest = self.latest.clone();
-        self.world.write(host, &latest);
+        let mut disk = KeyRecord::default();
+        let is_clone = self.rng.u8(..3) == 0;
+        if is_clone {
+            disk.clone_from(&self.world.host(console).disk);
+        }
+        self.former.push(std::mem::replace(&mut self.world.host(host).disk, disk));
+        self.world.write(host, &self.latest);
+        if is_clone {
+            println!("{host} is a clone of {console}");
+            // Until its first start, it is a backup of the original.
+            let original = host_id(&self.world.host(host).disk);
+            self.world.boot(host);
+            self.world.until("its key pair", |it| host_id(&it.host(host).disk) != original);
+            self.power_off(host);
+        }
+    }
+
+    /// The admissions that a host has made may be lost with its seat.
+    fn doubt_admissions_of(&mut self, host: u32) {
+        let admitted = self.admitted.iter().filter(|(_, by)| **by == host);
+        self.doubtful.extend(admitted.map(|(new, _)| *new));
+    }
+
+    /// Admits each doubtful host that the status of a member shows as refused, once.
+    fn follow_remedies(&mut self) {
+        for (host, Entry { id, .. }) in self.latest.nodes.clone() {
+            let Some(console) = self.console().filter(|it| !self.is_revoked(*it)) else { return };
+            if self.world.status(console).refused.contains(&id) && self.doubtful.remove(&host) {
+                println!("on {console}: admit {host}, as the status says");
+                self.world.admit(console, id);
+            }
+        }
     }
 
     /// Whether another host has dropped the seat of this one, which has not learned of that.
@@ -94,11 +129,9 @@ impl Model {
         })
     }
 
-    /// A member with the last version and the key, on which the administrator works. Admissions on
-    /// a dropped host must not count, so the oracle could expect nothing of them.
+    /// A member with the last version and the key, on which the administrator works.
     fn console(&mut self) -> Option<u32> {
         let mut hosts = self.latest.hosts();
-        hosts.retain(|at| !self.is_revoked(*at));
         hosts.retain(|at| {
             let (is_member, host) = (self.world.is_member(*at), self.world.host(*at));
             let has_key = host_id(&host.disk).is_some_and(|it| host.disk.roster.has_host(it));
@@ -127,6 +160,7 @@ impl Model {
         println!("on {console}, as an edit: {is_edit}: {new:?}");
         self.power_off(host);
         self.unsettled.insert(host);
+        self.doubt_admissions_of(host);
         let is_added = !self.latest.nodes.contains_key(&host);
         if is_edit {
             (1..=HOSTS).for_each(|host| self.power_off(host));
@@ -152,8 +186,9 @@ impl Model {
         }
         self.latest = new;
         // If no quorum has seen the drop, another machine is a replacement, and needs an admission.
-        if is_added && !self.has_edit && self.rng.bool() {
-            self.install(host);
+        if is_added && self.rng.bool() {
+            self.doubtful.extend(self.has_edit.then_some(host));
+            self.install(host, console);
         } else if is_added || is_edit && self.rng.bool() {
             self.world.write(host, &self.latest);
         }
@@ -162,13 +197,18 @@ impl Model {
     fn replace(&mut self, console: u32, host: u32) {
         let Some(Entry { id, .. }) = self.latest.nodes.get(&host).copied() else { return };
         println!("on {console}: replace {host}");
-        self.install(host);
+        self.doubt_admissions_of(host);
+        self.install(host, console);
         self.unsettled.insert(host);
         // The command has no effect while the old host counts as a member.
         self.world.wait(15);
         if self.world.runs(console) {
             let before = self.world.host(console).disk.roster.generation();
-            self.admitting.insert(console);
+            self.admitted.insert(host, console);
+            // A dropped host has no authority.
+            if self.is_revoked(console) {
+                self.doubtful.insert(host);
+            }
             self.world.admit(console, id);
             let is_stored = |it: &mut World| it.host(console).disk.roster.generation() > before;
             self.world.until("the admission", is_stored);
@@ -198,7 +238,7 @@ impl Model {
     fn act(&mut self) {
         let (host, kind) = (self.rng.u32(1..=HOSTS), self.rng.u8(..12));
         println!("step {kind} with host {host}");
-        let console = self.console().filter(|it| *it != host && !self.admitting.contains(&host));
+        let console = self.console().filter(|it| *it != host);
         match (kind, console) {
             (0..=3, Some(console)) => self.change_nodes(console, host),
             (4, Some(console)) => self.replace(console, host),
@@ -231,13 +271,15 @@ impl Model {
             self.pause();
         }
         // A daemon ends if it meets nodes with an old version that does not list it.
-        let key = (0..6).find_map(|_| {
+        let key = (0..6 + 2 * self.doubtful.len()).find_map(|_| {
+            self.follow_remedies();
             hosts.iter().for_each(|host| self.power_on(*host));
             self.world.run(Duration::from_secs(10), |world| world.common_key(&hosts).is_some());
             self.world.common_key(&hosts)
         });
         let key = key.unwrap_or_else(|| panic!("a node is locked out:\n{}", self.world.describe()));
-        (self.unsettled, self.admitting, self.has_edit) = (BTreeSet::new(), BTreeSet::new(), false);
+        (self.unsettled, self.doubtful) = (BTreeSet::new(), BTreeSet::new());
+        (self.admitted, self.has_edit) = (BTreeMap::new(), false);
         let host = self.rng.choice(hosts.iter().copied()).expect("there are nodes");
         self.intrude(host);
         let dropped = (1..=HOSTS).filter(|host| !hosts.contains(host));
