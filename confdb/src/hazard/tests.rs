@@ -48,7 +48,7 @@ fn services<'a>(all: impl IntoIterator<Item = (&'a str, String)>) -> Configurati
 fn settings_that_allow_two_owners_or_two_quorums_are_unsafe() {
     let safe = cluster(&[ONE, TWO], "");
     assert_eq!(safe.warnings, []);
-    let port = |number: u32| format!("agent=fence_apc\nip=10.0.0.9\nport={number}\n");
+    let port = |number: u32| format!("ip=10.0.0.9\nport={number}\n");
     for (second, hazard) in [
         (ONE, Hazard::SharedPort(port(1))),
         ("<device name='s' port='2' method='cycle'/>", Hazard::PowerCycle("s".to_owned())),

@@ -25,6 +25,8 @@ pub(crate) struct Fencing {
     pub(crate) skipped: Vec<String>,
     /// The record of the wrong ports was damaged.
     is_record_lost: bool,
+    /// A wrong port is not configured any more, so any device may be its replacement.
+    is_changed: bool,
 }
 
 impl Fencing {
@@ -49,12 +51,14 @@ impl Fencing {
         let devices = methods.iter().map(|method| method.devices.as_slice());
         let mut sequence = FencingSequence::new(devices, &flawed, |it| agents.reboots(&it.agent));
         let is_record_lost = wrong.contains(ANY_PORT);
+        let ports = methods.iter().flat_map(|method| &method.devices).map(Device::port_name);
+        let is_changed = !wrong.is_subset(&ports.collect());
         let is_wrong = |it: &Device| {
-            let may_be = is_record_lost && agents.offers(&it.agent, "status") != Some(false);
+            let may_be = is_changed && agents.offers(&it.agent, "status") != Some(false);
             (may_be || wrong.contains(&it.port_name())) && !planted!(WrongOffIsProof)
         };
         sequence.verify(&methods, is_wrong);
-        Self { name, methods, sequence, skipped, is_record_lost }
+        Self { name, methods, sequence, skipped, is_record_lost, is_changed }
     }
 
     /// The device of a call.
@@ -67,6 +71,11 @@ impl Fencing {
         if self.is_record_lost {
             let why = "the record of the wrong ports was damaged, so it gives no proof until it \
                        reports \"on\"";
+            return explain(&device.name, why, "");
+        }
+        if self.is_changed {
+            let why = "a wrong port of the node was changed, so it gives no proof until it reports \
+                       \"on\"";
             return explain(&device.name, why, "");
         }
         let why = "it has reported \"off\" while the node ran, and gives no proof until it reports \

@@ -62,6 +62,20 @@ mod tests {
     use crate::plan::Agents;
 
     #[test]
+    fn a_device_that_may_replace_a_wrong_port_must_be_on() {
+        let text = "<cluster><clusternodes><clusternode name='b' nodeid='2'><fence><method>\
+                    <device name='new'/></method><method><device name='other'/></method></fence>\
+                    </clusternode></clusternodes></cluster>";
+        let plan = Plan::read(&confdb::load::xml::load("cluster.conf", text.as_bytes()).tree);
+        for (wrong, expected) in [("old", true), ("new", true), ("other", false)] {
+            let wrong = BTreeSet::from([wrong.to_owned()]);
+            let fencing = Fencing::new(&plan, 2, &Agents::default(), false, &wrong);
+            let verifies = matches!(fencing.sequence.next(), Next::Ask(call) if call.verifies);
+            assert_eq!(verifies, expected, "{wrong:?}");
+        }
+    }
+
+    #[test]
     fn after_a_damaged_file_a_port_must_be_on_until_its_node_is_checked() {
         let text = "<cluster><clusternodes><clusternode name='b' nodeid='2'><fence><method>\
                     <device name='d'/></method></fence></clusternode></clusternodes></cluster>";

@@ -12,7 +12,7 @@ use text::quote;
 use super::off::{self, Off};
 use super::power_off::{NEVER_OFF, can_power_off, method_flaw, switches_on};
 use super::trust::TRUST_STATUS;
-use super::{descendants, devices_and_uses, text, watchdog};
+use super::{descendants, devices_and_uses, text, typos, watchdog};
 use crate::boolean::parse_bool;
 use crate::tree::{Handle, Tree};
 
@@ -22,22 +22,22 @@ pub const TEST_ONLY: &str = "test_only";
 /// Attribute that states that a virtual machine is never paused, suspended or migrated.
 pub const NEVER_PAUSED: &str = "never_paused";
 
-/// Attributes of a device that are not passed to its agent.
-pub const OWN_ATTRIBUTES: [&str; 3] = [TRUST_STATUS, TEST_ONLY, NEVER_PAUSED];
+/// Attribute that accepts a device which only cuts a node off from its disks or its network.
+pub const CUT_OFF_SUFFICES: &str = "cut_off_suffices";
 
-/// Attributes that do not select the machine to switch off, besides those in [`TUNING`].
-const NOT_A_TARGET: [&str; 10] = [
-    "name",
-    "action",
-    "option",
-    "nodename",
-    "method",
-    "retry_on",
-    "verbose",
-    "passwd",
-    "password",
-    "community",
-];
+/// Attributes of a device that are not passed to its agent.
+pub const OWN_ATTRIBUTES: [&str; 4] = [TRUST_STATUS, TEST_ONLY, NEVER_PAUSED, CUT_OFF_SUFFICES];
+
+/// The attributes of known agents that select the machine to switch off. An attribute of no known
+/// agent may do so too, unless it is in [`TUNING`].
+const SELECTORS: &str = "\
+    api_path auth_url blade cloud compute_domain crn crosscableip devices domain exec filter \
+    host_os hostname instance interface ip ipport kubeconfig managed module_name modulename \
+    multicast_address namespace node node_name openrc partition path plugzonemap port project \
+    project_domain project_domain_name project_name pve_node redfish_uri region region_name \
+    resourceGroup serial_device serial_port server session_url status_file store_path suborg \
+    subscriptionId subsystem switch systems_uri target tenantId tenant_name uri uuid vmid \
+    vmware_datacenter zone";
 
 /// Endings of the attributes that contain a duration.
 const TUNING: [&str; 4] = ["timeout", "wait", "delay", "sleep"];
@@ -77,6 +77,8 @@ pub enum Cause {
     Simulated,
     /// The node is a virtual machine, and the agent relies on its watchdog.
     PausedGuest,
+    /// The agent only cuts the node off from its disks or its network.
+    KeepsRunning,
 }
 
 impl fmt::Display for Cause {
@@ -95,6 +97,10 @@ impl fmt::Display for Cause {
             Self::PausedGuest => f.write_str(
                 "it gives no proof, because the node is a virtual machine: its watchdog does not \
                  reset it while it is paused",
+            ),
+            Self::KeepsRunning => f.write_str(
+                "it gives no proof, because it only cuts the node off from its disks or its \
+                 network: its services keep running",
             ),
         }
     }
@@ -119,6 +125,10 @@ impl Flaw {
             Cause::PausedGuest => format!(
                 "use a fence agent for its hypervisor; only if it is never paused, suspended or \
                  migrated, give {device} {NEVER_PAUSED}=1"
+            ),
+            Cause::KeepsRunning => format!(
+                "use a device that switches the node off, or a watchdog; only if a second copy of \
+                 each service is harmless then, give {device} {CUT_OFF_SUFFICES}=1"
             ),
         }
     }
@@ -151,20 +161,27 @@ pub fn is_set(arguments: &[(String, String)], attribute: &str) -> bool {
 /// the node by its name.
 #[must_use]
 pub fn target(arguments: &[(String, String)]) -> Option<String> {
+    let is_in = |list: &str, name: &str| list.split(' ').any(|it| it == name);
     let mut selectors = BTreeSet::new();
     for (name, value) in arguments {
-        let name = match name.as_str() {
-            "plug" => "port",
-            "ipaddr" => "ip",
-            other => other,
+        let (name, value) = (name.replace('-', "_"), value.trim());
+        let number = || value.parse::<u64>().map_or_else(|_| value.to_owned(), |it| it.to_string());
+        let (name, value) = match name.as_str() {
+            "port" | "plug" => ("port", number()),
+            "ip" | "ipaddr" => ("ip", value.to_ascii_lowercase()),
+            other => (other, value.to_owned()),
         };
-        let is_ignored = NOT_A_TARGET.contains(&name) || OWN_ATTRIBUTES.contains(&name);
-        if !is_ignored && !TUNING.iter().any(|end| name.ends_with(end)) {
-            selectors.insert((name, value.trim()));
+        let is_ignored =
+            || is_in(typos::ATTRIBUTES, name) || TUNING.iter().any(|end| name.ends_with(end));
+        if name == "agent" || is_in(SELECTORS, name) || !is_ignored() {
+            selectors.insert((name.to_owned(), value));
         }
     }
-    let has_address = selectors.iter().any(|(name, _)| ["port", "ip"].contains(name));
-    has_address.then(|| selectors.iter().flat_map(|(name, it)| [*name, "=", *it, "\n"]).collect())
+    let has = |wanted: &str| selectors.iter().any(|(name, _)| name == wanted);
+    // Several agents can reach the device at one address.
+    let lines = selectors.iter().filter(|(name, _)| name != "agent" || !has("ip"));
+    (has("port") || has("ip"))
+        .then(|| lines.flat_map(|(name, it)| [name.as_str(), "=", it, "\n"]).collect())
 }
 
 impl Switch<'_> {
@@ -186,6 +203,11 @@ impl Switch<'_> {
         let lacks = |attribute| !is_set(self.arguments, attribute);
         if self.off == Some(Off::Simulated) && lacks(TEST_ONLY) {
             return Some(Cause::Simulated);
+        }
+        let options = self.arguments.iter().filter_map(|(name, _)| off::option(name));
+        let mut meanings = options.map(|(_, off)| *off).chain(self.off);
+        if meanings.any(|off| off == Off::NoAccess) && lacks(CUT_OFF_SUFFICES) {
+            return Some(Cause::KeepsRunning);
         }
         let can_pause = is_guest && lacks(NEVER_PAUSED);
         (self.off == Some(Off::Watchdog) && can_pause).then_some(Cause::PausedGuest)

@@ -26,7 +26,8 @@ pub(crate) const ATTRIBUTES: &str = "\
     access_key action agent amttool_path api_path api_type api_version apikey apitimeout \
     apiversion aptpl auth auth_url baremetalsolution blade boot_option boto3_debug cacert cipher \
     cloud cmd_prompt command_prompt community compute_domain connect_retries connect_timeout \
-    cookie_file corosync_cmap_path crn crosscableip debug debug_file delay devices diag \
+    cookie_file corosync_cmap_path crn crosscableip \
+    cut_off_suffices debug debug_file delay devices diag \
     disable_http_filter disable_ssl disable_timeout domain drac_version earlyexit email \
     endpoint_type errortimeout exec fabric_fencing family filter force force_on gnutlscli_path \
     graceful hash help hexadecimal_kg hidden_page hmc_version host_os hostname identity_file \

@@ -218,11 +218,18 @@ const NEVER_PAUSED: Attribute = key(
     "trust the watchdog or BMC of a virtual machine that is never paused, suspended or migrated",
 );
 
+const CUT_OFF_SUFFICES: Attribute = key(
+    "cut_off_suffices",
+    "0 or 1 (0)",
+    "count a device that only cuts off disks or a network as a proof",
+);
+
 pub(super) const DEVICE: &[Attribute] = &[
     key("name", "name of a fencedevice", "name of the fencedevice; required"),
     key("action", "off, reboot, … (default of the agent)", "action of the fence agent"),
     TEST_ONLY,
     NEVER_PAUSED,
+    CUT_OFF_SUFFICES,
 ];
 
 pub(super) const FENCEDEVICE: &[Attribute] = &[
@@ -235,6 +242,7 @@ pub(super) const FENCEDEVICE: &[Attribute] = &[
     ),
     TEST_ONLY,
     NEVER_PAUSED,
+    CUT_OFF_SUFFICES,
 ];
 
 pub(super) const FENCE_DAEMON: &[Attribute] = &[

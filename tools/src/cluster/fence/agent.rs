@@ -3,7 +3,7 @@
 //! Arguments are passed on standard input, as `fenced` does, so that `ps` does not show passwords.
 
 use agents::metadata::{Action, Metadata, Parameter};
-use confdb::cluster::fencing::proof::{NEVER_PAUSED, TEST_ONLY};
+use confdb::cluster::fencing::proof::{CUT_OFF_SUFFICES, NEVER_PAUSED, TEST_ONLY};
 use confdb::cluster::fencing::trust::TRUST_STATUS;
 
 use crate::cluster::finding::{Finding, suggest};
@@ -20,7 +20,8 @@ const OFF: i32 = 2;
 const FAILED: &str = "Failed: ";
 
 /// Arguments that every device may have, and that a test does not pass to the agent.
-const GENERAL: [&str; 5] = ["action", "option", TRUST_STATUS, TEST_ONLY, NEVER_PAUSED];
+const GENERAL: [&str; 6] =
+    ["action", "option", TRUST_STATUS, TEST_ONLY, NEVER_PAUSED, CUT_OFF_SUFFICES];
 
 /// The metadata of an agent.
 #[derive(Debug)]

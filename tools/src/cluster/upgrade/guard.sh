@@ -44,6 +44,9 @@ proves() {
     agent=$(query "$1/@agent" || query "$common/@agent" || echo "fenced_$name")
     case ${agent##*/} in
     fence_dummy) attribute=test_only condition='this is a test' ;;
+    fence_brocade | fence_cisco_mds | fence_ifmib | fence_mpath | fence_sanbox2 | fence_scsi)
+        attribute=cut_off_suffices condition='a second copy of each service is harmless on a node that was cut off'
+        ;;
     fence_sbd | fenced_watchdog)
         grep -q '^flags.* hypervisor' /proc/cpuinfo || systemd-detect-virt -q --vm 2>/dev/null || return 0
         attribute=never_paused condition='this virtual machine is never paused, suspended or migrated'

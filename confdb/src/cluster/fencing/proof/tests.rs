@@ -3,6 +3,8 @@ use crate::tree::Tree;
 
 const DEVICES: &str = "<fencedevice name='strip' agent='fence_apc' ipaddr='10.0.0.9'/>\
                        <fencedevice name='alias' agent='fence_apc' ip='10.0.0.9'/>\
+                       <fencedevice name='snmp' agent='fence_apc_snmp' ip='10.0.0.9'/>\
+                       <fencedevice name='keys' agent='fence_scsi'/>\
                        <fencedevice name='other' agent='fence_apc' ip='10.0.0.8'/>\
                        <fencedevice name='bmc' agent='fence_ipmilan' ip='10.0.0.1'/>\
                        <fencedevice name='dummy' agent='/usr/sbin/fence_dummy'/>\
@@ -34,12 +36,23 @@ fn cause(a: &str, b: &str, is_guest: bool) -> Option<Cause> {
 #[test]
 fn a_shared_port_gives_no_proof_for_either_node() {
     let shared = Some(Cause::SharedPort("b".to_owned()));
-    for b in ["'strip' port='1'", "'strip' plug='1' power_wait='5'", "'alias' port='1'"] {
+    for b in [
+        "'strip' port='1'",
+        "'strip' plug='1' power_wait='5'",
+        "'alias' port='1'",
+        "'strip' port='01' login='b' secure='1' passwd-script='/p'",
+        "'snmp' port='1' snmp_version='2c'",
+    ] {
         assert_eq!(cause("'strip' port='1'", b, false), shared, "{b}");
         assert!(!can_prove(&cluster("'strip' port='1'", b), "b", false), "{b}");
     }
     assert_eq!(cause("'bmc'", "'bmc'", false), Some(Cause::SharedDevice("b".to_owned())));
-    for b in ["'strip' port='2'", "'other' port='1'", "'strip' port='1' switch='2'"] {
+    for b in [
+        "'strip' port='2'",
+        "'other' port='1'",
+        "'strip' port='1' switch='2'",
+        "'strip' port='1' own_bank='2'",
+    ] {
         assert_eq!(cause("'strip' port='1'", b, false), None, "{b}");
     }
     assert_eq!(cause("'disk'", "'disk'", false), None, "the agent finds the node by its name");
@@ -59,6 +72,15 @@ fn the_watchdog_of_a_guest_counts_only_if_it_is_never_paused() {
         assert_eq!(cause(device, "'bmc'", false), None);
         assert_eq!(cause(device, "'bmc'", true), Some(Cause::PausedGuest));
         assert_eq!(cause(&format!("{device} never_paused='1'"), "'bmc'", true), None);
+    }
+}
+
+#[test]
+fn a_device_that_only_cuts_a_node_off_counts_only_on_request() {
+    for device in ["'keys'", "'strip' port='1' network_fencing='1'"] {
+        assert_eq!(cause(device, "'bmc'", false), Some(Cause::KeepsRunning));
+        assert_eq!(cause(&format!("{device} cut_off_suffices='1'"), "'bmc'", false), None);
+        assert_eq!(cause(&format!("{device}+'other' port='1'"), "'bmc'", false), None);
     }
 }
 

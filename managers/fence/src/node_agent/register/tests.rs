@@ -25,7 +25,8 @@ impl Survivor {
     /// Node 2 has one method for each of these agents.
     fn new(agents: &[&str]) -> Self {
         let method = |it: &&str| format!("<method name='{it}'><device name='{it}'/></method>");
-        let device = |it: &&str| format!("<fencedevice name='{it}' agent='{it}'/>");
+        let device =
+            |it: &&str| format!("<fencedevice name='{it}' agent='{it}' cut_off_suffices='1'/>");
         let methods: String = agents.iter().map(method).collect();
         let devices: String = agents.iter().map(device).collect();
         let text = format!(

@@ -35,9 +35,9 @@ for kind in switch disk; do
     target=$(test $kind = disk && echo 1 || echo 0)
     sed "s,<actions>,&<action name=\"on\" automatic=\"1\" on_target=\"$target\"/>," fence_strip >fence_$kind && chmod +x fence_$kind
 done
-gives 3 'this port is not its own' cluster fence add san --agent "$PWD/fence_switch" --node iscsi2:5 password=S3cret --dry-run
-gives 0 'dry run' cluster fence add san --agent "$PWD/fence_disk" --node iscsi2:5 password=S3cret --dry-run
-refused 'this port is not its own' 's,fence_strip,fence_switch,; s,port="2"/></method></fence>,port="5"/></method></fence><unfence><device name="strip" port="5" action="on"/></unfence>,'
+gives 3 'this port is not its own' cluster fence add san --agent "$PWD/fence_switch" --node iscsi2:5 password=S3cret cut_off_suffices=1 --dry-run
+gives 0 'dry run' cluster fence add san --agent "$PWD/fence_disk" --node iscsi2:5 password=S3cret cut_off_suffices=1 --dry-run
+refused 'this port is not its own' 's,fence_strip",fence_switch" cut_off_suffices="1",; s,port="2"/></method></fence>,port="5"/></method></fence><unfence><device name="strip" port="5" action="on"/></unfence>,'
 
 # Two nodes share a port.
 refused 'PROBLEM' 's/port="2"/port="1"/'

@@ -355,7 +355,8 @@ fn one_of_two_is_promoted_only_when_the_other_daemon_has_ended() {
         let edit = |text: String| {
             let (start, end) = ("<clusternode name=\"iscsi3\"", "</clusternodes>");
             let third = text.find(start).zip(text.find(end)).expect("it has three nodes");
-            let option = if cuts_only_the_network { "network_fencing=\"1\"" } else { "" };
+            let option =
+                if cuts_only_the_network { "network_fencing='1' cut_off_suffices='1'" } else { "" };
             text.replace(&text[third.0..third.1], "")
                 .replace("<totem", "<cman two_node=\"1\" expected_votes=\"1\"/><totem")
                 .replace("<device ", &format!("<device action=\"off\" {option} "))
