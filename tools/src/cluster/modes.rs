@@ -53,7 +53,7 @@ impl ModeChange {
     }
 
     /// The change in an LDAP directory with the same effect.
-    fn in_directory(&self) -> String {
+    pub(super) fn in_directory(&self) -> String {
         let entry = match &self.mode {
             Mode::Standby(node) => format!("the rhcsClusternode {node}"),
             Mode::Maintenance => "the rhcsRm".to_owned(),

@@ -91,9 +91,9 @@ pub(in crate::cluster) fn plan(
     let mut plan = Plan { effects, ..Plan::default() };
     let policies = view.services.policies();
     let is_configured = parts(view, &name).any(|(part, _)| policies.services.contains_key(part));
-    if is_configured && matches!(verb, Verb::Enable | Verb::Disable) {
-        make_lasting(cluster, facts, &name, verb == Verb::Disable, &mut plan)?;
-    }
+    let is_mode = is_configured && matches!(verb, Verb::Enable | Verb::Disable);
+    let store = || make_lasting(cluster, facts, &name, verb == Verb::Disable, &mut plan);
+    let unstored = is_mode.then(store).transpose()?.flatten();
     if verb == Verb::Disable && !names.is_empty() {
         plan.steps.extend(gate::failed_stops::before_disable(view, &names, force));
     }
@@ -115,6 +115,7 @@ pub(in crate::cluster) fn plan(
         plan.steps.push(await_probes(parts(view, &name).map(|(part, _)| part.clone()).collect()));
     }
     plan.steps.push(check_caveats(name.clone(), operation));
+    plan.steps.extend(unstored.map(|problem| Step::later(move |_| Err(problem.into()))));
     let confirmation = gate::failed_stops::confirmation(view, &name);
     let plan = with_closing(plan, name, verb);
     Ok(Plan {
@@ -190,18 +191,31 @@ fn with_closing(mut plan: Plan, name: String, verb: Verb<'_>) -> Plan {
 }
 
 /// Stores in `cluster.conf` whether a service is disabled, so that this survives a restart of all
-/// nodes. Instances and primaries of clones have no element for that.
+/// nodes. Instances and primaries of clones have no element for that. Returns the problem of a
+/// service that stops now, and that only a change in an LDAP directory keeps disabled.
 fn make_lasting(
     cluster: &dyn Inspect,
     facts: &Facts,
     name: &str,
     on: bool,
     plan: &mut Plan,
-) -> Result<(), Finding> {
+) -> Result<Option<Finding>, Finding> {
     let change = ModeChange { mode: Mode::Disabled(name.to_owned()), on };
     let has_element = match cluster.configuration()? {
         Source::File(_, text) => {
             change.mode.element(&confdb::load::parse("", &text).tree).is_some()
+        }
+        Source::Directory if on => {
+            let running = source::running().ok();
+            match running.map(|it| change.edit(it.version, &it.text)) {
+                Some(Ok(editor)) if !editor.is_changed() => return Ok(None),
+                Some(Ok(_)) | None => {
+                    let what =
+                        format!("{name} is stopped, but starts after a restart of all nodes");
+                    return Ok(Some(Finding::problem([facts.here()], what, change.in_directory())));
+                }
+                Some(Err(_)) => false,
+            }
         }
         Source::Directory | Source::Corosync => false,
     };
@@ -212,7 +226,7 @@ fn make_lasting(
         let remedy = "to prevent that, disable its whole clone, or set autostart to 0";
         plan.findings.push(Finding::warning([facts.here()], what, remedy));
     }
-    Ok(())
+    Ok(None)
 }
 
 impl Session<'_, '_, '_> {
