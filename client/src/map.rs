@@ -30,6 +30,10 @@ pub const SERVICES: &str = "runtime.config.services";
 /// `cluster.conf`.
 pub const UNUSED: &str = "runtime.config.unused";
 
+/// Key in which `fenced` lists the lost nodes that have no proof of their stop, each as a line with
+/// its id, a space and its name. No version may give such an id to another name.
+pub const UNPROVEN: &str = "fenced.unproven";
+
 /// A map of the daemon.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum Map {

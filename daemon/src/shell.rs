@@ -31,6 +31,7 @@ mod report;
 mod signals;
 mod sources;
 pub mod start;
+mod unproven;
 mod versions;
 
 use std::time::Duration;
@@ -167,7 +168,7 @@ impl Shell {
         self.start_keys(now);
         self.start_register(now);
         self.readiness.ready();
-        self.sources.directory.set_pace(self.follower.pace());
+        self.sources.directory.set_pace(Some(self.follower.pace()));
         self.drain(now);
         while self.end.is_none() {
             let wake = self.sources.next().await;

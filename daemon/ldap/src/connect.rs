@@ -55,6 +55,9 @@ fn objection(source: &Source) -> Option<&'static str> {
     if source.bind.is_some() {
         return Some("the password needs it");
     }
+    if source.ca.is_some() {
+        return Some("certificates are configured for it");
+    }
     source.tls_marker.try_exists().unwrap_or(true).then_some("this node has used TLS before")
 }
 

@@ -355,8 +355,16 @@ fn status(status: &Status, around: &ReplyContext, sessions: usize) -> proto::Sta
 }
 
 fn key(KeyState { agreement, former, has_corosync_conf }: &KeyState) -> proto::KeyStatus {
-    let KeyStatus { is_agreed, is_changing, former: ids, in_memory, refused, refused_by } =
-        agreement.clone().unwrap_or_default();
+    let KeyStatus {
+        is_agreed,
+        is_changing,
+        former: ids,
+        in_memory,
+        refused,
+        refused_by,
+        unrelated,
+        later_version,
+    } = agreement.clone().unwrap_or_default();
     proto::KeyStatus {
         agreed: is_agreed,
         changing: is_changing,
@@ -365,6 +373,8 @@ fn key(KeyState { agreement, former, has_corosync_conf }: &KeyState) -> proto::K
         refused: refused.into_iter().collect(),
         refused_by: refused_by.map_or(0, NodeId::get),
         corosync_conf: *has_corosync_conf,
+        unrelated: unrelated.into_iter().collect(),
+        later_version,
     }
 }
 
@@ -499,6 +509,11 @@ fn refused_by_stack(refusal: &Refusal) -> reply::What {
             Reason::Invalid,
             "this node has no key that the nodes have agreed on".to_owned(),
         ),
+        Refusal::NoRecord => {
+            let text = "this node cannot store its removal, and could be quorate apart from the \
+                        others later: repair its state directory, or leave without remove";
+            refused(Reason::Invalid, text.to_owned())
+        }
         Refusal::Votes(why) => refused(votes_reason(why), votes_refused(why)),
         Refusal::Device(why) => refused(device_reason(why), why.to_string()),
         Refusal::Port(why) => refused(ports::reason(why), why.to_string()),

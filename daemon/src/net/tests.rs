@@ -9,6 +9,7 @@ use totem::{Destination, NodeSet};
 use totem::seal::KeyError;
 
 use super::*;
+use crate::stack::command::NodeEntry;
 
 fn node(id: u32) -> NodeId {
     NodeId::new(id).expect("tests use positive ids")
@@ -393,7 +394,7 @@ async fn the_address_of_a_proposed_node_is_admitted_for_a_limited_time() {
     let (address, end) = (IpAddr::from(own_address(3)), Instant::from_nanos(600));
     assert!(!net.admits(Instant::ORIGIN, &sealed, Some(address)));
     let (id, name) = (node(3), "three".to_owned());
-    let entry = crate::stack::command::NodeEntry { id, name, votes: 1, addresses: vec![address] };
+    let entry = NodeEntry { id, name, votes: 1, addresses: vec![address] };
     net.expect_nodes(&[entry], end);
     assert!(net.admits(Instant::from_nanos(599), &sealed, Some(address)));
     assert!(!net.admits(end, &sealed, Some(address)));

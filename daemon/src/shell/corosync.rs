@@ -11,6 +11,7 @@
 //! **Writes to the map.** A key of `totem` or `logging` applies to this node until the next reload.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -20,15 +21,17 @@ use confdb::load::corosync::{Details, is_corosync};
 use confdb::replica::Ticket;
 use quorum::Votes;
 use totem::Instant;
+use totem::seal::Keyring;
 use tracing::{error, info};
 
-use super::reload::ReloadError;
+use super::last_quorum::Recorder;
+use super::reload::{OnDisk, ReloadError};
 use super::start::evaluate::Evaluation;
 use super::{OWN, Shell};
 use crate::options::Options;
 use crate::settings::Settings;
-use crate::stack::command::{Command, MapCommand, RequestId, VoteCommand};
-use crate::stack::effect::{Found, KeyRefused, NotReloaded, Reply};
+use crate::stack::command::{Command, Leave, MapCommand, RequestId, VoteCommand};
+use crate::stack::effect::{Found, KeyRefused, NotReloaded, Refusal, Reply};
 use crate::stack::map::Which;
 use crate::stack::reconfigure::{Reconfiguration, Shown};
 
@@ -76,8 +79,10 @@ pub(super) struct Corosync {
     compare_at: Option<Instant>,
     /// The last value of [`UNUSED`].
     unused: String,
-    /// Number of comparisons in a row in which `cluster.conf` was not the text in use.
+    /// Number of comparisons in a row in which `cluster.conf` or a key file was not in use.
     mismatches: u8,
+    /// The key file that has caused the last of them.
+    other_key: Option<PathBuf>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -128,15 +133,35 @@ impl Corosync {
 
     /// Whether `cluster.conf` is not the text in use. A change may cause a single difference.
     pub(super) const fn has_other_file(&self) -> bool {
-        self.mismatches > 1
+        self.mismatches > 1 && self.other_key.is_none()
     }
 
-    /// Handles the result of a comparison of `cluster.conf`.
-    pub(super) fn on_matched(&mut self, now: Instant, result: &Result<bool, ReloadError>) {
+    /// A key file of `cluster.conf` that is missing, or has no key that this node uses.
+    pub(super) fn other_key(&self) -> Option<&Path> {
+        self.other_key.as_deref().filter(|_| self.mismatches > 1)
+    }
+
+    /// Handles the result of a comparison of `cluster.conf`. This node has the `held` keys.
+    pub(super) fn on_matched(
+        &mut self,
+        now: Instant,
+        result: Result<OnDisk, ReloadError>,
+        held: &Keyring,
+    ) {
+        let held = [Some(held.current()), held.next(), held.old()];
+        let differs = (self.mismatches.saturating_add(1), RECHECK_INTERVAL);
         let (mismatches, interval) = match result {
-            Ok(true) => (0, COMPARE_INTERVAL),
+            Ok(OnDisk { has_text: true, keys }) => {
+                let mut keys = keys.into_iter();
+                let other = keys.find(|(_, key)| key.is_none() || !held.contains(&key.as_ref()));
+                self.other_key = other.map(|(path, _)| path);
+                if self.other_key.is_some() { differs } else { (0, COMPARE_INTERVAL) }
+            }
             Err(ReloadError::Timeout { .. }) => (self.mismatches, COMPARE_BACKOFF),
-            Ok(false) | Err(_) => (self.mismatches.saturating_add(1), RECHECK_INTERVAL),
+            Ok(OnDisk { has_text: false, .. }) | Err(_) => {
+                self.other_key = None;
+                differs
+            }
         };
         self.mismatches = mismatches;
         self.compare_at = self.compare_at.map(|_| now + interval);
@@ -221,6 +246,12 @@ impl Shell {
 
     /// Passes a request to the stack, unless it concerns a key of the map that has an effect.
     pub(super) fn command(&mut self, now: Instant, request: RequestId, mut command: Command) {
+        self.faults.unproven.on_command(&command);
+        if matches!(command, Command::Leave(Leave { remove: true, .. }))
+            && self.recorder.as_ref().is_some_and(Recorder::is_unwritable)
+        {
+            return self.sources.ipc.reply(request, &Reply::Refused(Refusal::NoRecord));
+        }
         if let Command::Map(MapCommand::Get { map: Which::Keys, key }) = &command
             && key == UNUSED
             && self.corosync.step.is_some()

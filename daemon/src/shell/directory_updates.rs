@@ -79,8 +79,7 @@ impl Shell {
         let verdict = self.follower.found(found, self.stack.edition(), speaks);
         // A client that requested the query receives the answer. Nothing is logged then.
         verdict.line.iter().filter(|_| unasked).for_each(log);
-        self.sources.directory.set_pace(self.follower.pace());
-        if self.follower.asks(self.stack.polls_directory()) {
+        if self.follower.listens(self.stack.polls_directory()) {
             self.sources.directory.listen(found.version);
         }
         if verdict.propose {
@@ -112,7 +111,7 @@ impl Shell {
     /// Applies new settings for following the directory.
     pub(super) fn follow(&mut self, following: LdapWatch) {
         self.follower.set(following);
-        self.sources.directory.set_pace(self.follower.pace());
+        self.sources.directory.set_pace(Some(self.follower.pace()));
     }
 }
 

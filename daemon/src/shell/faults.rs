@@ -39,6 +39,8 @@ pub(super) struct Faults {
     pub(super) due: Instant,
     /// Why the configuration in use is not in its file.
     pub(super) unstored: Option<String>,
+    /// The lost nodes that `fenced` reports.
+    pub(super) unproven: super::unproven::Unproven,
     /// The version in use at the last collection, and its unsafe settings.
     edition: Option<Edition>,
     hazards: Vec<Fault>,
@@ -58,6 +60,7 @@ impl Faults {
             started: now,
             due: now,
             unstored: None,
+            unproven: super::unproven::Unproven::NONE,
             edition: None,
             hazards: Vec::new(),
             needs_files: false,
@@ -152,6 +155,10 @@ impl Shell {
         });
         let other_file = (self.corosync.has_other_file() && self.faults.unstored.is_none())
             .then(|| format!("cluster.conf {}", self.stack.edition().version));
+        let other_key = self.corosync.other_key().map(|it| format!("keyfile {}", it.display()));
+        let other_entries = self.follower.differs_from(self.stack.edition());
+        let other_entries = (other_entries && self.stack.polls_directory())
+            .then(|| format!("directory {}", self.stack.edition().version));
         let texts = [
             (FaultKind::NeedsFiles, self.faults.needs_files.then_some("")),
             (FaultKind::Unstored, self.faults.unstored.as_deref()),
@@ -159,6 +166,8 @@ impl Shell {
             (FaultKind::NoDeviceVote, lacks_vote.then_some("")),
             (FaultKind::ExposedFile, self.faults.exposed.as_deref()),
             (FaultKind::Unused, self.corosync.differences().or(other_file.as_deref())),
+            (FaultKind::Unused, other_key.as_deref()),
+            (FaultKind::Unused, other_entries.as_deref()),
             (FaultKind::UnsafeSetting, dlm),
             (FaultKind::UnsafeSetting, in_memory.as_deref()),
         ];

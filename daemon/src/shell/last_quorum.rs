@@ -5,10 +5,12 @@
 
 mod file;
 
+use std::path::PathBuf;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::time::Duration;
 
 use confdb::load::corosync::Details;
+use nix::unistd::{AccessFlags, access};
 use quorum::Stored;
 use tokio::sync::watch;
 use totem::seal::ClusterKey;
@@ -29,6 +31,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Handle for the thread that owns the file.
 #[derive(Debug)]
 pub(super) struct Recorder {
+    dir: PathBuf,
     owner: Owner,
     stored: Stored,
     /// Whether a reboot loses the file.
@@ -53,9 +56,10 @@ impl Recorder {
         let owner = key.map_or_else(|| Owner::named(&settings.cluster.name), Owner::with_key);
         let ((jobs, queue), (reply, replies)) = (channel(), channel());
         let (report, trouble) = watch::channel(None);
+        let needs_peer = needs_peer(settings, text);
         let work = move || {
             // Fails if the caller has timed out.
-            let _ = reply.send(read(&file, owner));
+            let _ = reply.send(read(&file, owner, needs_peer));
             write_all(&file, &queue, &report);
             drop(reply);
         };
@@ -67,19 +71,24 @@ impl Recorder {
             .unwrap_or_else(|_| damaged(&format!("{} does not answer", options.lib_dir.display())));
         let is_in_memory = is_in_memory(&options.lib_dir);
         // A node that was fenced must not take itself for a new one.
-        let is_lost = is_in_memory && found == Stored::Absent && needs_peer(settings, text);
+        let is_lost = is_in_memory && found == Stored::Absent && needs_peer;
         let found = if is_lost { damaged("the state directory is in memory") } else { found };
         // `cman_tool join -e` and `-v` are overrides. Two-node mode needs `-e 1` in CMAN.
         let before = &options.before;
         let is_overruled =
             before.votes.is_some() || before.expected_votes.is_some() && !before.two_node;
         let stored = if is_overruled { Stored::Absent } else { found };
-        Self { owner, stored, is_in_memory, jobs, replies, trouble }
+        Self { dir: options.lib_dir.clone(), owner, stored, is_in_memory, jobs, replies, trouble }
     }
 
     /// The last record that was read or requested.
     pub(super) const fn stored(&self) -> &Stored {
         &self.stored
+    }
+
+    /// Whether the last write has failed, or the next one would, as on a read-only file system.
+    pub(super) fn is_unwritable(&self) -> bool {
+        self.trouble.borrow().is_some() || access(&self.dir, AccessFlags::W_OK).is_err()
     }
 
     /// Requests a write. It replaces earlier ones that are still queued.
@@ -141,9 +150,14 @@ fn needs_peer(settings: &Settings, text: &[u8]) -> bool {
     settings.voting.two_node() && details.is_none_or(|it| !it.never_waits)
 }
 
-fn read(file: &RecordFile, owner: Owner) -> Stored {
+/// A node that `needs_peer` may have been fenced before it got another id or cluster name, so only
+/// a host without any record is new.
+fn read(file: &RecordFile, owner: Owner, needs_peer: bool) -> Stored {
     match file.read() {
         Ok(Some((found, stored))) if found == owner => stored,
+        Ok(_) if needs_peer && file.has_any() => {
+            damaged("this host has one of another node id or cluster")
+        }
         Ok(Some(_)) => {
             info!(target: "QUORUM", "ignoring the stored last quorum of another cluster");
             Stored::Absent

@@ -27,6 +27,7 @@ use tokio::time::Instant;
 use totem::seal::Keyring;
 use tracing::{error, info};
 
+pub(super) use self::checks::OnDisk;
 use self::corosync::{FirstLink, Standing};
 pub(super) use self::error::ReloadError;
 use self::files::ConfigFile;
@@ -71,7 +72,7 @@ pub(super) enum Done {
     /// Settings from the present files; `None` if `corosync.conf` is not the text in use.
     Compared(Result<Option<Box<Evaluation>>, ReloadError>),
     /// Whether `cluster.conf` has the content of the text in use.
-    Matched(Result<bool, ReloadError>),
+    Matched(Result<OnDisk, ReloadError>),
     /// The first file with secrets that others can still read, and why.
     Protected(Result<Option<String>, ReloadError>),
     /// Settings that this node would have with another text.
@@ -105,7 +106,8 @@ enum Job {
     /// Evaluate the `corosync.conf` in use with this key and value.
     Override(RequestId, String, String),
     ClearOverrides,
-    Compare,
+    /// Read the configuration and these key files.
+    Compare(Vec<PathBuf>),
     /// Correct the modes of the files with secrets, and of these key files.
     Protect(Vec<PathBuf>),
 }
@@ -368,8 +370,8 @@ impl Worker {
                 self.overrides.clear();
                 None
             }
-            Job::Compare if is_corosync("", &self.newest.1) => Some(self.compare().await),
-            Job::Compare => Some(self.match_file().await),
+            Job::Compare(_) if is_corosync("", &self.newest.1) => Some(self.compare().await),
+            Job::Compare(keys) => Some(self.match_file(keys).await),
             Job::Protect(keys) => Some(self.protect(keys).await),
             Job::Try(request, text) => {
                 Some(Done::Tried(request, limited("check", self.check_next_key(text, true)).await))
@@ -433,7 +435,7 @@ impl Worker {
             | Job::Share(..)
             | Job::Override(..)
             | Job::ClearOverrides
-            | Job::Compare
+            | Job::Compare(_)
             | Job::Protect(_) => None,
         }
     }

@@ -16,8 +16,8 @@ use crate::stack::command::{Command, NodeEntry, RequestId};
 use crate::stack::effect::{FileJob, NotReloaded};
 use crate::stack::reconfigure::Reconfiguration;
 
-/// The new nodes of a refused version get the agreed key for this time, because the version may
-/// need their votes.
+/// The new nodes of a refused version are admitted for this time, because the version may need
+/// their votes.
 const GUEST_TIME: Duration = Duration::from_secs(600);
 
 impl Shell {
@@ -26,7 +26,7 @@ impl Shell {
         let now = self.clock.now();
         // A dry run admits nobody.
         if let Done::Staged(_, Ok(new)) = &done {
-            self.sources.net.expect_nodes(&new.settings.nodes);
+            self.sources.net.expect_nodes(&new.settings.nodes, now + GUEST_TIME);
             self.stack.expect_nodes(now, &Reload::reconfiguration(new), now + GUEST_TIME);
         }
         self.faults.protect_after(now, &done);
@@ -38,10 +38,13 @@ impl Shell {
             }
             Done::Overridden(request, text, new) => self.on_overridden(request, &text, new),
             Done::Compared(new) => self.on_compared(new),
-            Done::Matched(result) => self.corosync.on_matched(now, &result),
+            Done::Matched(result) => {
+                let keys = self.held_keys();
+                self.corosync.on_matched(now, result, &keys);
+            }
             Done::Protected(result) => self.faults.on_protected(now, result),
             Done::Tried(request, evaluation) => {
-                let separates = evaluation.as_ref().ok().and_then(|new| self.separation(new));
+                let separates = evaluation.as_ref().ok().and_then(|new| self.objection(new));
                 let result = Reload::fitting(evaluation, &self.held_keys());
                 let result = result.map(|evaluation| Reload::reconfiguration(&evaluation));
                 let result = result.map(|new| Box::new(Reconfiguration { separates, ..*new }));
@@ -49,7 +52,7 @@ impl Shell {
             }
             Done::Staged(ticket, staged) => {
                 let staged = staged.and_then(|new| self.accept_key(ticket, new));
-                let separates = staged.as_ref().ok().and_then(|new| self.separation(new));
+                let separates = staged.as_ref().ok().and_then(|new| self.objection(new));
                 let keys = self.held_keys();
                 let result = self.sources.reload.keep(ticket, staged, &keys);
                 let result = result.map(|new| Box::new(Reconfiguration { separates, ..*new }));
@@ -85,6 +88,11 @@ impl Shell {
     /// Replaces advice that a program cannot follow. The result has the same kind of reply.
     pub(super) fn refusal_for_program(why: NotReloaded) -> NotReloaded {
         refusal_for_program(&why).map_or(why, |text| NotReloaded::Restart(text.to_owned()))
+    }
+
+    /// Why this node refuses another configuration, unless it is forced.
+    fn objection(&self, new: &Evaluation) -> Option<String> {
+        self.separation(new).or_else(|| self.faults.unproven.objection(&new.settings.nodes))
     }
 
     /// Why this node would lose the connection to members with another configuration.

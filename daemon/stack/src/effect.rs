@@ -210,6 +210,8 @@ pub enum Refusal {
     Disallowed,
     /// The cluster does not use a key that its nodes have agreed on.
     NoAgreedKey,
+    /// This node could not store that the others lower their expected votes when it leaves.
+    NoRecord,
     /// The vote counter rejected the request.
     Votes(quorum::Refused),
     /// Invalid request for a quorum device.

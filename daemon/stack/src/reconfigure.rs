@@ -32,7 +32,7 @@ pub struct Reconfiguration {
     pub shutdown_timeout: Duration,
     /// Configuration data that clients can read.
     pub shown: Shown,
-    /// Why this node would lose the connection to members, or count votes differently from them.
+    /// Why this node refuses the version unless it is forced, such as a lost connection to members.
     pub separates: Option<String>,
     /// Fingerprint of the keys that this node would use. Nodes with different keys do not switch.
     pub keys: u64,

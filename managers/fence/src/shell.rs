@@ -91,7 +91,7 @@ pub struct Fenced {
     /// Time of the next check of fence devices.
     check_at: Duration,
     /// Warnings that the cluster's tools show; `None` before they are first published.
-    shown: Option<String>,
+    shown: Option<[String; 2]>,
     /// Capabilities declared by the agents of the configuration.
     known: Agents,
     /// Clients that wait until this node has joined.

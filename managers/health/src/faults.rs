@@ -191,6 +191,18 @@ fn unused_files(name: &str, value: &str) -> List {
         let texts = ["reported a cluster.conf that is not in use", why, &remedy];
         return vec![found(Code::FileUnused, name, texts)];
     }
+    if let Some(path) = value.strip_prefix("keyfile ") {
+        let why = "it is missing or has another key, so the node would not join after a restart";
+        let remedy = format!("copy {} from another member to {}", quote(path), quote(name));
+        let texts = ["reported a key file that is not in use", why, &remedy];
+        return vec![found(Code::FileUnused, name, texts)];
+    }
+    if let Some(version) = value.strip_prefix("directory ") {
+        let why = "a node that restarts would read it, and may stay out of the cluster";
+        let remedy = format!("with rhcsConfig-version above {version}, run: cman_tool version -r");
+        let texts = ["reported a configuration in LDAP that is not in use", why, &remedy];
+        return vec![found(Code::FileUnused, name, texts)];
+    }
     let why = "a setting was changed at run time, or a reload or restart is missing, was refused, \
                or waits for another node";
     let problem = |(what, remedy): (String, &str)| {

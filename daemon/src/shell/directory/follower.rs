@@ -31,6 +31,8 @@ pub(in crate::shell) struct Follower {
     /// Number of consecutive queries that reached no server.
     missed: u32,
     refused: Option<Refused>,
+    /// The running version at the last poll, if the directory had another one that stays unused.
+    differs: Option<Edition>,
 }
 
 /// A version that the cluster refused, and its backoff.
@@ -56,7 +58,7 @@ impl Follower {
     /// did.
     pub(in crate::shell) const fn new(following: LdapWatch, copy: Option<String>) -> Self {
         let failing = copy.is_some();
-        Self { following, copy, logged: None, failing, missed: 0, refused: None }
+        Self { following, copy, logged: None, failing, missed: 0, refused: None, differs: None }
     }
 
     /// Why this node uses its local copy of the configuration, if it does.
@@ -69,15 +71,25 @@ impl Follower {
         self.following = following;
     }
 
-    /// Polling interval; `None` if this node does not need to poll.
-    pub(in crate::shell) fn pace(&self) -> Option<core::time::Duration> {
-        (self.following.enabled || self.copy.is_some()).then_some(self.following.interval)
+    /// Polling interval. Without `ldap_watch`, the polls only serve the status.
+    pub(in crate::shell) const fn pace(&self) -> core::time::Duration {
+        self.following.interval
+    }
+
+    /// Whether a node that starts would read another configuration than the `running` one.
+    pub(in crate::shell) fn differs_from(&self, running: Edition) -> bool {
+        self.differs == Some(running)
+    }
+
+    /// Whether to request notifications of changes from the server.
+    pub(in crate::shell) const fn listens(&self, speaks: bool) -> bool {
+        self.copy.is_some() || self.following.enabled && self.asks(speaks)
     }
 
     /// Whether to query the directory now. `speaks` is true for the node that polls for the
     /// cluster. A node that cannot reach the directory keeps trying.
     pub(in crate::shell) const fn asks(&self, speaks: bool) -> bool {
-        self.copy.is_some() || (self.following.enabled && (speaks || !self.is_readable()))
+        self.copy.is_some() || speaks || !self.is_readable()
     }
 
     /// Whether one of the last polls reached a server.
@@ -107,6 +119,11 @@ impl Follower {
             recovered |= self.copy.take().is_some();
         }
         let (has, runs) = (found.version, running.version);
+        let is_refused = self.refused.is_some_and(|it| it.edition == found);
+        let is_proposed = has > runs && self.following.enabled && !is_refused;
+        let is_unused = has >= runs && found != running && !is_proposed;
+        // A query of a client is followed by its proposal.
+        self.differs = (is_unused && (speaks || self.differs_from(running))).then_some(running);
         let text = match (has.cmp(&runs), found.digest == running.digest) {
             (core::cmp::Ordering::Less, _) => {
                 let text = format!("the directory has version {has}, the cluster runs {runs}");

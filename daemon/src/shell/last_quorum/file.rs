@@ -22,6 +22,9 @@ use crate::shell::disk::overwrite;
 /// Maximum length of the file in bytes, far above that of any record.
 const MAX_LENGTH: usize = 1 << 20;
 
+/// The name of the file, without the id of the node.
+const PREFIX: &str = "last_quorum_";
+
 const BY_NAME: u8 = 1;
 const BY_KEY: u8 = 2;
 
@@ -72,7 +75,7 @@ impl Owner {
 
 impl RecordFile {
     pub(super) fn new(dir: &Path, me: NodeId) -> Self {
-        Self { dir: dir.to_owned(), path: dir.join(format!("last_quorum_{me}")) }
+        Self { dir: dir.to_owned(), path: dir.join(format!("{PREFIX}{me}")) }
     }
 
     /// Reads the record; `None` if there is no file.
@@ -86,6 +89,14 @@ impl RecordFile {
             }
             Err(why) => Err(RecordError::Read(self.path.clone(), why)),
         }
+    }
+
+    /// Whether the directory has a record of a quorum, of any cluster and under any node id.
+    pub(super) fn has_any(&self) -> bool {
+        let entries = std::fs::read_dir(&self.dir).into_iter().flatten().flatten();
+        let id = |name: &str| NodeId::new(name.strip_prefix(PREFIX)?.parse().ok()?);
+        let mut ids = entries.filter_map(|entry| id(entry.file_name().to_str()?));
+        ids.any(|id| !matches!(Self::new(&self.dir, id).read(), Ok(Some((_, Stored::Absent)))))
     }
 
     /// Replaces the record atomically. Returns after it has reached stable storage.

@@ -5,19 +5,31 @@ use std::sync::Arc;
 
 use confdb::load::normalize::normalize;
 use confdb::replica::Digest;
+use totem::seal::ClusterKey;
 
 use super::files::protect_secret;
 use super::{Done, Job, Reload, Worker, limited};
 use crate::options::Loader;
+use crate::settings::KeySource;
 use crate::shell::directory::protect_variables;
+use crate::shell::start::keys::Keys;
 
 /// The credentials of the witness, also beside a `corosync.conf`.
 const CREDENTIALS: &str = "/etc/cluster/witness.credentials";
 
+/// The files that a node with a `cluster.conf` would read at its next start.
+#[derive(Debug)]
+pub(in crate::shell) struct OnDisk {
+    /// Whether `cluster.conf` has the text in use.
+    pub(in crate::shell) has_text: bool,
+    /// Each key file with its key, if that can be read.
+    pub(in crate::shell) keys: Vec<(PathBuf, Option<ClusterKey>)>,
+}
+
 impl Reload {
     /// Starts to read all files, for a comparison with the settings in use.
     pub(in crate::shell) fn compare(&self) {
-        self.ask_when_free(Job::Compare);
+        self.ask_when_free(Job::Compare(self.key_files.clone()));
     }
 
     /// Starts to correct the modes of all files with secrets.
@@ -37,15 +49,20 @@ impl Reload {
 
 impl Worker {
     /// Compares `cluster.conf` with the text in use, as the members would after a restart.
-    pub(super) async fn match_file(&self) -> Done {
+    pub(super) async fn match_file(&self, key_files: Vec<PathBuf>) -> Done {
         // A start reads the directory, and not its copy.
-        if self.options.loader() == Loader::Directory {
-            return Done::Matched(Ok(true));
-        }
+        let is_copy = self.options.loader() == Loader::Directory;
         let (file, used) = (self.file.clone(), Arc::clone(&self.newest.1));
         let compare = move || {
-            let own = file.read()?;
-            Ok(*own == *used || Digest::of(&normalize(&own)) == Digest::of(&normalize(&used)))
+            let has_text = is_copy || {
+                let own = file.read()?;
+                *own == *used || Digest::of(&normalize(&own)) == Digest::of(&normalize(&used))
+            };
+            let read = |path: PathBuf| {
+                let keys = Keys::read(&KeySource::File(path.clone()), None);
+                (path, keys.ok().map(|it| it.current))
+            };
+            Ok(OnDisk { has_text, keys: key_files.into_iter().map(read).collect() })
         };
         Done::Matched(limited("compare", compare).await)
     }
@@ -97,6 +114,6 @@ mod tests {
         reload.compare();
         drop(reload);
         assert!(matches!(queue.recv().await, Some(Job::Understand)));
-        assert!(matches!(queue.recv().await, Some(Job::Compare)));
+        assert!(matches!(queue.recv().await, Some(Job::Compare(_))));
     }
 }

@@ -38,7 +38,7 @@ impl Reload {
                     | Job::Share(..)
                     | Job::Override(..)
                     | Job::ClearOverrides
-                    | Job::Compare
+                    | Job::Compare(_)
                     | Job::Protect(_) => continue,
                     Job::Activate { text, .. } => {
                         in_use = text.text;

@@ -242,22 +242,29 @@ impl Fenced {
         }
     }
 
-    /// Publishes the warnings for the operator, which `cman_tool status` shows.
+    /// Publishes the warnings for the operator, which `cman_tool status` shows, and the lost nodes
+    /// for the daemon.
     pub(super) async fn show(&mut self) {
         let domain = self.part.as_ref().map(|part| &part.state.shared);
-        let text = domain.map(|domain| domain.warnings().join("\n")).unwrap_or_default();
-        if self.shown.as_ref() == Some(&text) {
-            return;
-        }
-        self.shown = Some(text.clone());
-        let set = move |daemon: &mut client::Connection| -> Result<(), Error> {
-            if text.is_empty() {
-                daemon.map_delete(map::Map::Keys, KEY)
-            } else {
-                daemon.map_set(map::Map::Keys, KEY, map::Value::text(&text))
+        let warnings = domain.map(|domain| domain.warnings().join("\n")).unwrap_or_default();
+        let nodes = domain.into_iter().flat_map(|domain| domain.nodes());
+        let lost = nodes.filter(|(_, node)| node.victim.is_some());
+        let lost = Vec::from_iter(lost.map(|(id, node)| format!("{id} {}", node.name)));
+        let texts = [lost.join("\n"), warnings];
+        let before = self.shown.replace(texts.clone());
+        for (at, (key, text)) in [map::UNPROVEN, KEY].into_iter().zip(texts).enumerate() {
+            if before.as_ref().and_then(|it| it.get(at)) == Some(&text) {
+                continue;
             }
-        };
-        // An error is ignored: the warnings are in the log, too.
-        let _ = self.daemon.ask(set).await;
+            let set = move |daemon: &mut client::Connection| -> Result<(), Error> {
+                if text.is_empty() {
+                    daemon.map_delete(map::Map::Keys, key)
+                } else {
+                    daemon.map_set(map::Map::Keys, key, map::Value::text(&text))
+                }
+            };
+            // An error means that the key is absent already, or that the daemon has ended.
+            let _ = self.daemon.ask(set).await;
+        }
     }
 }

@@ -244,6 +244,53 @@ fn cluster_replaces_a_refused_host_whose_daemon_runs() {
 
 #[test]
 #[ignore = "root"]
+fn a_pair_with_unrelated_keys_has_one_quorum_at_most_and_names_the_remedy() {
+    let mut lab = lab::keys::start(include_str!("listing1.conf"), 2);
+    common_key(&lab, &[0, 1]);
+    let foreign = fs::read(file(&lab, 1)).unwrap();
+    (0..2).for_each(|host| reinstall(&mut lab, host));
+    lab.start_all();
+    common_key(&lab, &[0, 1]);
+    reinstall(&mut lab, 1);
+    fs::create_dir(lab.home(1).dir().join("lib")).unwrap();
+    fs::write(file(&lab, 1), foreign).unwrap();
+    lab.start(1, &[]);
+    for (host, other) in [(0, "iscsi2"), (1, "iscsi1")] {
+        let shown = await_status(&lab, host, &format!("{other} has an unrelated key"));
+        let remedy = format!("to keep this side: cluster replace {other}");
+        assert!(shown.starts_with("PROBLEM") && shown.contains(&remedy), "{shown}");
+        assert_eq!(lab.connect(host).unwrap().status().unwrap().quorum.quorate, host == 0);
+    }
+
+    // The remedy also works on the side without a quorum.
+    lab.terminate(0);
+    assert!(lab.ended(0).success());
+    lab.start(0, &[]);
+    await_status(&lab, 0, "iscsi2 has an unrelated key");
+    assert!(!lab.connect(0).unwrap().status().unwrap().quorum.quorate);
+    let ran = cluster(&lab, "replace iscsi2", u32::MAX);
+    assert_eq!(ran.code, Some(0), "{ran:?}");
+    common_key(&lab, &[0, 1]);
+}
+
+#[test]
+#[ignore = "root"]
+fn a_key_file_that_is_not_in_use_is_a_warning_until_it_is_copied_again() {
+    const UNUSED: &str = "iscsi2 reported a key file that is not in use";
+    let lab = super::keys::start(2);
+    assert_eq!(cluster(&lab, "key rotate", u32::MAX).code, Some(0));
+    let [right, wrong] = [0, 1].map(|host| etc(&lab, host).join("key"));
+    for content in [None, Some([7; 128])] {
+        content.map_or_else(|| fs::remove_file(&wrong), |it| fs::write(&wrong, it)).unwrap();
+        assert!(await_status(&lab, 0, UNUSED).contains("from another member"));
+        fs::copy(&right, &wrong).unwrap();
+        let repaired = format!("while cluster status --full | grep '{UNUSED}'; do sleep .1; done");
+        succeed(&lab, 0, &repaired);
+    }
+}
+
+#[test]
+#[ignore = "root"]
 fn a_key_file_is_reported_after_a_drop_and_changed_if_cluster_manages_it() {
     let mut lab = super::keys::start(3);
     assert_eq!(cluster(&lab, "key revoke", u32::MAX).code, Some(0));
@@ -275,20 +322,44 @@ fn a_key_file_is_reported_after_a_drop_and_changed_if_cluster_manages_it() {
     lab.logged(0, "packets with another key come from 192.168.10.13");
 }
 
+/// A `corosync.conf` without encryption.
+fn corosync_conf(nodes: u32) -> String {
+    let node =
+        |id| format!("node {{\nring0_addr: 192.168.10.1{id}\nname: iscsi{id}\nnodeid: {id}\n}}\n");
+    let nodes = String::from_iter((1..=nodes).map(node));
+    format!(
+        "totem {{\nversion: 2\ncluster_name: shop\n}}\nnodelist {{\n{nodes}}}\n\
+         quorum {{\nprovider: corosync_votequorum\n}}\n"
+    )
+}
+
+#[test]
+#[ignore = "root"]
+fn an_edit_drops_a_node_after_a_reload_with_a_lower_config_version() {
+    let text = |nodes, version: u32| {
+        corosync_conf(nodes).replace("shop\n", &format!("shop\nconfig_version: {version}\n"))
+    };
+    let mut lab = Lab::new(&Setup::new(&text(3, 9), 3));
+    lab.start_all();
+    let first = common_key(&lab, &[0, 1, 2]);
+    (0..3).for_each(|host| write(&lab, host, &text(3, 2)));
+    succeed(&lab, 0, "cman_tool version -r");
+    lab.shows(&[0, 1, 2], "the lower version", |status| status.config_version == 2);
+    for host in [2, 1, 0] {
+        lab.terminate(host);
+        assert!(lab.ended(host).success());
+    }
+    for host in 0..2 {
+        write(&lab, host, &text(2, 3));
+        lab.start(host, &[]);
+    }
+    assert_ne!(common_key(&lab, &[0, 1]), first);
+}
+
 #[test]
 #[ignore = "root"]
 fn a_corosync_conf_without_encryption_uses_and_follows_the_authkey_of_all_nodes() {
-    let text = |nodes: u32| {
-        let node = |id| {
-            format!("node {{\nring0_addr: 192.168.10.1{id}\nname: iscsi{id}\nnodeid: {id}\n}}\n")
-        };
-        let nodes = String::from_iter((1..=nodes).map(node));
-        format!(
-            "totem {{\nversion: 2\ncluster_name: shop\n}}\nnodelist {{\n{nodes}}}\n\
-             quorum {{\nprovider: corosync_votequorum\n}}\n"
-        )
-    };
-    let mut lab = Lab::new(&Setup::new(&text(3), 3));
+    let mut lab = Lab::new(&Setup::new(&corosync_conf(3), 3));
     let distribute = |lab: &Lab, byte: u8| {
         for host in 0..3 {
             let path = lab.home(host).config().with_file_name("authkey");
@@ -306,7 +377,7 @@ fn a_corosync_conf_without_encryption_uses_and_follows_the_authkey_of_all_nodes(
 
     lab.terminate(2);
     lab.agree(&[0, 1]);
-    (0..2).for_each(|host| write(&lab, host, &text(2)));
+    (0..2).for_each(|host| write(&lab, host, &corosync_conf(2)));
     succeed(&lab, 0, "cman_tool version -r");
     let shown = await_status(&lab, 1, EXPOSED);
     assert!(

@@ -147,6 +147,8 @@ fn a_password_leaves_its_host_only_encrypted_and_tls_is_never_given_up() {
     let both = format!("{plain} {offering}");
     assert_eq!(ask(1, &both, "", None), [false; 0], "anonymous access needs no TLS");
     assert_eq!(ask(1, &both, &login, Some("the password needs it")), [false; 0]);
+    let anonymous = format!("COROSYNC_LDAP_CACERT={certificate}");
+    ask(1, &plain, &anonymous, Some("certificates are configured for it"));
     let trusting = format!("{login} COROSYNC_LDAP_CACERT={certificate}");
     assert_eq!(ask(1, &both, &trusting, None), [true; 3]);
     ask(1, &plain, "", Some("has used TLS before"));
@@ -421,6 +423,19 @@ fn raise(lab: &Lab, hosts: &[usize], server: &Server, version: u64) -> Duration 
         assert_eq!(self::version(lab, host), format!("6.2.0 config {version}\n"));
     }
     took
+}
+
+#[test]
+#[ignore = "root"]
+fn a_version_in_the_directory_that_is_not_in_use_is_a_warning() {
+    let server = server("unused", &conf(3, "ldap_watch_interval=\"1\""));
+    let mut lab = lab(&server, "", 3);
+    lab.start_all();
+    server.set(TOP, "rhcsConfig-version", "6");
+    super::faults::until_shown(&lab, 2, "reported a configuration in LDAP that is not in use");
+    let repair =
+        "cman_tool version -r && while cluster status --full | grep LDAP; do sleep .1; done";
+    assert_eq!(lab.run(2, repair).code, Some(0), "{}", lab.log(0));
 }
 
 #[test]

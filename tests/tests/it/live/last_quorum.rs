@@ -74,6 +74,22 @@ fn nodes_that_restart_apart_wait_for_one_that_is_quorate_alone() {
 
 #[test]
 #[ignore = "root"]
+fn a_node_that_cannot_store_its_record_leaves_only_without_remove() {
+    let lab = start(3);
+    let (lib, moved) = (lab.home(2).dir().join("lib"), lab.scratch().join("moved"));
+    lab.await_key(&[0, 1, 2]);
+    fs::rename(&lib, moved).expect("the directory is ours");
+    // No file can be created in a link that leads nowhere.
+    while std::os::unix::fs::symlink("nowhere/lib", &lib).is_err() {
+        fs::remove_dir_all(&lib).expect("the daemon has created it again");
+    }
+    let ran = lab.run(2, "cman_tool -w leave remove");
+    assert!(ran.code != Some(0) && ran.stderr.contains("leave without remove"), "{ran:?}");
+    ok(&lab, 2, "cman_tool -w leave");
+}
+
+#[test]
+#[ignore = "root"]
 fn a_node_of_a_pair_starts_alone_only_after_a_clean_leave_of_the_other() {
     let mut lab = start(2);
     lab.cut(0);
@@ -91,7 +107,7 @@ fn a_node_of_a_pair_starts_alone_only_after_a_clean_leave_of_the_other() {
 
 #[test]
 #[ignore = "root"]
-fn a_damaged_record_is_no_permission_and_one_of_another_cluster_no_obstacle() {
+fn a_record_that_is_damaged_or_of_another_name_or_id_is_no_permission_in_a_pair() {
     let mut lab = start(2);
     stop(&mut lab, 0);
     lab.agree(&[1]);
@@ -106,9 +122,15 @@ fn a_damaged_record_is_no_permission_and_one_of_another_cluster_no_obstacle() {
     assert!(!start_apart(&mut lab, &[0]));
     stop(&mut lab, 0);
     let file = lab.home(0).config().to_owned();
-    let renamed = fs::read_to_string(&file).expect("it exists").replace("\"some\"", "\"other\"");
-    fs::write(file, renamed).expect("the directory is ours");
-    assert!(start_apart(&mut lab, &[0]));
+    let text = fs::read_to_string(&file).expect("it exists");
+    for (old, new) in [("\"some\"", "\"other\""), ("nodeid=\"1\"", "nodeid=\"7\"")] {
+        fs::write(&file, text.replace(old, new)).expect("the directory is ours");
+        lab.start(0, &[]);
+        lab.shows(&[0], "the wait for its peer", |status| {
+            !status.quorum.quorate && status.waits.iter().any(|it| it.contains("stayed quorate"))
+        });
+        stop(&mut lab, 0);
+    }
 }
 
 #[test]

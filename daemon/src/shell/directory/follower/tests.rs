@@ -19,10 +19,30 @@ fn texts(line: Option<Line>) -> Option<String> {
 }
 
 #[test]
-fn the_directory_is_polled_by_one_node_and_only_if_enabled() {
+fn the_directory_is_polled_by_one_node_which_listens_only_if_enabled() {
     assert_eq!((follower(true).asks(true), follower(true).asks(false)), (true, false));
-    assert_eq!(follower(true).pace(), Some(EVERY));
-    assert_eq!((follower(false).asks(true), follower(false).pace()), (false, None));
+    assert_eq!(follower(true).pace(), EVERY);
+    assert_eq!((follower(false).asks(true), follower(false).asks(false)), (true, false));
+    assert_eq!((follower(true).listens(true), follower(false).listens(true)), (true, false));
+}
+
+#[test]
+fn a_configuration_that_a_restart_would_read_is_reported_until_it_is_in_use() {
+    let (running, edited) = (edition(5), Edition { version: 5, ..edition(1) });
+    for (watches, found, is_reported) in [
+        (false, edited, true),
+        (true, edited, true),
+        (false, edition(6), true),
+        (true, edition(6), false),
+        (false, edition(4), false),
+    ] {
+        let mut follower = follower(watches);
+        follower.found(found, running, true);
+        assert_eq!(follower.differs_from(running), is_reported, "{watches} {found:?}");
+        assert!(!follower.differs_from(edition(6)));
+        follower.found(running, running, true);
+        assert!(!follower.differs_from(running));
+    }
 }
 
 #[test]
@@ -70,12 +90,12 @@ fn a_directory_failure_and_its_recovery_are_logged_once() {
 fn a_node_with_a_local_copy_polls_until_the_directory_is_up_to_date() {
     let following = LdapWatch { enabled: false, interval: EVERY };
     let mut follower = Follower::new(following, Some("nobody answers".to_owned()));
-    assert_eq!((follower.asks(false), follower.pace()), (true, Some(EVERY)));
+    assert_eq!((follower.asks(false), follower.pace()), (true, EVERY));
     follower.found(edition(4), edition(5), false);
     assert_eq!(follower.copy(), Some("nobody answers"), "the version is too old");
     let back = follower.found(edition(5), edition(5), false);
     assert!(texts(back.line).expect("a message").contains("answers"));
-    assert_eq!((follower.copy(), follower.asks(false), follower.pace()), (None, false, None));
+    assert_eq!((follower.copy(), follower.asks(false)), (None, false));
 }
 
 #[test]

@@ -60,6 +60,24 @@ fn a_remaining_member_does_not_count_as_fenced() {
     assert_eq!(refused.code, Some(1), "a member is not confirmed: {refused:?}");
 }
 
+#[test]
+#[ignore = "root"]
+fn the_id_of_a_lost_node_passes_to_another_name_only_after_a_proof() {
+    let text = conf().replace("agent=\"fence_miswired\"", "agent=\"fence_lab\" fails=\"1\"");
+    let lab = Lab::new(&Setup::new(&text, 4));
+    let rack = Rack::new(&lab);
+    let _ = start(&lab, &rack);
+    let _ = rack.crash(2);
+    let _ = until(&lab, 0, "a failed round", |domain| !domain.history().is_empty());
+    let renamed = text.replace("name=\"iscsi3\"", "name=\"192.168.10.19\"");
+    let renamed = renamed.replace("config_version=\"1\"", "config_version=\"2\"");
+    fs::write(lab.home(0).config(), renamed).expect("the lab owns it");
+    let refused = lab.run(0, "cman_tool version -r");
+    assert!(refused.stderr.contains("run: cluster fence confirm iscsi3"), "{refused:?}");
+    let ran = lab.run(0, "cluster fence confirm iscsi3 && until cman_tool version -r; do :; done");
+    assert_eq!(ran.code, Some(0), "{ran:?}");
+}
+
 /// The last node has no quorum, and no other node is left to agree to its leaving.
 #[test]
 #[ignore = "root"]
