@@ -510,8 +510,9 @@ fn remove_and_destroy_leave_no_secret() {
         for f in description/pw files.conf.old monitor-password key.old key.next-1 $d/key
         do echo S3cret >$f; done";
     (1..=3).for_each(|host| drop(site.ok(host, secrets)));
-    let left = "find /etc/cluster /etc/corosync/qdevice /var/lib/cluster/files -type f |
-        grep -v lock; grep -s ' clusterd:[nw]' ~/.ssh/authorized_keys ~/.ssh/known_hosts; :";
+    let left = "find /etc/cluster /etc/corosync/qdevice -type f | grep -v lock
+        grep -rl S3cret /var/lib/cluster; find /var/lib/cluster -path '*/files/*'
+        grep -s ' clusterd:[nw]' ~/.ssh/authorized_keys ~/.ssh/known_hosts; :";
     site.ok(1, "cluster remove node3");
     assert_eq!(site.ok(3, left), "/etc/cluster/cluster.conf.removed\n");
     site.ok(2, "! test -e /var/lib/cluster/files/hosts/node3");
