@@ -9,6 +9,7 @@
 //! | `copy NODE ID KIND NAME` | the disk of that node has it; `ID` is the seat in the lease table |
 //! | `retired KIND NAME` | the program no longer needs it |
 //! | `deleted map NAME`, `forgotten map NAME` | it is retired, and may begin empty |
+//! | `emptied REVISION map NAME` | the revision of that deletion |
 //! | `closed NODE KIND NAME` | the program on that node does not use it |
 //! | `history ID KIND NAME` | in memory: the id of its last first start |
 //! | `lost KIND NAME` | that id has changed, and nobody has confirmed the loss |
@@ -62,11 +63,30 @@ fn copy(node: u32, seat: u64, group: &str) -> String {
     record(&format!("copy {node} {seat:x}"), group)
 }
 
-/// The records of the first starts of a group in memory.
-pub(crate) fn histories<'a>(records: &'a Records, group: &str) -> impl Iterator<Item = &'a String> {
+/// The records `FACT VALUE KIND NAME` of a group, each with its value.
+fn values<'a>(
+    records: &'a Records,
+    fact: &str,
+    group: &str,
+) -> impl Iterator<Item = (&'a String, &'a str)> + use<'a> {
     let name = short_name(group).replace('/', " ");
-    let all = records.range("history ".to_owned().."history!".to_owned());
-    all.filter(move |it| it.splitn(3, ' ').last() == Some(&name))
+    records.range(format!("{fact} ")..format!("{fact}!")).filter_map(move |record| {
+        let (value, rest) = record.split_once(' ')?.1.split_once(' ')?;
+        (rest == name).then_some((record, value))
+    })
+}
+
+/// The records of the first starts of a group in memory.
+pub(crate) fn histories<'a>(
+    records: &'a Records,
+    group: &str,
+) -> impl Iterator<Item = &'a String> + use<'a> {
+    values(records, "history", group).map(|(record, _)| record)
+}
+
+/// The revision at which a map was deleted, unless it was written again.
+pub(crate) fn deleted_at(records: &Records, group: &str) -> Option<u64> {
+    values(records, "emptied", group).filter_map(|(_, value)| value.parse().ok()).max()
 }
 
 /// The next change that records the first start of a group in memory, and the loss of another one.
@@ -103,8 +123,9 @@ pub(crate) struct Catalog(Mutex<Facts>);
 struct Facts {
     /// The maps and machines that have been ready on this node, or have a state on its disk.
     started: BTreeSet<String>,
-    /// The maps whose last write has deleted them. An open one does not revive its name.
-    deleted: BTreeSet<String>,
+    /// The maps whose last write has deleted them, with its revision. An open one does not revive
+    /// its name.
+    deleted: BTreeMap<String, u64>,
     /// The records in the local lease table, and whether it has been ready.
     records: Records,
     is_current: bool,
@@ -176,9 +197,11 @@ impl Catalog {
     }
 
     /// Returns whether that is a change.
-    pub(crate) fn set_deleted(&self, group: &str, is_deleted: bool) -> bool {
+    pub(crate) fn set_deleted(&self, group: &str, revision: Option<u64>) -> bool {
         let deleted = &mut lock(&self.0).deleted;
-        if is_deleted { deleted.insert(group.to_owned()) } else { deleted.remove(group) }
+        let before = deleted.remove(group);
+        deleted.extend(revision.map(|it| (group.to_owned(), it)));
+        before != revision
     }
 
     pub(crate) fn on_started(&self, groups: impl IntoIterator<Item = String>) {
@@ -202,9 +225,11 @@ impl Catalog {
     ) -> Option<Correction> {
         let Facts { started, deleted, records, .. } = &*lock(&self.0);
         let copies: Records = started.iter().filter_map(|it| Some(copy(node, seat?, it))).collect();
-        let (gone, live): (Vec<_>, Vec<_>) = open.keys().partition(|it| deleted.contains(*it));
+        let (gone, live): (Vec<_>, Vec<_>) = open.keys().partition(|it| deleted.contains_key(*it));
         // A caller waits for the retirement, so that is added and removed last.
-        let retired: Vec<_> = gone.iter().flat_map(|it| [deletion(it), retirement(it)]).collect();
+        let emptied = |group: &String| record(&format!("emptied {}", deleted[group]), group);
+        let retired = gone.into_iter().flat_map(|it| [emptied(it), deletion(it), retirement(it)]);
+        let retired: Vec<_> = retired.collect();
         if let Some(missing) =
             started.iter().chain(&copies).chain(&retired).find(|it| !records.contains(*it))
         {
@@ -216,7 +241,10 @@ impl Catalog {
         }
         let own = format!("copy {node} ");
         let outdated = records.iter().filter(|it| it.starts_with(&own) && !copies.contains(*it));
-        let marks = live.iter().flat_map(|it| [forgetting(it), deletion(it), retirement(it)]);
+        let marks = live.into_iter().flat_map(|it| {
+            let revisions = values(records, "emptied", it).map(|(record, _)| record.clone());
+            revisions.chain([forgetting(it), deletion(it), retirement(it)])
+        });
         let revived = marks.filter(|it| records.contains(it));
         outdated.cloned().chain(revived).next().map(Correction::Remove)
     }

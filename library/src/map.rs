@@ -196,6 +196,8 @@ pub(crate) enum Command<K, V> {
     Delete,
     /// Ends the log of a recovered map: raises its revision, and drops the tokens of its guards.
     Recover(Raise),
+    /// Deletes a recovered map that has missed the deletion with this revision.
+    DeleteBefore(u64),
     /// Empties a map that [begins again](opening), and sets a lower limit for its revision.
     Begin {
         revision: u64,
@@ -227,6 +229,8 @@ impl<K: Data + Clone + Ord, V: Data + Clone> Machine for Entries<K, V> {
             Command::Owned(batch, owned) => self.apply_batch(batch, owned)?,
             Command::Expire(owners) => self.expire(&owners),
             Command::Delete => self.clear(0, true),
+            Command::DeleteBefore(revision) if self.head.revision >= revision => {}
+            Command::DeleteBefore(revision) => self.clear(revision, true),
             Command::Begin { revision, is_deleted } => self.clear(revision, is_deleted),
             Command::Recover(raise) => self.recover(raise),
         }

@@ -30,10 +30,12 @@ impl<K: Data + Clone + Ord, V: Data + Clone> Keeper<K, V> {
         let Self { replica, overview, .. } = self;
         while replica.ready().await.is_ok() {
             let changed = replica.changed();
-            let (owners, is_deleted) = replica.peek(|it| (it.owners.list(), it.is_deleted)).await;
-            if overview.catalog.set_deleted(replica.group(), is_deleted) {
+            let (owners, deleted_at) = replica
+                .peek(|it| (it.owners.list(), it.is_deleted.then_some(it.head.revision)))
+                .await;
+            if overview.catalog.set_deleted(replica.group(), deleted_at) {
                 overview.wake();
-                if is_deleted {
+                if deleted_at.is_some() {
                     replica.request_snapshot();
                 }
             }

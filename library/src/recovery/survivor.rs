@@ -25,6 +25,8 @@ pub(crate) struct Survivor {
     missing: Vec<String>,
     /// The records of their retirement.
     retired: Vec<String>,
+    /// The revisions at which maps were deleted. This voter may have been away then.
+    deleted: BTreeMap<String, u64>,
     /// The id of the cluster and its last token; 0 without a lease table.
     cluster: u64,
     last_token: u64,
@@ -62,7 +64,11 @@ impl Survivor {
         let missing = missing.map(|group| short_name(group).to_owned()).collect();
         let retired = groups.keys().filter(|it| !is_needed(it));
         let retired = retired.map(|group| catalog::retirement(group)).collect();
+        let deleted = groups.keys().filter_map(|group| {
+            Some((short_name(group).to_owned(), catalog::deleted_at(&records, group)?))
+        });
         Ok(Self {
+            deleted: deleted.collect(),
             replicas: groups
                 .into_iter()
                 .map(|(it, rest)| (short_name(&it).to_owned(), rest))
@@ -116,6 +122,9 @@ impl Survivor {
         };
         for (name, stored) in self.replicas {
             let mut commands: Vec<Bytes> = commands(&stored).cloned().collect();
+            if let Some(&revision) = self.deleted.get(&name) {
+                commands.push(encode(&Command::<(), ()>::DeleteBefore(revision))?);
+            }
             if name.starts_with(MAP) {
                 commands.push(encode(&Command::<(), ()>::Recover(seeder.raise))?);
             }

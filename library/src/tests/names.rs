@@ -364,3 +364,19 @@ fn a_voter_is_not_removed_while_a_closed_map_would_keep_its_seat() {
         cluster.node(1).remove_voter(3).await.unwrap();
     });
 }
+
+#[test]
+fn a_recovery_from_a_voter_that_has_missed_a_deletion_does_not_undo_it() {
+    Simulation::new(3).durable().run(async |cluster| {
+        let [a, b, _c] = open_all(cluster).await;
+        b.put(1, 10).await.unwrap();
+        sleep(SECOND).await;
+        cluster.crash(1);
+        b.delete().await.unwrap();
+        drop((a, b));
+        cluster.start(1).await.ready().await.unwrap();
+        sleep(SECOND).await;
+        (2..=3).for_each(|id| cluster.wipe(id));
+        expect_new_life(&super::recover(cluster, &[1]).await[0], 2).await;
+    });
+}
