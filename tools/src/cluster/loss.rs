@@ -336,7 +336,7 @@ impl Loss {
         let unrecorded = self
             .unrecorded
             .iter()
-            .map(|name| warning(name, format!("no primary of {name} is recorded, so it waits")));
+            .map(|name| warning(name, format!("no primary of {name} is recorded, so it may wait")));
         unknown.chain(unrecorded).collect()
     }
 

@@ -156,7 +156,7 @@ mod long {
             std::fs::write(site.path("ssh"), script).expect("the lab owns it");
             let ssh = format!("CLUSTER_SSH='sh {}'", site.path("ssh").display());
             for (prefix, applied) in [
-                (&*ssh, "the votes, the configuration and the register"),
+                (&*ssh, "the votes, the configuration, the register and service db"),
                 ("", "the configuration"),
             ] {
                 let ran = site.run(0, &format!("{prefix} cluster accept-loss --force"));
@@ -308,6 +308,30 @@ mod long {
             follow(site, 1, "has another history than iscsi1", "Two histories meet");
             push(site, 1, "later");
             assert_eq!(Vec::from_iter(site.files(1)), ["common", "kept", "later"]);
+        });
+    }
+
+    #[test]
+    #[ignore = "root"]
+    fn the_history_without_the_first_consent_can_be_chosen_too() {
+        with_site("other-history", PAIR, |site| {
+            super::leave_second_host_behind(site, 0);
+            follow(site, 1, "no quorum here", "The survivor is outdated");
+            push(site, 1, "forked");
+            site.off(1);
+            site.on(0);
+            push(site, 0, "kept");
+            // The first host fences the second one before it promotes.
+            until_primary(site, 0);
+            site.on(1);
+            site.until(0, "cluster status --full | grep 'iscsi2 is not admitted'");
+            let raise =
+                "sed -i 's/config_version=.1./config_version=\"2000000000\"/' $CLUSTER_CONF";
+            run_section(site, 0, "A node has another", |it| format!("{raise} && {it}"));
+            site.until_complete();
+            follow(site, 0, "has another history than iscsi2", "Two histories meet");
+            push(site, 0, "later");
+            assert_eq!(Vec::from_iter(site.files(0)), ["common", "kept", "later", "lost"]);
         });
     }
 
