@@ -31,10 +31,10 @@ pub(crate) const TARGETS: &[Target] = &[
 /// A hello, a request, a refusal, a fragment of a grant and the reply to an unrelated key.
 const KEY_DATAGRAMS: [&[u8]; 5] = [
     b"Tk\0\0\0\x01\x01\0\0\0\0\0\0\0\x02its mark16 bytes of host",
-    b"Tk\0\0\0\x01\x02\x01\x01\0\0\0\0\x09\0\0\0\0\0\0\0\x01its mark\x03key\x04host\x06signed",
+    b"Tk\0\0\0\x01\x02\x01\x01\0\0\0\0\0\x09\0\0\0\0\0\0\0\x01its mark\x03key\x04host\x06signed",
     b"Tk\0\0\0\x01\x03\0in proof\x04host\x06signed",
     b"Tk\0\0\0\x01\x04\0\x01\0\x06sealed",
-    b"Tk\0\0\0\x01\x05\0\0\0\x09",
+    b"Tk\0\0\0\x01\x05\x01\0\0\0\x09",
 ];
 
 /// Messages of the quorum, of the configuration and of clients in strict mode.

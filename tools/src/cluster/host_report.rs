@@ -203,7 +203,7 @@ pub(super) struct Daemon {
     pub(super) has_agreed_key: bool,
     /// Whether a former host may have the key in use.
     pub(super) has_exposed_key: bool,
-    /// Whether the members refuse this node, because it lacks their key.
+    /// Whether this node lacks the key of the members, or that of another running node.
     pub(super) lacks_key: bool,
     /// Conditions that the daemon waits for, as text.
     pub(super) waits: Vec<String>,

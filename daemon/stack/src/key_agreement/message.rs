@@ -207,6 +207,8 @@ pub(super) struct Request {
     pub(super) knows_host: bool,
     /// Whether it gives up its key if the two are unrelated.
     pub(super) gives_way: bool,
+    /// Whether the recipient could take a seat from it.
+    pub(super) has_vacancy: bool,
     pub(super) seniority: Seniority,
     /// The ephemeral key for the grant.
     pub(super) public_key: Bytes,
@@ -250,7 +252,10 @@ pub(super) enum Datagram {
         signature: Signature,
     },
     /// The reply to a request if neither host knows the other one or its key.
-    Unrelated(Seniority),
+    Unrelated {
+        seniority: Seniority,
+        has_vacancy: bool,
+    },
     /// A part of a [`Grant`].
     Fragment {
         index: u8,
@@ -270,7 +275,9 @@ impl Datagram {
             }
             Self::Request(it) => {
                 bytes.push(2);
-                bytes.extend([it.is_stored, it.knows_host, it.gives_way].map(u8::from));
+                bytes.extend(
+                    [it.is_stored, it.knows_host, it.gives_way, it.has_vacancy].map(u8::from),
+                );
                 bytes.extend(it.seniority.0.to_be_bytes());
                 it.rank.put(&mut bytes);
                 put_short(&mut bytes, &it.public_key);
@@ -281,8 +288,8 @@ impl Datagram {
                 bytes.extend(proof.to_be_bytes());
                 signature.put(&mut bytes);
             }
-            Self::Unrelated(Seniority(seconds)) => {
-                bytes.push(5);
+            Self::Unrelated { seniority: Seniority(seconds), has_vacancy } => {
+                bytes.extend([5, u8::from(*has_vacancy)]);
                 bytes.extend(seconds.to_be_bytes());
             }
             Self::Fragment { index, is_last, bytes: part } => {
@@ -300,6 +307,7 @@ impl Datagram {
                 is_stored: reader.u8()? != 0,
                 knows_host: reader.u8()? != 0,
                 gives_way: reader.u8()? != 0,
+                has_vacancy: reader.u8()? != 0,
                 seniority: Seniority(reader.u32()?),
                 rank: Rank::read(&mut reader)?,
                 public_key: reader.short()?,
@@ -315,7 +323,10 @@ impl Datagram {
                 is_last: reader.u8()? != 0,
                 bytes: reader.long()?,
             },
-            5 => Self::Unrelated(Seniority(reader.u32()?)),
+            5 => Self::Unrelated {
+                has_vacancy: reader.u8()? != 0,
+                seniority: Seniority(reader.u32()?),
+            },
             unknown => return Err(reader.bad("kind", unknown)),
         };
         reader.end().map(|()| datagram)

@@ -14,7 +14,7 @@
 //! step is repeated with the next packet, so none needs a timer.
 //!
 //! If the node can accept neither, the keys are *unrelated*. A node that shares its key with nobody
-//! and trusts the address of the other one then gives its key up. For the rest, see `unrelated.rs`.
+//! then gives it up, if each has a vacant seat for the other. For the rest, see `unrelated.rs`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -25,7 +25,7 @@ use totem::{Instant, NodeId};
 
 use super::keys::{Keys, mark, proof};
 use super::message::{Datagram, Grant, Rank, Request, Signature};
-use super::unrelated::{FORGET_DELAY, Unrelated};
+use super::unrelated::{FORGET_DELAY, Sighting, Unrelated};
 use crate::api::keys::{KeyEvent, KeyPeer, Recipient};
 use crate::effect::Report;
 use crate::outbox::Outbox;
@@ -79,7 +79,7 @@ pub(super) struct Arrival {
     pub(super) from: KeyPeer,
     /// The seat that any host at this address may take.
     pub(super) vacancy: Option<SeatId>,
-    /// Whether this node gives up its key if that of the sender is unrelated.
+    /// Whether this node gives up its key for a vacant seat under an unrelated key of the sender.
     pub(super) gives_way: bool,
 }
 
@@ -156,11 +156,14 @@ impl Outsiders {
                     self.on_refused(Refusal { by, mark: keys.mark, is_invited }, outbox);
                 }
             }
-            Datagram::Unrelated(seniority) => {
+            Datagram::Unrelated { seniority, has_vacancy } => {
                 let is_due = self.pending.get(&from).is_some_and(|it| !it.knows_host);
                 match from.listed.filter(|_| is_due && keys.record.current.is_some()) {
-                    Some(_) if gives_way => keys.give_up(outbox),
-                    Some(node) => self.unrelated.insert(now, (node, seniority), keys.mark, outbox),
+                    Some(_) if gives_way && has_vacancy => keys.give_up(outbox),
+                    Some(node) => {
+                        let sighting = Sighting { node, seniority, mark: keys.mark };
+                        self.unrelated.insert(now, sighting, outbox);
+                    }
                     None => {}
                 }
             }
@@ -179,7 +182,7 @@ impl Outsiders {
 
     /// The request to the sender of a hello, which claims to be this `host`.
     fn request(&mut self, hello: Arrival, host: HostId, keys: &mut Keys) -> Option<Datagram> {
-        let Arrival { now, from: to, gives_way, .. } = hello;
+        let Arrival { now, from: to, vacancy, gives_way } = hello;
         if !self.requests.allows(now, to) {
             return None;
         }
@@ -199,6 +202,7 @@ impl Outsiders {
             is_stored: keys.has_file,
             knows_host: pending.knows_host,
             gives_way,
+            has_vacancy: vacancy.is_some(),
             seniority: self.unrelated.seniority(now),
             signature: keys.sign(&[REQUEST, &public_key])?,
             public_key,
@@ -219,17 +223,19 @@ impl Outsiders {
         let host = keys.signer(&[REQUEST, &request.public_key], &request.signature)?;
         let known = keys.outdated(request.rank.mark).map(proof);
         if known.is_none() && !request.knows_host {
-            match from.listed.filter(|_| !request.gives_way) {
-                Some(_) if gives_way => {
+            let (seniority, has_vacancy) = (self.unrelated.seniority(now), vacancy.is_some());
+            match from.listed.filter(|_| !(request.gives_way && has_vacancy)) {
+                Some(_) if gives_way && request.has_vacancy => {
                     keys.give_up(outbox);
                     return None;
                 }
                 Some(node) => {
-                    self.unrelated.insert(now, (node, request.seniority), keys.mark, outbox);
+                    let sighting = Sighting { node, seniority: request.seniority, mark: keys.mark };
+                    self.unrelated.insert(now, sighting, outbox);
                 }
                 None => {}
             }
-            return Some(vec![Datagram::Unrelated(self.unrelated.seniority(now))]);
+            return Some(vec![Datagram::Unrelated { seniority, has_vacancy }]);
         }
         from.listed.into_iter().for_each(|node| self.unrelated.remove(node));
         let (node, roster) = (from.listed.unwrap_or(from.claimed), &mut keys.record.roster);

@@ -532,3 +532,19 @@ fn files_that_were_set_back_drop_a_node_with_the_version_that_the_status_names()
     assert_ne!(world.agree(&[1, 2]), first);
     assert_eq!(world.status(1).later_version, None);
 }
+
+#[test]
+fn an_admission_does_not_make_a_node_give_its_key_up_for_a_host_that_would_refuse_it() {
+    for higher in [1, 2] {
+        let mut world = unrelated_pair(higher);
+        world.start(&[1], TWO);
+        world.agree(&[1]);
+        world.admit(1, 2);
+        let key = world.agree(&[1]);
+        world.wait(20);
+        world.start(&[2], TWO);
+        world.wait(20);
+        assert!(world.is_quorate(1) && !world.is_quorate(2));
+        assert_eq!((world.agree(&[1]), world.status(1).unrelated), (key, [2].into()));
+    }
+}

@@ -30,6 +30,14 @@ pub(super) struct Unrelated {
     peers: BTreeMap<NodeId, Peer>,
 }
 
+/// A node whose key is unrelated to the one with this `mark`, which this node uses.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Sighting {
+    pub(super) node: NodeId,
+    pub(super) seniority: Seniority,
+    pub(super) mark: u64,
+}
+
 #[derive(Debug)]
 struct Peer {
     end: Instant,
@@ -48,12 +56,10 @@ impl Unrelated {
         Seniority(seconds.unwrap_or(u32::MAX))
     }
 
-    /// Records a node whose key is unrelated to the one with this `mark`.
     pub(super) fn insert(
         &mut self,
         now: Instant,
-        (node, Seniority(theirs)): (NodeId, Seniority),
-        mark: u64,
+        Sighting { node, seniority: Seniority(theirs), mark }: Sighting,
         outbox: &mut Outbox,
     ) {
         let Seniority(own) = self.seniority(now);

@@ -63,7 +63,7 @@ fn state(Picture { status, nodes }: Picture, release: String) -> Daemon {
         device_votes: status.quorum.device,
         device_unregistered: false,
         has_old_key: status.counters.iter().any(|(name, _)| name == "old_key"),
-        lacks_key: status.key.refused_by != 0,
+        lacks_key: status.key.refused_by != 0 || !status.key.unrelated.is_empty(),
         has_agreed_key: status.key.agreed,
         has_exposed_key: status.key.changing || !status.key.former_nodes.is_empty(),
         foreign_packets: foreign.map_or(0, |(_, packets)| *packets),
