@@ -159,7 +159,7 @@ impl Pair {
         let off = ports.into_iter().filter(|it| it.1).map(|it| it.0.to_owned()).collect();
         let logins = if draw.lies { 2 * u64::from(draw.has_spare) } else { 1 };
         let seconds = u32::try_from(logins * draw.login / 1000).expect("it is short");
-        let answers = PortAnswers { off, unknown: BTreeSet::new(), seconds };
+        let answers = PortAnswers { off, unknown: BTreeSet::new(), incomplete: None, seconds };
         self.nodes[1 - index].agent.ports_checked(id(index), 1, answers);
         [1 - index, index, 1 - index].into_iter().for_each(|it| self.step(it, Input::Nothing));
     }

@@ -14,6 +14,8 @@ pub struct PortAnswers {
     pub off: BTreeSet<String>,
     /// Ports whose device has failed, or was not asked.
     pub unknown: BTreeSet<String>,
+    /// The configured ports, if a device has failed. It may be a wrong port under a new name.
+    pub incomplete: Option<BTreeSet<String>>,
     /// As [`Ports::seconds`].
     pub seconds: u32,
 }
@@ -28,7 +30,8 @@ pub(super) struct PortReports {
 impl PortAnswers {
     /// The new state of a node with these `wrong` ports.
     fn result(&self, wrong: &BTreeSet<String>) -> Ports {
-        let still_wrong = wrong.intersection(&self.unknown).cloned().collect();
+        let renamed = self.incomplete.iter().flat_map(|configured| wrong.difference(configured));
+        let still_wrong = wrong.intersection(&self.unknown).chain(renamed).cloned().collect();
         let mut ports = Ports { off: self.off.clone(), wrong: still_wrong, seconds: self.seconds };
         ports.refute(if planted!(EveryOffIsWrong) { &self.off } else { wrong });
         ports
@@ -44,7 +47,7 @@ impl PortReports {
     pub(super) fn is_on(&mut self, id: u32, port: &str, domain: &Domain) {
         let Some(node) = domain.nodes().get(&id) else { return };
         let seconds = node.ports.as_ref().map_or(0, |ports| ports.seconds);
-        let unasked = PortAnswers { off: BTreeSet::new(), unknown: self.wrong.of(id), seconds };
+        let unasked = PortAnswers { unknown: self.wrong.of(id), seconds, ..PortAnswers::default() };
         let (_, answers) = self.pending.entry(id).or_insert((node.incarnation, unasked));
         answers.off.remove(port);
         answers.unknown.remove(port);
@@ -72,5 +75,19 @@ impl PortReports {
         let runs =
             own.filter(|it| !it.off.is_empty()).map(|it| Command::Runs { off: it.off.clone() });
         self.pending.iter().map(report).chain(runs).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_renamed_wrong_port_is_remembered_until_a_check_is_complete() {
+        let [old, new] = ["old", "new"].map(|name| BTreeSet::from([name.to_owned()]));
+        let (unknown, incomplete) = (new.clone(), Some(new));
+        let failed = PortAnswers { unknown, incomplete, ..PortAnswers::default() };
+        assert_eq!(failed.result(&old).wrong, old);
+        assert!(PortAnswers::default().result(&old).wrong.is_empty());
     }
 }

@@ -219,6 +219,7 @@ impl Subject<'_> {
         let Requests { on, off, has_failed, .. } = requests;
         let unknown = node.devices().map(Device::port_name).filter(|it| !on.contains(it));
         let unknown = unknown.filter(|it| !off.contains(it)).collect();
+        let incomplete = has_failed.then(|| node.devices().map(Device::port_name).collect());
         let seconds = proven.map_or(0, |took| took.as_secs().try_into().unwrap_or(u32::MAX));
         let conclude = |(method, device, it): (&str, String, Finding)| Checked {
             method: method.to_owned(),
@@ -227,7 +228,7 @@ impl Subject<'_> {
         };
         NodeCheck {
             found: findings.into_iter().map(conclude).collect(),
-            ports: PortAnswers { off, unknown, seconds },
+            ports: PortAnswers { off, unknown, incomplete, seconds },
             is_ambiguous: !has_failed
                 && node.devices().any(|it| is_ambiguous(it, agents, is_guest)),
         }
