@@ -53,13 +53,14 @@ fn change(nodes: &[String], what: &str, page: &str) -> Finding {
     Finding::warning(nodes, format!("after the upgrade, {}", printable(what)), remedy)
 }
 
-/// Whether the last release sends a password to `ldap://` in clear text, without being told to.
+/// Whether the last release uses `ldap://` in clear text despite a password or certificates.
 fn may_lose_directory(variables: &Defaults) -> bool {
     let urls = variables.get("COROSYNC_LDAP_URL").unwrap_or_default().to_ascii_lowercase();
     let mut servers = urls.split_whitespace().filter_map(|it| it.strip_prefix("ldap://"));
     let is_local =
         |it: &str| matches!(it.split([':', '/']).next(), Some("localhost" | "127.0.0.1"));
-    variables.get("COROSYNC_LDAP_BINDDN").is_some()
+    let has_certificates = variables.get("COROSYNC_LDAP_CACERT").is_some();
+    (variables.get("COROSYNC_LDAP_BINDDN").is_some() || has_certificates)
         && variables.get("COROSYNC_LDAP_STARTTLS").is_none()
         && servers.any(|it| !is_local(it))
 }

@@ -42,6 +42,7 @@ proves() {
     name=$(query "$1/@name")
     common="/cluster/fencedevices/fencedevice[@name=\"$name\"]"
     agent=$(query "$1/@agent" || query "$common/@agent" || echo "fenced_$name")
+    if { query "$1/@network_fencing" || query "$common/@network_fencing"; } >/dev/null; then agent=fence_scsi; fi
     case ${agent##*/} in
     fence_dummy) attribute=test_only condition='this is a test' ;;
     fence_brocade | fence_cisco_mds | fence_ifmib | fence_mpath | fence_sanbox2 | fence_scsi)
