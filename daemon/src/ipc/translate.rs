@@ -514,6 +514,13 @@ fn refused_by_stack(refusal: &Refusal) -> reply::What {
                         others later: repair its state directory, or leave without remove";
             refused(Reason::Invalid, text.to_owned())
         }
+        Refusal::Unproven(node) => {
+            let text = format!(
+                "the old host of node {node} is lost and may still run. Make sure that it is off, \
+                 and run: cluster fence confirm {node}"
+            );
+            refused(Reason::Invalid, text)
+        }
         Refusal::Votes(why) => refused(votes_reason(why), votes_refused(why)),
         Refusal::Device(why) => refused(device_reason(why), why.to_string()),
         Refusal::Port(why) => refused(ports::reason(why), why.to_string()),

@@ -247,6 +247,11 @@ impl Shell {
     /// Passes a request to the stack, unless it concerns a key of the map that has an effect.
     pub(super) fn command(&mut self, now: Instant, request: RequestId, mut command: Command) {
         self.faults.unproven.on_command(&command);
+        if let Command::AdmitHost(node) = command
+            && self.faults.unproven.contains(node)
+        {
+            return self.sources.ipc.reply(request, &Reply::Refused(Refusal::Unproven(node)));
+        }
         if matches!(command, Command::Leave(Leave { remove: true, .. }))
             && self.recorder.as_ref().is_some_and(Recorder::is_unwritable)
         {

@@ -212,6 +212,8 @@ pub enum Refusal {
     NoAgreedKey,
     /// This node could not store that the others lower their expected votes when it leaves.
     NoRecord,
+    /// The node is lost, and its old host is not proven to have stopped.
+    Unproven(NodeId),
     /// The vote counter rejected the request.
     Votes(quorum::Refused),
     /// Invalid request for a quorum device.

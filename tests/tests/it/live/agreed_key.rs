@@ -244,6 +244,29 @@ fn cluster_replaces_a_refused_host_whose_daemon_runs() {
 
 #[test]
 #[ignore = "root"]
+fn another_machine_replaces_a_lost_node_only_after_a_proof() {
+    let mut lab = super::keys::start(3);
+    common_key(&lab, &[0, 1, 2]);
+    lab.kill(2);
+    lab.agree(&[0, 1]);
+    fs::remove_dir_all(lab.home(2).dir().join("lib")).unwrap();
+    fs::remove_file(etc(&lab, 2).join("cluster.conf")).unwrap();
+    // The third node is missing at the start of the fence domain, and has no fence device.
+    let programs = lab::programs();
+    let mut command = Command::new(programs.join("fenced"));
+    lab.home(0).settle(&mut command);
+    let _fenced = lab.spawn(0, &mut command);
+    succeed(&lab, 0, &format!("until {programs:?}/fence_tool join -t 30; do sleep .1; done"));
+    await_status(&lab, 0, "cluster fence confirm iscsi");
+    let ran = cluster(&lab, "replace iscsi3", u32::MAX);
+    assert!(ran.code == Some(3) && ran.stdout.contains("cluster fence confirm iscsi3"), "{ran:?}");
+    succeed(&lab, 0, "cluster fence confirm iscsi3");
+    let ran = cluster(&lab, "replace iscsi3", u32::MAX);
+    assert_eq!(ran.code, Some(0), "{ran:?}");
+}
+
+#[test]
+#[ignore = "root"]
 fn a_pair_with_unrelated_keys_has_one_quorum_at_most_and_names_the_remedy() {
     let mut lab = lab::keys::start(include_str!("listing1.conf"), 2);
     common_key(&lab, &[0, 1]);

@@ -62,11 +62,12 @@ fn a_remaining_member_does_not_count_as_fenced() {
 
 #[test]
 #[ignore = "root"]
-fn the_id_of_a_lost_node_passes_to_another_name_only_after_a_proof() {
+fn the_id_of_a_lost_node_passes_to_another_host_only_after_a_proof() {
     let text = conf().replace("agent=\"fence_miswired\"", "agent=\"fence_lab\" fails=\"1\"");
     let lab = Lab::new(&Setup::new(&text, 4));
     let rack = Rack::new(&lab);
     let _ = start(&lab, &rack);
+    lab.await_key(&[0, 1, 2]);
     let _ = rack.crash(2);
     let _ = until(&lab, 0, "a failed round", |domain| !domain.history().is_empty());
     let renamed = text.replace("name=\"iscsi3\"", "name=\"192.168.10.19\"");
@@ -74,7 +75,10 @@ fn the_id_of_a_lost_node_passes_to_another_name_only_after_a_proof() {
     fs::write(lab.home(0).config(), renamed).expect("the lab owns it");
     let refused = lab.run(0, "cman_tool version -r");
     assert!(refused.stderr.contains("run: cluster fence confirm iscsi3"), "{refused:?}");
-    let ran = lab.run(0, "cluster fence confirm iscsi3 && until cman_tool version -r; do :; done");
+    let refused = lab.run(0, "cluster key admit iscsi3 2>&1");
+    assert!(refused.stdout.contains("run: cluster fence confirm 3"), "{refused:?}");
+    let until_done = "until cluster key admit iscsi3 && cman_tool version -r; do :; done";
+    let ran = lab.run(0, &format!("cluster fence confirm 3 && {until_done}"));
     assert_eq!(ran.code, Some(0), "{ran:?}");
 }
 

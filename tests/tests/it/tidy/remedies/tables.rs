@@ -36,6 +36,25 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
         &[("health/src/access.rs", "cluster key admit"), ("report/keys.rs", "cluster key admit")],
     ),
     (
+        "a_pair_with_unrelated_keys_has_one_quorum_at_most_and_names_the_remedy",
+        &[("health/src/access.rs", "cluster replace"), ("report/keys.rs", "cluster replace")],
+    ),
+    (
+        "the_id_of_a_lost_node_passes_to_another_host_only_after_a_proof",
+        &[
+            ("shell/unproven.rs", "cluster fence confirm"),
+            ("ipc/translate.rs", "cluster fence confirm"),
+        ],
+    ),
+    (
+        "another_machine_replaces_a_lost_node_only_after_a_proof",
+        &[("cluster/replace.rs", "cluster fence confirm")],
+    ),
+    (
+        "a_version_in_the_directory_that_is_not_in_use_is_a_warning",
+        &[("health/src/faults.rs", "with rhcsConfig-version above")],
+    ),
+    (
         "cluster_replaces_and_removes_nodes_without_a_key_file",
         &[("key/agreed.rs", "cluster key admit")],
     ),
