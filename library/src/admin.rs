@@ -76,7 +76,7 @@ pub struct Health {
     pub is_ready: bool,
     /// Everything that forbids the stop of a voter.
     pub problems: Vec<String>,
-    /// The names that this voter has not opened, and those that another one only has on its disk.
+    /// The names that this voter has not opened, and those that another one does not use.
     /// That is normal while an update adds or drops them.
     pub unopened: Vec<(u32, String)>,
     /// Whether there are two voters without a witness, so that neither continues alone.

@@ -153,10 +153,9 @@ impl Catalog {
         self.is_recorded(&closure(node, group))
     }
 
-    /// Whether a node does not use a group, and has a copy with its seat.
-    pub(crate) fn is_stored_on(&self, node: u32, seats: &Seats, group: &str) -> bool {
-        self.is_closed_on(node, group)
-            && holders(&lock(&self.0).records, seats, group).contains(&node)
+    /// The nodes that have a copy of a group with their seat.
+    pub(crate) fn holders(&self, seats: &Seats, group: &str) -> Vec<u32> {
+        holders(&lock(&self.0).records, seats, group)
     }
 
     /// A problem of this node for each group that was lost from memory.

@@ -16,8 +16,8 @@ use crate::replication::Write;
 use crate::replication::wire::Meta;
 
 /// The reason, for the log.
-pub(crate) const REASON: &str =
-    "a recovery has replaced this cluster: stop this node, and move its state_dir aside";
+pub(crate) const REASON: &str = "a recovery has replaced this cluster: stop this node, and move \
+    its state_dir aside. To keep this state instead, stop the new cluster, and recover from here";
 
 /// Delay after the mark could not be stored.
 const RETRY_DELAY: Duration = Duration::from_secs(1);

@@ -8,7 +8,7 @@
 use std::sync::Mutex;
 
 use super::{Command, Entries};
-use crate::catalog::{RAISED, deletion, forgetting};
+use crate::catalog::{RAISED, deleted_at, deletion, forgetting};
 use crate::leader::table::Table;
 use crate::node::RELEASE;
 use crate::replica::{Opener, encode};
@@ -27,8 +27,9 @@ pub(super) fn opener<K, V>(table: Replica<Table>, group: String) -> Opener<Entri
         }
         // The record of a deletion can lag behind a write that has revived the map.
         let is_empty = || {
+            let deleted_at = deleted_at(&table.read_local(Table::records), &group).unwrap_or(0);
             let map = lock(map);
-            map.is_deleted || map.head.revision == 0
+            map.is_deleted || map.head.revision <= deleted_at
         };
         let is_current = table.status().waiting.is_none();
         let replaces_state = is_current && (is_forgotten || (is_deleted && is_empty()));

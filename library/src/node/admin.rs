@@ -21,6 +21,7 @@ use crate::admin::{Figures, Health, Participant, Query, Reply, Request, SOCKET, 
 use crate::group::{MAP, group, short_name};
 use crate::map::to_json;
 use crate::replication::REQUEST_TIMEOUT;
+use crate::replication::wire::Seats;
 use crate::{Condition, Error, Problem, ReplicaStatus, Risk};
 
 /// Maximum size of a request, bytes.
@@ -86,13 +87,12 @@ impl Node {
         unopened.retain(|name| !status.replicas.contains_key(name));
         let overview = &self.0.registry.overview;
         let seats = overview.get(&self.0.lease_group).unwrap_or_default().seats;
-        let is_stored = |it: &mut Problem| {
+        let is_unused = |it: &mut Problem| {
             let group = needed.iter().find(|group| short_name(group) == it.replica);
-            it.condition == Condition::Missing
-                && group.is_some_and(|group| overview.catalog.is_stored_on(it.node, &seats, group))
+            group.is_some_and(|group| self.is_part_of_update(it, group, &seats))
         };
         let unopened = unopened.into_iter().map(|name| (self.id(), name));
-        let elsewhere = status.problems.extract_if(.., is_stored).map(|it| (it.node, it.replica));
+        let elsewhere = status.problems.extract_if(.., is_unused).map(|it| (it.node, it.replica));
         let unopened = unopened.chain(elsewhere).collect();
         let has_witness = self.0.registry.witness.is_some() && status.risk != Some(Risk::Unused);
         let is_indispensable = seats.len() == 2 && !has_witness;
@@ -112,6 +112,18 @@ impl Node {
             problems: status.problems.iter().map(ToString::to_string).chain(risk).collect(),
             replicas: status.replicas.into_iter().map(|(name, it)| (name, figures(it))).collect(),
         }
+    }
+
+    /// Whether a problem only shows that another voter has a release that does not use a group.
+    fn is_part_of_update(&self, problem: &Problem, group: &str, seats: &Seats) -> bool {
+        let (host, catalog) = (&self.0.registry.host, &self.0.registry.overview.catalog);
+        let holders = catalog.holders(seats, group);
+        let is_safe = host.storage(group).is_none() || 2 * holders.len() > seats.len();
+        // The operator may be about to replace this disk, which a closed group would not survive.
+        let is_dispensable =
+            problem.condition == Condition::Closed && !holders.contains(&self.id());
+        let is_tolerated = problem.condition == Condition::Missing || is_dispensable;
+        is_safe && is_tolerated && catalog.is_closed_on(problem.node, group)
     }
 
     /// The members, and the voters that are absent.

@@ -13,14 +13,16 @@ const SECOND: Duration = Duration::from_secs(1);
 
 #[test]
 fn the_first_lease_needs_all_voters_except_among_daemons() {
-    for (simulation, leads) in [
-        (super::among_daemons(3), true),
-        (super::among_daemons(3).durable(), true),
-        (Simulation::new(3), false),
-        (Simulation::new(3).durable(), false),
+    // In memory, node 3 may have a lease of 20 s that the others do not know.
+    for (simulation, leads, delay) in [
+        (super::among_daemons(3), true, 22),
+        (super::among_daemons(3).durable(), true, 0),
+        (Simulation::new(3), false, 0),
+        (Simulation::new(3).durable(), false, 0),
     ] {
         simulation.run(async |cluster| {
             cluster.crash(3);
+            sleep(delay * SECOND).await;
             assert_eq!(try_lead(cluster, 1).await.is_some(), leads);
             assert_eq!(cluster.node(1).status().waiting, (!leads).then_some(Wait::FirstStart));
             // The remedy in the message.

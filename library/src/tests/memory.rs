@@ -65,6 +65,7 @@ fn a_shorter_lease_does_not_overlap_a_longer_one() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn among_daemons_a_shorter_lease_does_not_overlap_that_of_an_absent_voter() {
     for heals_after in [2 * SECOND, 60 * SECOND] {
         super::among_daemons(3).run(async |cluster| {

@@ -232,8 +232,10 @@ fn a_rolling_update_brings_back_a_deleted_map_that_has_lost_its_copies() {
 #[test]
 fn the_last_copy_of_a_retired_map_is_kept_until_it_is_forgotten() {
     Simulation::new(3).durable().run(async |cluster| {
-        let old = open_all(cluster).await[0].put(1, 10).await.unwrap();
+        let maps = open_all(cluster).await;
+        let old = maps[0].put(1, 10).await.unwrap();
         sleep(SECOND).await;
+        drop(maps);
         cluster.node(3).retire("numbers").await.unwrap();
         assert!(matches!(cluster.node(3).forget("numbers").await, Err(Error::Invalid(_))));
         replace_disks(cluster, &[1, 2]).await;
@@ -378,5 +380,39 @@ fn a_recovery_from_a_voter_that_has_missed_a_deletion_does_not_undo_it() {
         sleep(SECOND).await;
         (2..=3).for_each(|id| cluster.wipe(id));
         expect_new_life(&super::recover(cluster, &[1]).await[0], 2).await;
+    });
+}
+
+#[test]
+fn a_deleted_map_begins_again_if_its_last_copy_has_missed_the_deletion() {
+    Simulation::new(3).durable().run(async |cluster| {
+        let maps = open_all(cluster).await;
+        maps[0].put(1, 10).await.unwrap();
+        sleep(SECOND).await;
+        cluster.crash(3);
+        maps[0].delete().await.unwrap();
+        drop(maps);
+        cluster.start(3).await.ready().await.unwrap();
+        replace_disks(cluster, &[1, 2]).await;
+        let maps = [open(cluster, 1).await, open(cluster, 2).await, open(cluster, 3).await];
+        expect_new_life(&maps[2], 2).await;
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn five_voters_may_stop_while_an_update_adds_a_map_and_is_rolled_back() {
+    Simulation::new(5).durable().run(async |cluster| {
+        let (mut maps, problems) = (Vec::new(), |id| cluster.node(id).health().problems);
+        for id in [5, 4, 3] {
+            maps.push(open(cluster, id).await);
+        }
+        maps[0].put(1, 10).await.unwrap();
+        sleep(12 * SECOND).await;
+        assert!((1..=5).all(|id| problems(id).is_empty()), "{:?}", [problems(2), problems(5)]);
+        // Once it is closed everywhere, its three copies must stay.
+        drop(maps);
+        sleep(12 * SECOND).await;
+        assert_eq!([problems(2).len(), problems(5).len()], [0, 2]);
     });
 }
