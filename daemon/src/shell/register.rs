@@ -28,8 +28,8 @@ use crate::settings::Settings;
 /// Delay before a failed access is retried.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// Interval at which the thread looks whether a record that was set aside is still there.
-const ASIDE_INTERVAL: Duration = Duration::from_secs(2);
+/// Interval at which the thread looks whether the files were touched or deleted.
+const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Held during each access. A node can start again within its process, and its old thread must not
 /// write after the new one has read.
@@ -109,13 +109,17 @@ impl Worker {
         loop {
             let has_aside = self.file.has_aside();
             self.health.send_modify(|it| it.has_aside = has_aside);
-            let write = match self.jobs.recv_timeout(if has_aside {
-                ASIDE_INTERVAL
-            } else {
-                Duration::MAX
-            }) {
+            let is_watched = has_aside || self.file.has_record();
+            let timeout = if is_watched { CHECK_INTERVAL } else { Duration::MAX };
+            let write = match self.jobs.recv_timeout(timeout) {
                 Ok(write) => write,
-                Err(RecvTimeoutError::Timeout) => continue,
+                Err(RecvTimeoutError::Timeout) => {
+                    if let Some(disk) = self.file.touched() {
+                        self.retry(|file| file.write(&disk))?;
+                        self.retry(RegisterFile::mirror)?;
+                    }
+                    continue;
+                }
                 Err(RecvTimeoutError::Disconnected) => return None,
             };
             if write.sets_aside {

@@ -48,6 +48,8 @@ pub(super) struct RegisterFile {
     own: Option<Vec<u8>>,
     /// The content of the first slot, until the second one has it too.
     unmirrored: Option<(File, Disk)>,
+    /// The content of both slots, and the change time of the inode after their last write.
+    complete: Option<(Disk, i64)>,
     /// The request for the first record may still exist.
     may_have_consent: bool,
 }
@@ -67,7 +69,16 @@ impl RegisterFile {
         let cluster = uuid.map_or(named, |it| it.0);
         let path = dir.join("register");
         let clock = crate::shell::clock::wall;
-        Self { clock, path, cluster, me, own: None, unmirrored: None, may_have_consent: true }
+        Self {
+            clock,
+            path,
+            cluster,
+            me,
+            own: None,
+            unmirrored: None,
+            complete: None,
+            may_have_consent: true,
+        }
     }
 
     pub(super) fn path(&self) -> PathBuf {
@@ -110,11 +121,10 @@ impl RegisterFile {
         }
         let file = OpenOptions::new().write(true).open(&self.path)?;
         let written_at = Slot::parse(second).map_or(0, |it| it.written_at).max(slot.written_at);
-        let found = file.metadata()?;
-        let changed_at = found.ctime().saturating_mul(1000) + found.ctime_nsec() / 1_000_000;
-        let is_overwritten = changed_at > written_at.saturating_add(MAX_WRITE_DELAY) && !was_moved;
+        let is_overwritten =
+            changed_at(&file)? > written_at.saturating_add(MAX_WRITE_DELAY) && !was_moved;
         if slot.identity != self.identity(&file)? || is_overwritten {
-            warn!(target: "QUORUM", "{path} was restored or copied, and may be outdated");
+            warn!(target: "QUORUM", "{path} was restored, copied or touched, and may be outdated");
             return Ok(Loaded::Restored(slot.disk));
         }
         // The last daemon may have ended before its sync.
@@ -129,6 +139,7 @@ impl RegisterFile {
             }
         }
         self.own = Some(slot.identity.to_vec());
+        self.complete = Some((slot.disk.clone(), changed_at(&file)?));
         Ok(Loaded::Intact(slot.disk))
     }
 
@@ -157,6 +168,7 @@ impl RegisterFile {
 
     /// Returns when the content is durable. [`RegisterFile::mirror`] must follow.
     pub(super) fn write(&mut self, disk: &Disk) -> io::Result<()> {
+        self.complete = None;
         let open = OpenOptions::new().write(true).open(&self.path).ok();
         // The file may have been deleted or replaced since the last write.
         let is_own = |file: &File| self.own.is_some() && self.identity(file).ok() == self.own;
@@ -185,7 +197,9 @@ impl RegisterFile {
             file.write_all_at(&slot, 0)?;
             put(&file, &slot, SLOT)
         })?;
-        self.own = Some(self.identity(&File::open(&self.path)?)?);
+        let file = File::open(&self.path)?;
+        self.own = Some(self.identity(&file)?);
+        self.complete = Some((disk.clone(), changed_at(&file)?));
         Ok(())
     }
 
@@ -193,9 +207,23 @@ impl RegisterFile {
     pub(super) fn mirror(&mut self) -> io::Result<()> {
         if let Some((file, disk)) = &self.unmirrored {
             put(file, &self.slot(file, disk)?, SLOT)?;
+            self.complete = Some((disk.clone(), changed_at(file)?));
         }
         self.unmirrored = None;
         Ok(())
+    }
+
+    /// Whether the file has a record, which [`RegisterFile::touched`] should watch.
+    pub(super) fn has_record(&self) -> bool {
+        self.complete.as_ref().is_some_and(|(disk, _)| disk.record().is_some())
+    }
+
+    /// The content to write again, if another program has changed the inode, as `chmod` does. The
+    /// next start would take that for a restore.
+    pub(super) fn touched(&self) -> Option<Disk> {
+        let ((disk, own_change), file) = (self.complete.as_ref()?, File::open(&self.path).ok()?);
+        let is_own = self.identity(&file).ok() == self.own;
+        (is_own && changed_at(&file).ok()? != *own_change).then(|| disk.clone())
     }
 
     /// Keeps the present content in another file, in place of an earlier one.
@@ -261,6 +289,12 @@ impl<'a> Slot<'a> {
 /// The cluster of each intact slot of a file.
 fn clusters(bytes: &[u8]) -> impl Iterator<Item = u128> {
     bytes.chunks(size(SLOT)).filter_map(Slot::parse).map(|it| it.cluster)
+}
+
+/// The change time of the inode, as Unix time in ms.
+fn changed_at(file: &File) -> io::Result<i64> {
+    let found = file.metadata()?;
+    Ok(found.ctime().saturating_mul(1000) + found.ctime_nsec() / 1_000_000)
 }
 
 fn put(file: &File, slot: &[u8], offset: u32) -> io::Result<()> {

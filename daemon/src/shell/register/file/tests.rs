@@ -106,6 +106,20 @@ fn a_restore_into_the_same_file_is_noticed() {
 }
 
 #[test]
+fn only_a_file_that_another_program_has_touched_is_written_again() {
+    let (_dir, mut file) = written();
+    file.mirror().unwrap();
+    assert_eq!(file.touched(), None);
+    // The change time advances in steps.
+    while file.touched().is_none() {
+        fs::set_permissions(&file.path, fs::metadata(&file.path).unwrap().permissions()).unwrap();
+    }
+    assert_eq!(file.touched().as_ref(), writes().last());
+    file.write(&writes()[1]).and_then(|()| file.mirror()).unwrap();
+    assert_eq!(file.touched(), None);
+}
+
+#[test]
 fn the_record_of_another_cluster_is_set_aside() {
     let (dir, _) = written();
     let mut file = open(&dir, 2);
