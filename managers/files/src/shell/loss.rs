@@ -20,7 +20,9 @@ use crate::version::Version;
 fn survey(context: &Context, table: &Table, register: &Register) -> Vec<Kept> {
     let kept = |group: &String| {
         let agreement = register.agreement(table, group, &context.layout);
-        let reported = agreement.kept(context.me).filter(|_| context.is_quorate());
+        // Without a record here, the nodes that report have one that the consent gives up.
+        let counts = context.is_quorate() && register.view.era.is_some();
+        let reported = agreement.kept(context.me).filter(|_| counts);
         let needs_consent = reported.is_some() && agreement.wait().is_some();
         let own = || {
             let export = (!context.has_foreign_state).then(|| context.export(group));

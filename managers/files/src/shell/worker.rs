@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, PoisonError, mpsc};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use runtime::replica::State;
+use runtime::replica::{Standing, State};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::{oneshot, watch};
 
@@ -277,9 +277,14 @@ impl Worker {
             if let Some(member) = self.members.get_mut(&name) {
                 member.store.configure(rules, backups, options);
                 member.set_roles(roles);
+                let was_away = self.states.borrow().standing != Standing::Acting;
+                if let Err(why) = member.store.note_rules(was_away) {
+                    damaged.insert(name, why.to_string());
+                    continue;
+                }
             } else {
                 let opened = Store::open(&directory, rules, backups, options);
-                match opened.and_then(|mut store| store.end_disuse().map(|()| store)) {
+                match opened.and_then(|mut store| store.note_rules(true).map(|()| store)) {
                     Ok(store) => drop(
                         self.members.insert(name.clone(), Member::new(store, roles, &directory)),
                     ),

@@ -23,13 +23,13 @@ const ASIDE: &str = "set-aside";
 /// The parts of a state that describe versions. Release 0.3 has the last two.
 const PARTS: [&str; 6] = [HISTORY, BEGUN, PREPARED, INSTALLED, "incomplete", "journal"];
 
-/// File in the state of a group that was not configured for some time.
-const UNUSED: &str = "unused";
+/// File with a digest of the last rules of a group. It is empty while the group is not configured.
+const RULES: &str = "rules";
 
 /// Notes that the group with the state in `directory` is not configured.
 pub(crate) fn mark_unused(directory: &Path) -> io::Result<()> {
-    let path = directory.join(UNUSED);
-    if path.exists() { Ok(()) } else { disk::replace(&path, b"") }
+    let path = directory.join(RULES);
+    if fs::read(&path).is_ok_and(|it| it.is_empty()) { Ok(()) } else { disk::replace(&path, b"") }
 }
 
 /// Creates the directory for a state of the group in `directory`.
@@ -91,23 +91,32 @@ impl Store {
         Ok(())
     }
 
-    /// Makes the differences leftovers if the group was not configured in between. Another group may
-    /// have written these files, and have removed them on the other nodes since.
+    /// Stores the present rules. If they have changed while this node `was_away`, or the group was
+    /// not configured, the files that it gains become leftovers: another group may have removed them
+    /// on the other nodes.
     ///
     /// # Errors
-    /// The state cannot be stored.
-    pub(crate) fn end_disuse(&mut self) -> io::Result<()> {
-        let path = self.directory.join(UNUSED);
-        if !path.exists() {
+    /// The leftovers cannot be stored.
+    pub(crate) fn note_rules(&mut self, was_away: bool) -> io::Result<()> {
+        let rules = runtime::digest::of(&format!("{:?}", self.scope.rules)).to_string();
+        let path = self.directory.join(RULES);
+        let stored = fs::read_to_string(&path).ok();
+        if stored.as_ref() == Some(&rules) || self.options.is_own_host || self.options.is_private {
             return Ok(());
         }
-        if self.base().number > 0 && !self.options.is_own_host && !self.options.is_private {
+        let was_unused = stored.as_ref().is_some_and(String::is_empty);
+        if self.base().number > 0 && stored.is_some() && (was_away || was_unused) {
             self.rescan();
-            let found = self.user_edits().into_iter().filter(|it| !it.is_missing());
-            let leftovers = found.map(Arc::unwrap_or_clone).collect();
+            let mut found = self.user_edits();
+            found.retain(|it| {
+                !it.is_missing() && (was_unused || self.base().manifest.get(&it.path).is_none())
+            });
+            let leftovers = found.into_iter().map(Arc::unwrap_or_clone).collect();
             self.state.set_foreign(Vec::new(), leftovers)?;
         }
-        disk::remove(&path)
+        // After a failure, the next start only finds more leftovers.
+        let _ = disk::replace(&path, rules.as_bytes());
+        Ok(())
     }
 
     /// The directory with states that were set aside, while this host has leftovers.

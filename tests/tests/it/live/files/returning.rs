@@ -264,8 +264,8 @@ mod long {
         hosts.write(2, "sudoers", "test\n");
         (0..3).for_each(|host| hosts.restart(host));
         hosts.consent(0, "which no node has");
-        let refusal = "iscsi3: cannot push automatically: ";
-        hosts.until(0, "cluster-files status", |ran| {
+        let refusal = "iscsi3 cannot push automatically: ";
+        hosts.until(0, "cluster status --full | tr -s ' \\n' ' '", |ran| {
             assert_eq!(hosts.contents("sudoers"), ["", "", "test\n"]);
             ran.stdout.contains(refusal) && ran.stdout.contains("run: cluster files push")
         });
@@ -273,7 +273,7 @@ mod long {
         hosts.write(2, "edit", "2\n");
         hosts.until(0, "true", |_| hosts.contents("edit") == ["2\n"; 3]);
         assert_eq!(hosts.contents("sudoers"), ["", "", "test\n"]);
-        hosts.until(0, "cluster-files status", |ran| !ran.stdout.contains("cannot push"));
+        hosts.until(0, "cluster status --full", |ran| !ran.stdout.contains("cannot push"));
     }
 
     #[test]
@@ -288,8 +288,9 @@ mod long {
         }
         (1..3).for_each(|host| hosts.write(host, &format!("../more/old{host}"), "1\n"));
         hosts.reconfigure(2, "<exclude ", "<include path=\"%root%/more\"/><exclude ");
-        hosts
-            .until(0, "cluster-files status", |ran| ran.stdout.contains("run: cluster files push"));
+        hosts.until(0, "cluster status --full", |ran| {
+            ran.stdout.contains("cannot push automatically")
+        });
         hosts.ok(0, "cluster files push");
         hosts.restart(2);
         hosts.converge();
@@ -297,6 +298,22 @@ mod long {
             hosts.write(host, name, "2\n");
             hosts.until(0, "true", |_| hosts.contents(name) == ["2\n"; 3]);
             assert_eq!(hosts.contents(&format!("../more/old{host}"))[0], "");
+        }
+    }
+
+    #[test]
+    #[ignore = "root"]
+    fn the_files_that_a_group_gains_while_their_node_is_away_are_leftovers() {
+        let mut hosts = Hosts::with_version();
+        drop(hosts.daemons[2].take());
+        ["old~", "../single"].iter().for_each(|name| hosts.write(2, name, "1\n"));
+        hosts.reconfigure(2, "<exclude path=\"*~\"/>", "<include path=\"%root%/single\"/>");
+        hosts.restart(2);
+        hosts.converge();
+        hosts.change(2, "echo 2 >a");
+        hosts.has_everywhere(&[("a", "2\n")]);
+        for name in ["old~", "../single"] {
+            assert_eq!(hosts.contents(name), ["", "", "1\n"], "{name}");
         }
     }
 
