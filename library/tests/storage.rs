@@ -219,7 +219,13 @@ async fn lose_a_write(test: u32, name: &str, damage: fn(&mut Vec<u8>)) {
     let [(one, a), (two, _b)] =
         [start(test, dir.path(), 1).await, start(test, dir.path(), 2).await];
     until(async || a.put(3, "the new value".into()).await.ok()).await;
+    let paths = ["replicas.redb", "replicas.journal"].map(|it| dir.path().join("2").join(it));
+    let before = paths.map(|path| (std::fs::read(&path).expect("the file exists"), path));
     tokio::join!(one.leave(), two.leave());
+    // A node that leaves may empty its journal into the database. One that crashes does not.
+    for (content, path) in before.iter().filter(|_| name == "replicas.journal") {
+        std::fs::write(path, content).expect("the file is writable");
+    }
     let path = dir.path().join("2").join(name);
     let mut content = std::fs::read(&path).expect("the file exists");
     damage(&mut content);

@@ -138,7 +138,7 @@ fn an_eviction_does_not_allow_the_next_removal() {
         node.add_voter(3, "node3").await.unwrap();
         cluster.set_voters(3, &[1, 2, 3]);
         cluster.join(3).await;
-        let _third = open(cluster, 3).await;
+        let third = open(cluster, 3).await;
         cluster.node(3).ready().await.unwrap();
         sleep(SECOND).await;
         drop(first);
@@ -146,8 +146,15 @@ fn an_eviction_does_not_allow_the_next_removal() {
         second.put(1, 11).await.unwrap();
         cluster.crash(2);
         sleep(SECOND).await;
+        // The eviction would leave the outdated copy of node 1 as the only one in the record.
+        assert!(matches!(node.remove_voter(2).await, Err(Error::Invalid(_))));
+        let first = open(cluster, 1).await;
+        first.ready().await.unwrap();
         node.remove_voter(2).await.unwrap();
         sleep(3 * SECOND).await;
+        drop(first);
+        sleep(3 * SECOND).await;
+        third.put(1, 12).await.unwrap();
         cluster.crash(3);
         drop(lead(cluster, 1).await);
         let refusal = Err(Error::Unavailable(Wait::Majority));
@@ -155,6 +162,6 @@ fn an_eviction_does_not_allow_the_next_removal() {
         let map = open(cluster, 1).await;
         assert_eq!(node.remove_voter(3).await, refusal);
         let _third = restart(cluster, 3).await;
-        assert_eq!(value(&map, 1).await, Some(11));
+        assert_eq!(value(&map, 1).await, Some(12));
     });
 }
