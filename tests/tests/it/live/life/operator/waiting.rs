@@ -25,7 +25,7 @@ const OBSERVATION: Duration = Duration::from_secs(12);
 /// The command that gives consent to a promotion.
 const PROMOTE: &str = "cluster service promote";
 
-/// The command that overrules the witness.
+/// The command that overrules the witness and the register.
 const ACCEPT_LOSS: &str = "cluster accept-loss";
 
 impl Operator {
@@ -91,7 +91,7 @@ impl Operator {
         let may_be_down = model.is_quorate()
             && oracle::owners(site, "db").is_empty()
             && self.best_standby().is_none()
-            && self.asks_for_consent();
+            && self.recommends(&[PROMOTE, ACCEPT_LOSS]);
         let work = Oracle::pending_work(site, model, (!may_be_down).then_some(last_write));
         if work.is_some() || !model.is_quorate() {
             return work;
@@ -195,15 +195,19 @@ impl Operator {
         self.model.missing().iter().all(|it| lacks(it) >= lacks(&best)).then_some(best)
     }
 
-    fn asks_for_consent(&self) -> bool {
-        self.site.run(self.desk(&[]), "cluster status --full").stdout.contains(PROMOTE)
+    /// Whether the status names one of these commands.
+    fn recommends(&self, commands: &[&str]) -> bool {
+        let status = self.site.run(self.desk(&[]), "cluster status --full").stdout;
+        commands.iter().any(|it| status.contains(it))
     }
 
     /// Lets the best standby become the primary, if the cluster asks for that. Until all running
     /// nodes have joined, it may ask needlessly.
     fn consent_to_promotion(&mut self) -> Result<(), String> {
         let Some(best) = self.best_standby() else { return Ok(()) };
-        if Oracle::pending_members(&self.site, &self.model).is_some() || !self.asks_for_consent() {
+        if Oracle::pending_members(&self.site, &self.model).is_some()
+            || !self.recommends(&[PROMOTE])
+        {
             return Ok(());
         }
         self.oracle.write_off(self.oracle.lacks(&self.site, best));
