@@ -13,6 +13,7 @@ use totem::Instant;
 use tracing::warn;
 
 use super::Shell;
+use super::lookup::own_name::OwnName;
 use super::reload::{Done, ReloadError};
 
 /// Interval between two collections, for the faults that cause no event. It needs no timer, because
@@ -52,10 +53,11 @@ pub(super) struct Faults {
     exposed: Option<String>,
     /// Time of the next correction of the modes of such files.
     protect_at: Option<Instant>,
+    own_name: OwnName,
 }
 
 impl Faults {
-    pub(super) const fn new(now: Instant) -> Self {
+    pub(super) fn new(now: Instant) -> Self {
         Self {
             started: now,
             due: now,
@@ -67,6 +69,7 @@ impl Faults {
             has_links: false,
             exposed: None,
             protect_at: Some(now),
+            own_name: OwnName::default(),
         }
     }
 
@@ -133,6 +136,9 @@ impl Shell {
         if self.faults.protect_at.take_if(|at| *at <= now).is_some() {
             self.sources.reload.protect();
         }
+        if !self.embedded {
+            self.faults.own_name.poll(now, self.sources.names.known());
+        }
         let me = self.sources.net.addresses().me().get();
         self.faults.review(self.stack.edition(), self.stack.text(), me);
         let started = self.wall.saturating_add(self.faults.started.since(Instant::ORIGIN));
@@ -159,6 +165,7 @@ impl Shell {
         let other_entries = self.follower.differs_from(self.stack.edition());
         let other_entries = (other_entries && self.stack.polls_directory())
             .then(|| format!("directory {}", self.stack.edition().version));
+        let own_name = self.faults.own_name.fault().map(|it| format!("own name {it}"));
         let texts = [
             (FaultKind::NeedsFiles, self.faults.needs_files.then_some("")),
             (FaultKind::Unstored, self.faults.unstored.as_deref()),
@@ -168,6 +175,7 @@ impl Shell {
             (FaultKind::Unused, self.corosync.differences().or(other_file.as_deref())),
             (FaultKind::Unused, other_key.as_deref()),
             (FaultKind::Unused, other_entries.as_deref()),
+            (FaultKind::Unused, own_name.as_deref()),
             (FaultKind::UnsafeSetting, dlm),
             (FaultKind::UnsafeSetting, in_memory.as_deref()),
         ];

@@ -6,6 +6,7 @@
 //! stored address ([`Known`]) are not looked up, except to warn about the next start.
 
 pub(in crate::shell) mod hosts;
+pub(in crate::shell) mod own_name;
 mod review;
 mod takeover;
 

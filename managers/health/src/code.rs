@@ -134,7 +134,8 @@ codes! {
     OldConfiguration, "old_configuration", OldConfiguration, Warning,
         "no LDAP server replies, so a node uses its last good copy";
     FileUnused, "file_unused", OldConfiguration, Warning,
-        "`cluster.conf`, `corosync.conf`, its key or `uidgid.d` is not in use on a node";
+        "`cluster.conf`, `corosync.conf`, its key or `uidgid.d` is not in use on a node, or its \
+         name does not resolve to its address";
     ConfigurationUnstored, "configuration_unstored", OldConfiguration, Warning,
         "a node could not write the configuration in use to its file";
     LocksBlocked, "locks_blocked", Waiting, Warning, "`cluster-lock` grants no lock";

@@ -197,6 +197,12 @@ fn unused_files(name: &str, value: &str) -> List {
         let texts = ["reported a key file that is not in use", why, &remedy];
         return vec![found(Code::FileUnused, name, texts)];
     }
+    if let Some((why, remedy)) = value.strip_prefix("own name ").and_then(|it| it.rsplit_once("; "))
+    {
+        let remedy = format!("on {}: {remedy}", quote(name));
+        let texts = ["reported a name that does not resolve to its address", why, &remedy];
+        return vec![found(Code::FileUnused, name, texts)];
+    }
     if let Some(version) = value.strip_prefix("directory ") {
         let why = "a node that restarts would read it, and may stay out of the cluster";
         let remedy = format!("with rhcsConfig-version above {version}, run: cman_tool version -r");

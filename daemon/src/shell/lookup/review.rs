@@ -18,7 +18,7 @@ pub(super) fn warnings(known: &Known, now: &Answers) -> Vec<String> {
     names.filter_map(line).collect()
 }
 
-fn warning(name: &str, used: &IpAddr, found: &[IpAddr], own: bool) -> Option<String> {
+pub(super) fn warning(name: &str, used: &IpAddr, found: &[IpAddr], own: bool) -> Option<String> {
     if found.contains(used)
         || found.iter().any(|it| own && presence(*it) == AddressState::Usable && !it.is_loopback())
     {

@@ -220,6 +220,20 @@ fn a_new_version_is_accepted_without_name_resolution() {
 
 #[test]
 #[ignore = "root"]
+fn an_own_name_that_changes_to_loopback_is_a_warning_on_all_nodes() {
+    let mut lab = Lab::new(&Setup::new(THREE, 3));
+    lab.start_all();
+    let (right, wrong) = ("192.168.10.12 iscsi2\n", "127.0.1.1 iscsi2\n");
+    rename(&lab, |names| names.replace(right, wrong));
+    lab.logged(1, "iscsi2 is 127.0.1.1 here now");
+    let shown = super::faults::until_shown(&lab, 0, "iscsi2 reported a name that does not resolve");
+    assert!(shown.contains("on iscsi2: correct line 3 of /etc/hosts"), "{shown}");
+    rename(&lab, |names| names.replace(wrong, right));
+    done(&lab, 0, "while cluster status --full | grep -q 'reported a name'; do sleep .1; done");
+}
+
+#[test]
+#[ignore = "root"]
 fn running_nodes_follow_their_names_into_another_subnet() {
     for transport in ["udp", "udpu"] {
         let conf = THREE.replace("<cman/>", &format!("<cman transport=\"{transport}\"/>"));
