@@ -476,7 +476,10 @@ impl Shell {
         let (now, net) = (self.clock.now(), &self.sources.net);
         let key = self.key_state(now);
         let is_unsaved = key.agreement.as_ref().is_some_and(|it| !it.is_agreed);
-        self.sources.ipc.set_flags(net.key_flags(is_unsaved));
+        let mut flags = net.key_flags(is_unsaved);
+        let ldap = ("ldap", "Present while the configuration comes from an LDAP directory");
+        flags.extend(self.sources.directory.is_there().then_some(ldap));
+        self.sources.ipc.set_flags(flags);
         let network = if matches!(reply, Reply::Status(_) | Reply::Links { .. }) {
             NetworkStatus {
                 paths: net.path_states().collect(),

@@ -11,6 +11,8 @@ use crate::problem::{Found, List, Problem};
 const NO_KEY: &str = "the cluster has no key";
 const DANGER: &str = "any host on the network can become root on all nodes";
 const ROTATE: &str = "cluster key rotate";
+const ROTATE_IN_LDAP: &str = "copy a new key file to all nodes and name it in LDAP, as in \
+                              \"Change the key\" of /usr/share/doc/clusterd/docs/operations.md";
 const AGREEMENT: &str = "it gets one when all nodes are members, and all are upgraded";
 
 /// Whether the daemon accepts packets that any host can encrypt.
@@ -33,13 +35,19 @@ pub(crate) fn no_key(picture: &Picture) -> Option<Problem> {
     has_no_key(&picture.status).then(|| Problem::new(Code::NoKey, Vec::new(), texts))
 }
 
+/// The `command` that changes the key, or the steps for LDAP, where it is refused.
+fn key_change(picture: &Picture, command: &'static str) -> &'static str {
+    let uses_ldap = picture.status.counters.iter().any(|(name, _)| name == "ldap");
+    if uses_ldap { ROTATE_IN_LDAP } else { command }
+}
+
 /// How the configuration gets a key file.
 fn key_file(picture: &Picture) -> String {
     if picture.status.key.corosync_conf {
         "give all nodes one authkey, and set crypto_cipher: aes256 and crypto_hash: sha256"
             .to_owned()
     } else {
-        format!("create a key file: {ROTATE}")
+        format!("create a key file: {}", key_change(picture, ROTATE))
     }
 }
 
@@ -98,7 +106,7 @@ fn exposed_key(picture: &Picture) -> Option<Found> {
     } else {
         let remedy = match key.corosync_conf {
             true => "replace the key file on all nodes, then: corosync-cfgtool -R",
-            false => "cluster key revoke",
+            false => key_change(picture, "cluster key revoke"),
         };
         (
             format!("the key has not changed since the removal of {}", several(&former)),
@@ -132,6 +140,7 @@ pub fn non_members(status: &Status, nodes: &[client::Node]) -> Vec<u32> {
 }
 
 pub(crate) fn problems(picture: &Picture) -> List {
+    let rotate = key_change(picture, ROTATE);
     let problem = |id| {
         let address = picture.status.links.iter().find(|link| link.way.node == id);
         let at = address.and_then(|link| link.there.as_ref()).map(|at| format!(" at {at}"));
@@ -139,7 +148,7 @@ pub(crate) fn problems(picture: &Picture) -> List {
             name: format!("node {id}{}", at.unwrap_or_default()),
             predicate: "is in the ring without being a member".to_owned(),
             why: "it receives all messages, and the log says why it is not admitted".to_owned(),
-            remedy: format!("if it does not belong here, stop it and change the key: {ROTATE}"),
+            remedy: format!("if it does not belong here, stop it and change the key: {rotate}"),
             since: None,
         };
         (Code::NonMember, found)

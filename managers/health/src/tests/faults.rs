@@ -202,3 +202,20 @@ fn a_wait_for_the_last_quorum_has_its_command_as_the_remedy() {
         "{problem}"
     );
 }
+
+#[test]
+fn no_remedy_for_a_key_is_a_command_that_ldap_refuses() {
+    for uses_ldap in [false, true] {
+        let mut picture = picture(|status, _| status.ring_members.push(9));
+        picture.status.key.former_nodes = vec!["old".to_owned()];
+        picture.status.key.in_memory = vec![2];
+        picture.status.counters.push(("no_key".to_owned(), 1));
+        picture.status.counters.extend(uses_ldap.then(|| ("ldap".to_owned(), 1)));
+        let found = judged(&picture, &[]);
+        for code in [Code::NoKey, Code::KeyExposed, Code::KeyInMemory, Code::NonMember] {
+            let remedy = &found.iter().find(|it| it.code == code).expect("it is reported").remedy;
+            assert_eq!(remedy.contains("cluster key"), !uses_ldap, "{remedy}");
+            assert_eq!(remedy.contains("Change the key"), uses_ldap, "{remedy}");
+        }
+    }
+}
