@@ -172,6 +172,8 @@ codes! {
     CrashLoop, "crash_loop", Waiting, Warning, "a service was restarted 3 times in 15 minutes";
     StartFailed, "start_failed", Waiting, Warning,
         "a service runs, and its last start on another node has failed";
+    StartWouldFail, "start_would_fail", Waiting, Warning,
+        "a node that could get a service lacks its script, unit or agent";
     PartMissing, "part_missing", Waiting, Warning, "a service runs without a non-critical resource";
     GatewayLost, "gateway_lost", Waiting, Warning, "another node lacks the gateway of a service";
     FilesFailed, "files_failed", Waiting, Warning, "a group of files needs attention on a node";

@@ -18,6 +18,7 @@ mod parts;
 mod preview;
 mod probe;
 mod promotion;
+mod readiness;
 mod reload;
 mod repair;
 mod scope;

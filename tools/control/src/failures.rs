@@ -16,6 +16,7 @@ pub(crate) fn problems(view: &ServiceView, now: i64) -> Vec<Problem> {
             check_problem(view, name),
             restarts(view, name, now),
             gateway(view, name),
+            obstacle(view, name),
             stray_problem(view, name),
             missing_part_problem(view, name),
         ]
@@ -164,6 +165,16 @@ fn gateway(view: &ServiceView, name: &str) -> Option<Problem> {
     let what = format!("{name} would lack its gateway on {}", nodes.join(", "));
     let texts = [what, why, "repair the network there".to_owned()];
     Some(Problem::new(Code::GatewayLost, vec![name.to_owned()], texts))
+}
+
+/// Other nodes that could not take over a running service, because they lack one of its programs.
+fn obstacle(view: &ServiceView, name: &str) -> Option<Problem> {
+    let found = view.services.obstacles(name);
+    let why = found.first()?.1.to_owned();
+    let nodes = Vec::from_iter(found.iter().map(|(id, _)| view.services.policies().name(*id)));
+    let what = format!("{name} could not start on {}", nodes.join(", "));
+    let texts = [what, why, "install or repair it there".to_owned()];
+    Some(Problem::new(Code::StartWouldFail, vec![name.to_owned()], texts))
 }
 
 fn age(at: u64, now: i64) -> String {

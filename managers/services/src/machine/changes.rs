@@ -26,6 +26,9 @@ pub struct ChangeReport {
     /// The resources that run there although their service does not, by service.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub copies: BTreeMap<String, Vec<String>>,
+    /// Why services that do not run there could not start there.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub obstacles: BTreeMap<String, String>,
     /// The action that delays each start or stop.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub slow_actions: BTreeMap<String, String>,
@@ -38,6 +41,7 @@ impl ChangeReport {
     /// Drops the fields that the last release lacks.
     pub(super) fn drop_new_fields(&mut self) {
         self.copies.clear();
+        self.obstacles.clear();
         self.slow_actions.clear();
     }
 }
@@ -82,6 +86,31 @@ impl Services {
     pub fn copies<'s>(&'s self, name: &'s str) -> impl Iterator<Item = (u32, &'s [String])> {
         let reports = self.changes.iter().filter(|(node, _)| self.expects_none(name, **node));
         reports.filter_map(|(node, it)| Some((*node, it.copies.get(name)?.as_slice())))
+    }
+
+    /// The nodes that could get a running service and lack one of its programs, with the reasons.
+    #[must_use]
+    pub fn obstacles(&self, name: &str) -> Vec<(u32, &str)> {
+        let runs = self.services.get(name).is_some_and(|it| it.phase == Phase::Started);
+        let all = self.changes.iter();
+        let all = all.filter_map(|(node, it)| Some((*node, it.obstacles.get(name)?.as_str())));
+        all.filter(|(node, _)| runs && self.expects_none(name, *node) && self.may_get(name, *node))
+            .collect()
+    }
+
+    /// Whether the configuration lets a service fail over to a node, with those that it runs with.
+    fn may_get(&self, name: &str, node: u32) -> bool {
+        let policies = &self.policies;
+        let allows = |name: &str| {
+            let domain = policies.services.get(name).and_then(|it| policies.domain_of(it));
+            domain.is_none_or(|it| !it.restricted || it.members.contains_key(&node))
+                && (self.clone_with(name).is_none() || self.instance_for(name, node).is_some())
+        };
+        let leaders =
+            std::iter::successors(Some(name), |it| policies.services.get(*it)?.with.as_deref());
+        !policies.is_standby(node)
+            && policies.clone_of(name).is_none()
+            && leaders.take(policies.services.len()).all(allows)
     }
 
     /// The action that delays the start or the stop of a service.

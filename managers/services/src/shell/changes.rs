@@ -23,6 +23,7 @@ impl Manager {
             services: self.jobs.unchanged().cloned().collect(),
             missing: self.jobs.given_up(),
             copies: self.copies.found(),
+            obstacles: self.copies.obstacles(),
             slow_actions: self.jobs.slow_actions(),
             failed_starts: Some(self.failed_starts.get().clone()),
         };

@@ -1,7 +1,7 @@
 //! Watches for resources that somebody starts by hand on a node that does not run their service.
 //!
 //! They are only reported: an operator may be testing a standby, and nothing proves that a stop
-//! would be harmless.
+//! would be harmless. The same search finds the programs that a start on this node would lack.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -29,8 +29,14 @@ pub(super) struct Copies {
 /// The search for the resources of one service, which runs until this is dropped.
 struct Search {
     definition: Arc<Service>,
-    found: watch::Receiver<Vec<String>>,
+    found: watch::Receiver<Found>,
     _task: JoinSet<()>,
+}
+
+#[derive(Clone, PartialEq, Eq, Default)]
+struct Found {
+    copies: Vec<String>,
+    obstacle: Option<String>,
 }
 
 impl Copies {
@@ -55,13 +61,14 @@ impl Copies {
     fn search(&self, runner: &Arc<Runner>, definition: &Arc<Service>) -> Search {
         let (runner, service) = (Arc::clone(runner), Arc::clone(definition));
         let (turn, changed) = (Arc::clone(&self.turn), Arc::clone(&self.changed));
-        let ((sender, found), mut task) = (watch::channel(Vec::new()), JoinSet::new());
+        let ((sender, found), mut task) = (watch::channel(Found::default()), JoinSet::new());
         task.spawn(async move {
             loop {
                 sleep(INTERVAL).await;
                 let _turn = turn.lock().await;
                 let copies = runner.find_copies(&service).await;
-                if sender.send_replace(copies.clone()) != copies {
+                let result = Found { copies, obstacle: runner.find_obstacle(&service).await };
+                if sender.send_replace(result.clone()) != result {
                     changed.notify_one();
                 }
                 sleep(PAUSE).await;
@@ -72,8 +79,15 @@ impl Copies {
 
     /// The resources that the last searches have found, by service.
     pub(super) fn found(&self) -> BTreeMap<String, Vec<String>> {
-        let all = self.searches.iter().filter(|(_, it)| !it.found.borrow().is_empty());
-        all.map(|(name, it)| (name.clone(), it.found.borrow().clone())).collect()
+        let all = self.searches.iter().filter(|(_, it)| !it.found.borrow().copies.is_empty());
+        all.map(|(name, it)| (name.clone(), it.found.borrow().copies.clone())).collect()
+    }
+
+    /// Why services could not start here, by the last searches.
+    pub(super) fn obstacles(&self) -> BTreeMap<String, String> {
+        let all = self.searches.iter();
+        all.filter_map(|(name, it)| Some((name.clone(), it.found.borrow().obstacle.clone()?)))
+            .collect()
     }
 
     /// Waits until the result of a search changes.

@@ -162,3 +162,27 @@ async fn a_change_that_interrupts_a_restart_starts_the_parent_first() {
     assert!(lab.runner.apply(&old, &new, || ()).await.outcome.is_good());
     assert_eq!(lab.log(), ["stop db", "stop disk", "start disk", "start db"]);
 }
+
+#[tokio::test]
+async fn a_missing_script_is_an_obstacle_unless_a_mount_may_bring_it() {
+    let lab = Lab::new("obstacle");
+    set_status(&lab, "exit 7");
+    lab.program("bin/there", "#!/bin/sh\n");
+    lab.program("mounted/stale", "#!/bin/sh\n");
+    std::os::unix::fs::symlink(lab.dir.join("mounted/run"), lab.dir.join("bin/link")).unwrap();
+    let dir = lab.dir.display().to_string();
+    let mount = format!("<clusterfs name='d' device='/dev/d' mountpoint='{dir}/mounted'/>");
+    for (before, file, is_obstacle) in [
+        ("", "bin/there", false),
+        ("", "bin/gone", true),
+        ("", "absent/run", true),
+        (mount.as_str(), "bin/gone", true),
+        (mount.as_str(), "mounted/run", false),
+        (mount.as_str(), "bin/link", false),
+        (mount.as_str(), "absent/run", false),
+    ] {
+        let service = lab.service(&format!("{before}<script name='a' file='{dir}/{file}'/>")).await;
+        let expected = is_obstacle.then(|| format!("script:a: there is no {dir}/{file}"));
+        assert_eq!(lab.runner.find_obstacle(&service).await, expected, "{before} {file}");
+    }
+}

@@ -53,3 +53,20 @@ fn only_the_report_of_the_owner_counts_for_missing_resources() {
         assert_eq!(services.missing_parts(WWW), expected);
     }
 }
+
+#[test]
+fn an_obstacle_counts_only_on_a_node_that_could_get_the_service() {
+    let mut services = running();
+    services.on_rules(5);
+    for node in [1, 2] {
+        let obstacles = [(WWW.to_owned(), "no script".to_owned())].into();
+        let report = ChangeReport { obstacles, ..empty(&services) };
+        services.on_message(node, Message::Changes(report, 4));
+    }
+    assert_eq!(services.obstacles(WWW), [(2, "no script")]);
+    let mut mixed = services.clone();
+    mixed.on_rules(4);
+    assert!(mixed.obstacles(WWW).is_empty());
+    configure(&mut services, |it| it.nodes.get_mut(&2).expect("it is configured").standby = true);
+    assert!(services.obstacles(WWW).is_empty());
+}

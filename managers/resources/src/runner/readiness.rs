@@ -1,0 +1,56 @@
+//! Finds the scripts, units and agents that a standby lacks, without running any of them.
+//!
+//! A script may be on a file system that only the start of a service mounts. It does not count as
+//! missing if that can explain its absence.
+
+use std::fs;
+use std::path::Path;
+
+use super::Runner;
+use super::job::{Answer, JobAction};
+use crate::backend::ResourceBackend;
+use crate::order::Layout;
+use crate::plan::{Resource, Service};
+
+impl Runner {
+    /// Why the service could not start here: the first critical resource without its program.
+    pub async fn find_obstacle(&self, service: &Service) -> Option<String> {
+        let layout = Layout::new(&service.root);
+        let mut may_mount = service.policy.with.is_some() || service.policy.depend.is_some();
+        for place in 0..layout.count() {
+            let resource = layout.resource(place);
+            let is_hidden = may_mount && self.may_be_unmounted(resource, service);
+            may_mount |= resource.kind != "ip" && resource.means != ResourceBackend::Nothing;
+            if is_hidden || layout.spare(place).is_some() {
+                continue;
+            }
+            let answer = self.job(resource, JobAction::Validate { thorough: false }).run().await;
+            if let Answer::Absent(why) | Answer::Failed(why) = answer {
+                return Some(format!("{}: {why}", resource.id()));
+            }
+        }
+        None
+    }
+
+    /// Whether the program of a resource may appear with a mount.
+    fn may_be_unmounted(&self, resource: &Resource, service: &Service) -> bool {
+        let is_dangling = |file: &Path| file.is_symlink() && !file.exists();
+        match &resource.means {
+            ResourceBackend::Script(file) => {
+                let all = service.root.all();
+                let mut points = all.iter().filter_map(|it| it.attributes.get("mountpoint"));
+                let has_entries =
+                    |dir: &Path| fs::read_dir(dir).is_ok_and(|mut it| it.next().is_some());
+                // Agents, scripts and other services mount at places that are unknown here.
+                points.any(|point| file.starts_with(point))
+                    || is_dangling(file)
+                    || !file.parent().is_some_and(has_entries)
+            }
+            ResourceBackend::Unit(name) => is_dangling(&self.host.units.join(name)),
+            ResourceBackend::Nothing
+            | ResourceBackend::Ocf { .. }
+            | ResourceBackend::Own(_)
+            | ResourceBackend::Missing(_) => false,
+        }
+    }
+}
