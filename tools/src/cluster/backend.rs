@@ -43,6 +43,11 @@ pub(super) trait Inspect {
     /// Fails if a change of the configuration would replace edits that are not active yet.
     fn configuration(&self) -> Result<Source, Finding>;
 
+    /// The version and the text that the daemon uses, if it replies.
+    fn text_in_use(&self) -> Option<(u64, Vec<u8>)> {
+        None
+    }
+
     /// The present and the needed votes without a member, if the others would lose quorum.
     fn lacking_votes(&self, node: u32) -> Result<Option<(u32, u32)>, Finding>;
 
@@ -122,6 +127,11 @@ impl RealCluster {
 impl Inspect for RealCluster {
     fn facts(&self) -> Result<Facts, Finding> {
         self.daemon(|daemon| Facts::collect(daemon, &self.sockets()))
+    }
+
+    fn text_in_use(&self) -> Option<(u64, Vec<u8>)> {
+        let running = self.daemon(Connection::running).ok()?;
+        Some((running.version, running.text.to_vec()))
     }
 
     fn configuration(&self) -> Result<Source, Finding> {

@@ -206,8 +206,7 @@ fn make_lasting(
             change.mode.element(&confdb::load::parse("", &text).tree).is_some()
         }
         Source::Directory if on => {
-            let running = source::running().ok();
-            match running.map(|it| change.edit(it.version, &it.text)) {
+            match cluster.text_in_use().map(|(version, text)| change.edit(version, &text)) {
                 Some(Ok(editor)) if !editor.is_changed() => return Ok(None),
                 Some(Ok(_)) | None => {
                     let what =

@@ -256,6 +256,54 @@ fn disable_fails_if_the_manager_cannot_confirm_the_stop() {
     }
 }
 
+/// The model, with its configuration in an LDAP directory.
+struct InDirectory<'m>(&'m Model);
+
+impl Inspect for InDirectory<'_> {
+    fn facts(&self) -> Result<Facts, Finding> {
+        self.0.facts()
+    }
+
+    fn configuration(&self) -> Result<Source, Finding> {
+        Ok(Source::Directory)
+    }
+
+    fn text_in_use(&self) -> Option<(u64, Vec<u8>)> {
+        let world = self.0.world();
+        Some((world.parsed().cluster.config_version.into(), world.conf.into_bytes()))
+    }
+
+    fn lacking_votes(&self, node: u32) -> Result<Option<(u32, u32)>, Finding> {
+        self.0.lacking_votes(node)
+    }
+
+    fn managers(&self) -> Result<Vec<String>, Finding> {
+        self.0.managers()
+    }
+
+    fn query(&self, hosts: &[String], line: &str) -> Vec<Result<String, RemoteError>> {
+        self.0.query(hosts, line)
+    }
+}
+
+#[test]
+fn disable_with_ldap_stops_the_service_and_fails_until_the_directory_has_the_change() {
+    let (model, name) = (cluster(), "service:only3");
+    let disable = || {
+        let facts = model.facts().unwrap();
+        let plan = verbs::plan(&InDirectory(&model), &facts, name, Verb::Disable, false);
+        model.carry_out(plan.unwrap(), 15)
+    };
+    let outcome = disable();
+    let names_remedy = format!("{outcome:?}").contains("in the entry of service:only3");
+    assert!(outcome.status == 1 && names_remedy, "{outcome:?}");
+    assert!(!model.world().running.contains_key(name));
+    assert_eq!(model.world().conf, CONF);
+    // The command for a file makes the change that the remedy describes.
+    assert_eq!(model.command(Typed::Service(name, Verb::Disable), 9).0.status, 0);
+    assert_eq!(disable().status, 0);
+}
+
 #[test]
 fn a_repeated_end_of_maintenance_waits_for_all_moves() {
     let start = cluster();
