@@ -124,9 +124,10 @@ impl Session<'_, '_, '_> {
             plan.findings.extend(store::prove_join(remote, &here, hosts).unwrap_or_else(Some));
         }
         let others = hosts.iter().filter(|it| !lock_out::is_same_host(remote, &here, it));
-        let is_replaced =
-            |node: &String| lock_out::has_predecessor(conf, node, self.guest.is_none());
-        let replaced: Vec<String> = others.map(|it| it.name.clone()).filter(is_replaced).collect();
+        let mut replaced: Vec<String> = others.map(|it| it.name.clone()).collect();
+        // A node that was removed can get its id again.
+        plan.findings.extend(replaced.iter().filter_map(|it| lock_out::unproven(it)));
+        replaced.retain(|node| lock_out::has_predecessor(conf, node, self.guest.is_none()));
         for node in &replaced {
             plan.findings.extend(probe::inherited(remote, &here, node, node));
             lock_out::record(&mut plan.steps, &here, node, BTreeSet::new())?;

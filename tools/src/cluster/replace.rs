@@ -10,8 +10,6 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use clap::Args;
-use client::Connection;
-use client::map::{Map, UNPROVEN, Value};
 use confdb::Configuration;
 
 use super::access::lock_out;
@@ -24,8 +22,7 @@ use super::nodes::NodeChange;
 use super::plan;
 use super::remote::Remote;
 use super::witness::store;
-use super::{NAME, Session, node_names};
-use crate::loader::Environment;
+use super::{Session, node_names};
 
 #[derive(Clone, PartialEq, Eq, Debug, Args)]
 pub(super) struct ReplaceOptions {
@@ -64,12 +61,8 @@ impl ReplaceOptions {
         // prevent the join. The lock-out then fails when it waits for the record.
         let failure = store::prove_join(remote, here, hosts)?;
         if new.name != self.node || !lock_out::is_same_host(remote, here, new) {
-            if is_unproven(&self.node) {
-                let what = "it is lost, and its old host may still run";
-                let node = text::operand(&self.node);
-                let remedy =
-                    format!("make sure that it is off, then: cluster fence confirm {node}");
-                return Err(Finding::problem([&self.node], what, remedy).into());
+            if let Some(problem) = lock_out::unproven(&self.node) {
+                return Err(problem.into());
             }
             lock_out::record(&mut steps, here, &self.node, BTreeSet::new())?;
             if let Some(Finding { nodes, what, .. }) = failure {
@@ -126,15 +119,6 @@ impl Session<'_, '_, '_> {
         let nodes = node_names(conf).into_iter().filter(|it| it != old).chain([new.clone()]);
         self.exchange_keys(remote, &Vec::from_iter(nodes), conf).into()
     }
-}
-
-/// Whether `fenced` waits for the proof that a node has stopped. The start of another machine in
-/// its place would count as that.
-fn is_unproven(node: &str) -> bool {
-    let lost = Connection::open(&Environment::from_env().socket, NAME)
-        .and_then(|mut daemon| daemon.map_get(Map::Keys, UNPROVEN));
-    let has_node = |line: &str| line.split_once(' ').is_some_and(|(_, name)| name == node);
-    matches!(lost, Ok(Value::Text(text)) if String::from_utf8_lossy(&text).lines().any(has_node))
 }
 
 /// Directory with the copies that this host keeps of a node: `files` and `state/inventory`.

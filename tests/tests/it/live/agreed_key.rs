@@ -258,8 +258,11 @@ fn another_machine_replaces_a_lost_node_only_after_a_proof() {
     let _fenced = lab.spawn(0, &mut command);
     succeed(&lab, 0, &format!("until {programs:?}/fence_tool join -t 30; do sleep .1; done"));
     await_status(&lab, 0, "cluster fence confirm iscsi");
-    let ran = cluster(&lab, "replace iscsi3", u32::MAX);
-    assert!(ran.code == Some(3) && ran.stdout.contains("cluster fence confirm iscsi3"), "{ran:?}");
+    for line in ["replace iscsi3", "add iscsi3"] {
+        let ran = cluster(&lab, line, u32::MAX);
+        let has_remedy = ran.stdout.contains("then: cluster fence confirm iscsi3");
+        assert!(ran.code == Some(3) && has_remedy, "{line}: {ran:?}");
+    }
     succeed(&lab, 0, "cluster fence confirm iscsi3");
     let ran = cluster(&lab, "replace iscsi3", u32::MAX);
     assert_eq!(ran.code, Some(0), "{ran:?}");

@@ -4,6 +4,8 @@
 
 use std::collections::BTreeSet;
 
+use client::Connection;
+use client::map::{Map, UNPROVEN, Value};
 use confdb::cluster::ring::Key;
 use confdb::{Configuration, Handle};
 use text::secrets::{is_command_line, of_attribute};
@@ -22,7 +24,8 @@ use crate::cluster::plan::shell_quote;
 use crate::cluster::remote::Remote;
 use crate::cluster::witness::record::Voters;
 use crate::cluster::witness::store;
-use crate::cluster::{AGAIN, DEFAULT_SSH, Session, node_names};
+use crate::cluster::{AGAIN, DEFAULT_SSH, NAME, Session, node_names};
+use crate::loader::Environment;
 
 /// Adds the record that the present host of `node` is dropped to the `steps` of a change. The
 /// record is part of their new version, or else precedes them. `marks` are keys of the host.
@@ -147,6 +150,20 @@ impl Identity {
 /// Whether nothing shows that a host is another one than the cluster has had under its name.
 pub(in crate::cluster) fn is_same_host(remote: &Remote, here: &Host, host: &Host) -> bool {
     Identity::of(remote, here, host) != Identity::Other
+}
+
+/// The objection to another machine with the name of a node, while `fenced` waits for the proof
+/// that the old one has stopped. Its start would count as that proof.
+pub(in crate::cluster) fn unproven(node: &str) -> Option<Finding> {
+    let lost = Connection::open(&Environment::from_env().socket, NAME)
+        .and_then(|mut daemon| daemon.map_get(Map::Keys, UNPROVEN));
+    let Ok(Value::Text(lost)) = lost else { return None };
+    let lost = String::from_utf8_lossy(&lost);
+    let mut nodes = lost.lines().filter_map(|line| line.split_once(' '));
+    let (_, name) = nodes.find(|(_, name)| name.eq_ignore_ascii_case(node))?;
+    let name = text::operand(name);
+    let remedy = format!("make sure that it is off, then: cluster fence confirm {name}");
+    Some(Finding::problem([node], "it is lost, and its old host may still run", remedy))
 }
 
 /// The warning that a host which is no member counts as the old one without a proof.

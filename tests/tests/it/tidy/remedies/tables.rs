@@ -48,7 +48,7 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
     ),
     (
         "another_machine_replaces_a_lost_node_only_after_a_proof",
-        &[("cluster/replace.rs", "cluster fence confirm")],
+        &[("access/lock_out.rs", "cluster fence confirm")],
     ),
     (
         "a_version_in_the_directory_that_is_not_in_use_is_a_warning",
