@@ -230,6 +230,11 @@ impl Manager {
     }
 
     async fn on_state(&mut self, state: State<Table>) -> Result<(), Error> {
+        let was_away = self.states.borrow().standing != Standing::Acting;
+        if was_away && state.standing == Standing::Acting {
+            // The event of a version that this node has missed may arrive after this state.
+            self.configure().await?;
+        }
         let has_changed = self.outbox.on_view(state.shared.present());
         self.states.send_replace(state);
         if has_changed { self.look().await } else { Ok(()) }

@@ -18,7 +18,7 @@ use runtime::faults::FaultReporter;
 use runtime::host_paths::HostPaths;
 use runtime::outbox::Outbox;
 use runtime::register::Link;
-use runtime::replica::{ReplicaHandle, State};
+use runtime::replica::{ReplicaHandle, Standing, State};
 use tokio::sync::{mpsc, watch};
 use tracing::{info, warn};
 
@@ -144,7 +144,8 @@ impl Manager {
         }
         self.policies = policies;
         self.worker_names = Arc::clone(&self.names);
-        self.worker.give(Job::Configure(self.groups_of(settings.as_ref())));
+        let was_away = self.states.borrow().standing != Standing::Acting;
+        self.worker.give(Job::Configure { groups: self.groups_of(settings.as_ref()), was_away });
         match &settings {
             None => info!("cluster.conf has no element files: nothing to do"),
             Some(files) => {

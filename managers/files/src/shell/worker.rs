@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, PoisonError, mpsc};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use runtime::replica::{Standing, State};
+use runtime::replica::State;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::{oneshot, watch};
 
@@ -40,7 +40,11 @@ const DAY: Duration = Duration::from_secs(24 * 3600);
 #[derive(Debug)]
 pub(super) enum Job {
     /// Use these settings from now on, and scan all groups.
-    Configure(Vec<Settings>),
+    Configure {
+        groups: Vec<Settings>,
+        /// The other nodes may have used them without this one.
+        was_away: bool,
+    },
     /// Store this owner of the state.
     Claim(Owner, Claim),
     /// Search for changes below these local paths, or everywhere. The main loop has at most one
@@ -174,7 +178,7 @@ impl Worker {
     /// Answers are dropped if the user has given up.
     fn run(&mut self, job: Job) {
         match job {
-            Job::Configure(groups) => self.configure(groups),
+            Job::Configure { groups, was_away } => self.configure(groups, was_away),
             Job::Claim(owner, claim) => {
                 let result = self.claim(&owner, claim).map(|()| owner);
                 // Without a receiver, the daemon is ending.
@@ -270,14 +274,13 @@ impl Worker {
         Ok(work(member, &network)?)
     }
 
-    fn configure(&mut self, groups: Vec<Settings>) {
+    fn configure(&mut self, groups: Vec<Settings>, was_away: bool) {
         let (mut names, mut damaged) = (Vec::new(), BTreeMap::new());
         for Settings { name, rules, backups, options, roles } in groups {
             let directory = self.directory.join("groups").join(&name);
             if let Some(member) = self.members.get_mut(&name) {
                 member.store.configure(rules, backups, options);
                 member.set_roles(roles);
-                let was_away = self.states.borrow().standing != Standing::Acting;
                 if let Err(why) = member.store.note_rules(was_away) {
                     damaged.insert(name, why.to_string());
                     continue;

@@ -319,6 +319,22 @@ mod long {
 
     #[test]
     #[ignore = "root"]
+    fn the_files_that_a_group_gains_while_their_node_is_cut_off_are_leftovers() {
+        let hosts = Hosts::with_version();
+        hosts.lab.cut(2);
+        hosts.lab.agree(&[0, 1]);
+        hosts.write(2, "old~", "1\n");
+        hosts.reconfigure(2, "<exclude path=\"*~\"/>", "");
+        hosts.lab.heal(2);
+        hosts.lab.agree(&[0, 1, 2]);
+        hosts.converge();
+        hosts.change(2, "echo 2 >a");
+        hosts.has_everywhere(&[("a", "2\n")]);
+        assert_eq!(hosts.contents("old~"), ["", "", "1\n"]);
+    }
+
+    #[test]
+    #[ignore = "root"]
     fn a_node_that_can_read_no_file_is_not_called_identical() {
         let hosts = Hosts::with_version();
         hosts.beside(2, &format!("mount -t tmpfs test {}", hosts.path(2, "")));
