@@ -98,6 +98,8 @@ pub(crate) enum Past {
     Key,
     /// The clone was removed, and this node was its last primary.
     Removed(u32),
+    /// The key was in another register, which a consent has set aside.
+    GivenUp,
 }
 
 impl KeyReport {
@@ -285,7 +287,7 @@ impl Evidence {
             let age = report.and_then(|it| it.present_key()?.age).unwrap_or(usize::MAX);
             let past = report.map_or(Past::None, Report::past);
             let has_veto = report.is_some_and(|it| it.veto.is_some());
-            (age, past != Past::Removed(*node), past == Past::None, has_veto)
+            (age, past != Past::Removed(*node), past == Past::GivenUp, past == Past::None, has_veto)
         })
     }
 }

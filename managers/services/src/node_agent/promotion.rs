@@ -283,7 +283,7 @@ impl Promotions {
                 is_ahead: !self.legacy.retire(name, origin.unwrap_or_default(), &listing.base),
             }),
         };
-        let past = self.legacy.past(name, origin);
+        let past = self.legacy.past(name, self.keys.view.era.as_ref());
         let may_be_lost =
             state == KeyState::Missing && Doubts::include(&self.keys.view, services, name);
         KeyReport { state, copy, past, may_be_lost, may_restart: false }

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use client::register::Era;
 use serde::{Deserialize, Serialize};
 
 use super::LastPrimary;
@@ -60,13 +61,12 @@ impl Legacy {
     }
 
     /// What this node has stored about a key. That of another register names no heir.
-    pub(crate) fn past(&self, name: &str, present: Option<u64>) -> Past {
-        match self.records.get(name).and_then(|it| it.mark) {
-            Some(Mark { origin, heir: Some(node) }) if Some(origin) == present => {
-                Past::Removed(node)
-            }
-            Some(_) => Past::Key,
-            None => Past::None,
+    pub(crate) fn past(&self, name: &str, present: Option<&Era>) -> Past {
+        let Some(mark) = self.records.get(name).and_then(|it| it.mark) else { return Past::None };
+        match present {
+            Some(era) if era.origin == mark.origin => mark.heir.map_or(Past::Key, Past::Removed),
+            Some(era) if era.ancestors.contains(&mark.origin) => Past::GivenUp,
+            Some(_) | None => Past::Key,
         }
     }
 }

@@ -194,6 +194,23 @@ fn after_a_consent_only_a_later_clone_is_new() {
 }
 
 #[test]
+fn a_node_whose_register_was_set_aside_is_the_last_advice() {
+    // Node 1 has seen a key in the register with the origin 0, and node 2 has seen none.
+    for (replaced, best) in [(None, 1), (Some(0), 2)] {
+        let mut pair = Pair::new().found();
+        pair.cool_down();
+        pair.view().entries.clear();
+        let ancestors = replaced.into_iter().collect();
+        let era = Era { id: 7, origin: 7, ancestors, consented_at: Some(1), ..Era::default() };
+        pair.view().era = Some(era);
+        Promotions::attach(pair.agents.get_mut(&2).unwrap(), Records::new());
+        pair.run([]);
+        assert_eq!(pair.obstacles(), [Some(Obstacle::Forgotten), Some(Obstacle::Forgotten)]);
+        assert_eq!(pair.services.evidence(PRIMARY).unwrap().best(1..=2), Some(best));
+    }
+}
+
+#[test]
 fn a_key_follows_a_rename_and_leaves_with_its_clone() {
     for last in [1, 2] {
         let mut pair = Pair::new().found();
