@@ -362,6 +362,7 @@ impl Loss {
     /// The parts for the register, the clones and the files.
     fn into_parts(self) -> Vec<Part> {
         let (is_repair, mut parts) = (self.is_repair(), Vec::new());
+        let may_lack_clones = !is_repair && self.unrecorded.is_empty();
         let Self { side, register, is_current, files, are_files_unknown, mut clones, .. } = self;
         let is_used = is_current || register.is_some();
         let mut add = |subject: &str, work: Work| {
@@ -369,7 +370,15 @@ impl Loss {
             parts.push((subject.to_owned(), vec![step]));
         };
         if let Some(shown) = register {
-            add("the register", Box::new(move |daemon| accept_register(daemon, &shown)));
+            let work = move |daemon: &mut Connection| -> Result<(), String> {
+                accept_register(daemon, &shown)?;
+                if may_lack_clones {
+                    // After a failure, the first clone only waits for the choice of its primary.
+                    let _ = note_no_clones(daemon);
+                }
+                Ok(())
+            };
+            add("the register", Box::new(work));
         }
         if is_repair || !is_used {
             return parts;
@@ -385,6 +394,12 @@ impl Loss {
         }
         parts
     }
+}
+
+/// Lets later clones count as new, if the running configuration has no promotable one.
+fn note_no_clones(daemon: &mut Connection) -> Result<(), client::Error> {
+    let tree = confdb::load::parse("cluster.conf", &daemon.running()?.text).tree;
+    if promotable_clones(&tree).is_empty() { clones::note_none(daemon) } else { Ok(()) }
 }
 
 fn accept_clone(daemon: &mut Connection, shown: &CloneLoss) -> Result<(), String> {

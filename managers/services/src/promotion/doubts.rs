@@ -2,7 +2,7 @@
 //! instance could be promoted.
 //!
 //! The first manager of each era lists the configured clones that have no key. Until then, all
-//! clones without a key are in doubt.
+//! clones without a key are in doubt. If there is no clone, the consent itself notes that.
 
 use std::collections::BTreeSet;
 
@@ -55,13 +55,40 @@ impl Doubts {
 
     /// The next value of the list, if one is due.
     pub(crate) fn next(view: &View, services: &Services) -> Option<Bytes> {
-        let doubts = Self::of(view);
         let is_configured = !services.policies().nodes.is_empty();
-        let era = doubts.unlisted_era(view).filter(|_| is_configured)?;
         let keyless = services.primaries().filter(|(_, it)| !view.entries.contains_key(&key(it)));
         let added = keyless.flat_map(|(_, name)| digests_of(services, name));
+        Self::extended(view, added).filter(|_| is_configured)
+    }
+
+    /// The list with these further digests, unless the clones of the present era are listed.
+    pub(super) fn extended(view: &View, added: impl IntoIterator<Item = u64>) -> Option<Bytes> {
+        let doubts = Self::of(view);
+        let era = doubts.unlisted_era(view)?;
         let all: BTreeSet<u64> = doubts.digests.into_iter().chain(added).collect();
         let digests = all.into_iter().take(MAX_DIGESTS).collect();
         Some(serde_json::to_vec(&Self { era, digests }).expect("it can be serialised").into())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use client::register::{Entry, Era, Stamp};
+
+    use super::*;
+
+    #[test]
+    fn a_consent_without_clones_keeps_only_the_earlier_doubts() {
+        let mut view = View::default();
+        let is_doubted =
+            |view: &View, name: &str| Doubts::include(view, &Services::default(), name);
+        for (id, added) in [(7, Some(digest::of(&key("service:old")))), (8, None)] {
+            view.era = Some(Era { id, consented_at: Some(1), ..Era::default() });
+            assert!(is_doubted(&view, "service:new"));
+            let value = Doubts::extended(&view, added).unwrap();
+            view.entries.insert(KEY.to_owned(), Entry { stamp: Stamp::default(), value });
+            assert!(is_doubted(&view, "service:old") && !is_doubted(&view, "service:new"));
+            assert_eq!(Doubts::extended(&view, None), None);
+        }
     }
 }

@@ -3,7 +3,7 @@
 use client::register::{Failure, View};
 use client::{Connection, Error};
 
-use super::doubts;
+use super::doubts::{self, Doubts};
 use super::listing::Listing;
 pub use super::listing::PREFIX;
 
@@ -92,6 +92,18 @@ pub fn accept(daemon: &mut Connection, loss: &CloneLoss) -> Result<Result<(), Fa
             return Ok(result);
         }
     }
+}
+
+/// Notes that no promotable clone was configured at the last consent, so that a later one counts as
+/// new. A manager does the same, but such a cluster may run none.
+///
+/// # Errors
+/// The daemon does not reply. A refused swap is no error: it leaves the note to a manager.
+pub fn note_none(daemon: &mut Connection) -> Result<(), Error> {
+    let view = daemon.register(PREFIX)?;
+    let Some(value) = Doubts::extended(&view, None) else { return Ok(()) };
+    let expected = view.entries.get(doubts::KEY).map(|it| it.stamp);
+    daemon.swap(doubts::KEY, expected, Some(value)).map(drop)
 }
 
 #[cfg(test)]
