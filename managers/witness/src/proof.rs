@@ -1,7 +1,7 @@
 //! `cluster-witness test`: proves from this host that a store has compare-and-swap.
 //!
 //! Some stores and proxies ignore the condition of a write, or check it without a lock. With such
-//! a witness, both halves of a cluster could win. The proof never touches the record. It counts
+//! a witness, both halves of a cluster could win. The proof never writes the record. It counts
 //! only explicit refusals: every other error fails it.
 
 use std::io::{self, Write};
@@ -46,6 +46,9 @@ pub(crate) struct Options {
     /// First check that the store has this token, which a test on another host has printed
     #[arg(long, value_name = "TOKEN")]
     expect: Option<String>,
+    /// First check that no cluster has a record at this address
+    #[arg(long)]
+    unused: bool,
 }
 
 #[derive(PartialEq, Eq, Debug, thiserror::Error)]
@@ -68,6 +71,11 @@ pub(crate) enum Fault {
     ReplacesMissing,
     #[error("a read did not return the last write; run one test at a time, and use no cache")]
     StaleRead,
+    #[error(
+        "its record belongs to another cluster; \
+         delete the record if its cluster is gone, or choose another address"
+    )]
+    Used,
 }
 
 const fn remedy(error: &StoreError) -> &'static str {
@@ -110,6 +118,9 @@ pub(crate) fn run(options: &Options) -> Result<(), ProofError> {
     let credentials = options.credentials.as_deref().map(read_credentials).transpose()?;
     let credentials = credentials.unwrap_or_default();
     let proof = async {
+        if options.unused {
+            check_unused(&Store::new(&address, Object::Record, &credentials)?).await?;
+        }
         let connect = |_| Store::new(&address, Object::Test, &credentials).map(Arc::new);
         let writers = (0..WRITERS).map(connect).collect::<Result<_, _>>()?;
         let proof = Proof { writers };
@@ -137,6 +148,11 @@ fn read_credentials(path: &Path) -> Result<Credentials, ProofError> {
     }
     Credentials::read(path)
         .map_err(|source| ProofError::Credentials { path: path.to_owned(), source })
+}
+
+/// A new cluster has a new id, so it could use no record that exists.
+async fn check_unused<R: Register>(record: &R) -> Result<(), Fault> {
+    if in_time(record.read()).await?.is_some() { Err(Fault::Used) } else { Ok(()) }
 }
 
 /// A content that never repeats, because the version in a store may be a hash of it.

@@ -74,9 +74,10 @@ impl Session<'_, '_, '_> {
         plan.steps.push(lock_out::forget_former(&remote, name, new));
         plan.steps.push(self.exchange_keys(&remote, nodes, &conf).into());
         if let Some(store) = store.as_ref().filter(|_| !any_problem(&plan.findings)) {
-            plan.findings.extend(store.check(&remote, &hosts, &conf));
+            let is_first_run = !hosts.iter().any(|it| plan::setup::is_set_up(it, new_cluster));
+            plan.findings.extend(store.check(&remote, &hosts, &conf, is_first_run));
             plan.steps.splice(0..0, store.distribute(&remote, &hosts));
-            // Only a node with the key can tell that the record belongs to another cluster.
+            // In a repeated run, only a node with the key can tell whose record it is.
             let first = remote.own().into_iter().chain(nodes).take(1).cloned();
             // The file of this host may be the operator's only copy.
             let option = if remote.own().is_some() { " --keep-credentials" } else { "" };

@@ -138,6 +138,14 @@ async fn only_the_last_token_of_the_same_store_is_accepted() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn only_an_address_without_a_record_is_unused() {
+    let record = Fake { defect: Defect::None, history: Mutex::default() };
+    assert_eq!(check_unused(&record).await, Ok(()));
+    record.write(b"former".to_vec(), None).await.unwrap();
+    assert_eq!(check_unused(&record).await, Err(Fault::Used));
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_store_that_replaces_a_missing_object_fails_the_proof() {
     let empty = |defect| Arc::new(Fake { defect, history: Mutex::default() });
     let proof = proof(Defect::None);

@@ -56,7 +56,7 @@ impl Session<'_, '_, '_> {
             self.inspect_members(|name| format!("{address} is the witness of cluster {name}"))?;
         let NodeChange { plan, remote, conf, hosts } = &mut change;
         let (nodes, old) = (node_names(conf), store::address(conf));
-        plan.findings.extend(store.check(remote, hosts, conf));
+        plan.findings.extend(store.check(remote, hosts, conf, false));
         if any_problem(&plan.findings) {
             return Err(std::mem::take(&mut plan.findings));
         }

@@ -101,6 +101,14 @@ pub(in crate::cluster) struct Store {
     file: PathBuf,
 }
 
+/// The content that a test must find in the store.
+enum Expected {
+    Anything,
+    NoRecord,
+    /// The token of the previous test.
+    Token(String),
+}
+
 impl fmt::Debug for Store {
     fn fmt(&self, to: &mut fmt::Formatter<'_>) -> fmt::Result {
         to.debug_struct("Store").field("address", &self.address).finish_non_exhaustive()
@@ -122,11 +130,13 @@ impl Store {
 
     /// The problems that keep these hosts from using the store. If there is no other, each host in
     /// turn proves that the store refuses a stale write, and finds the token of the previous host.
+    /// For a cluster that `is_new`, the store must have no record.
     pub(in crate::cluster) fn check(
         &self,
         remote: &Remote,
         hosts: &[Host],
         conf: &Configuration,
+        is_new: bool,
     ) -> Vec<Finding> {
         let mut problems = Vec::from_iter(vote::not_installed(hosts));
         if let [node] = conf.cluster.nodes.as_slice() {
@@ -141,27 +151,29 @@ impl Store {
             problems.push(Finding::problem(hosts.iter().map(|it| &it.name), what, remedy));
         }
         if problems.is_empty() {
-            problems.extend(self.prove_in_turn(remote, hosts, None));
+            let first = if is_new { Expected::NoRecord } else { Expected::Anything };
+            problems.extend(self.prove_in_turn(remote, hosts, first));
         }
         problems
     }
 
-    /// The first failure of the test on these hosts. The first host must find `token`.
-    fn prove_in_turn(
-        &self,
-        remote: &Remote,
-        hosts: &[Host],
-        token: Option<String>,
-    ) -> Option<Finding> {
-        let prove = |token, host: &Host| self.prove(remote, &host.name, token).map(Some);
-        hosts.iter().try_fold(token, prove).err()
+    /// The first failure of the test on these hosts. The first host must find `first`.
+    fn prove_in_turn(&self, remote: &Remote, hosts: &[Host], first: Expected) -> Option<Finding> {
+        let prove = |expected: Expected, host: &Host| {
+            self.prove(remote, &host.name, &expected).map(Expected::Token)
+        };
+        hosts.iter().try_fold(first, prove).err()
     }
 
     /// Runs the test on a host. Returns the token that it has left in the store.
-    fn prove(&self, remote: &Remote, host: &str, token: Option<String>) -> Result<String, Finding> {
+    fn prove(&self, remote: &Remote, host: &str, expected: &Expected) -> Result<String, Finding> {
         let mut line = format!("cluster-witness test {}", arguments(&self.address));
         line.extend(self.credentials.as_ref().map(|_| " --credentials -"));
-        line.extend(token.map(|it| format!(" --expect {}", shell_quote(&it))));
+        line.extend(match expected {
+            Expected::Anything => None,
+            Expected::NoRecord => Some(" --unused".to_owned()),
+            Expected::Token(token) => Some(format!(" --expect {}", shell_quote(token))),
+        });
         let input = self.credentials.as_deref().unwrap_or_default();
         let output = remote.run(host, &line, input, TEST_TIMEOUT).map_err(|why| match why {
             RemoteError::Unreachable(_) => why.finding(host, "ssh failed"),
@@ -223,8 +235,10 @@ pub(in crate::cluster) fn prove_join(
     let Some(configured) = here.conf().as_ref().and_then(address) else { return Ok(None) };
     let store = Store::read(configured, None).map_err(|it| it.at(&here.name))?;
     let remote = remote.clone().with_own(&here.name);
-    match store.prove(&remote, &here.name, None) {
-        Ok(token) => store.prove_in_turn(&remote, new, Some(token)).map_or(Ok(None), Err),
+    match store.prove(&remote, &here.name, &Expected::Anything) {
+        Ok(token) => {
+            store.prove_in_turn(&remote, new, Expected::Token(token)).map_or(Ok(None), Err)
+        }
         Err(failure) => Ok(Some(failure)),
     }
 }

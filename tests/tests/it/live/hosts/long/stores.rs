@@ -128,9 +128,9 @@ fn a_witness_with_a_url_is_tested_added_and_removed() {
     site.ok(2, "! pidof cluster-witness && ! test -e /var/lib/cluster/witness.json");
     site.authorize(1, &[2]);
     site.ok(1, &format!("install -D -m 600 /dev/null {STORED}"));
-    let failed = site.exits(1, 1, SETUP);
-    assert!(failed.contains("belongs to another cluster"), "{failed}");
-    site.ok(1, &format!("test -e {STORED}"));
+    site.refuses(1, SETUP, "belongs to another cluster");
+    site.ok(1, &format!("test -e {STORED} && ! test -e /etc/cluster/cluster.conf"));
+    site.ok(1, "cluster setup web node1 node2");
     site.has_votes(2, true);
     site.refuses(1, ADD, "belongs to another cluster");
     site.has_votes(2, true);
