@@ -2,7 +2,8 @@
 //! one that a consent keeps. The module does no I/O.
 //!
 //! A group without a key is new, or its nodes have state from before: of an earlier release, of a
-//! lost register, of a downgrade, or from before its removal. It gets the version that descends from all others.
+//! lost register, of a downgrade, or from before its removal. It gets the version that descends
+//! from all others.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;

@@ -54,7 +54,8 @@ pub struct Era {
     /// Unix time of the consent to a loss; `None` for a founding.
     pub consented_at: Option<i64>,
     /// Unix time of a consent that has begun the first era without a record. It has given up all
-    /// that this cluster had before. `None` without a cluster id, where other records may be foreign.
+    /// that this cluster had before. `None` without a cluster id, where other records may be
+    /// foreign.
     pub(super) emptied_at: Option<i64>,
     /// No operator has asked for the first era.
     pub(super) is_assumed: bool,

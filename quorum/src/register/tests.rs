@@ -203,7 +203,8 @@ worlds! {
     two_with_a_wipe_and_a_consent: consenting(wiping(fencing(2, 2)), 1), EmptyEraReplacesNothing;
     two_with_damage: consenting(harming(Harm::Damage, fencing(2, 2)), 1), ConsentOnlyRepairs;
     two_with_a_stranger: harming(Harm::Foreign, fencing(2, 2));
-    two_that_upgrade_with_a_stranger: consenting(harming(Harm::Foreign, upgrading(fencing(2, 2))), 1),
+    two_that_upgrade_with_a_stranger:
+        consenting(harming(Harm::Foreign, upgrading(fencing(2, 2))), 1),
         AnyRecordIsAtHome;
     two_that_upgrade: wiping(upgrading(fencing(2, 3))), FoundingNeedsNotAll;
     three_with_a_majority: majority(3, 3), ProofsExcuseLessThanHalf, TermsCanFall;

@@ -67,7 +67,8 @@ proptest! {
     fn only_the_newest_accepted_versions_are_sent(state in state()) {
         let accepted: Vec<Edition> =
             (1..=8).map(|version| Edition { version, digest: Digest::of(b"x") }).collect();
-        let all = ReplicaState { accepted: accepted.clone(), defers: true, origin: Origin::Unnamed, ..state };
+        let origin = Origin::Unnamed;
+        let all = ReplicaState { accepted: accepted.clone(), defers: true, origin, ..state };
         let (read, _) = ReplicaState::decode(&all.encode()).expect("it is valid");
         prop_assert_eq!(&read.accepted[..], &accepted[2..]);
     }

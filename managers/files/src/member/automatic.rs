@@ -41,8 +41,8 @@ impl Member {
         Ok(())
     }
 
-    /// The facts with which this node installs a user's first version as a new node would. Its other
-    /// files then are leftovers, which no automatic push distributes.
+    /// The facts with which this node installs a user's first version as a new node would. Its
+    /// other files then are leftovers, which no automatic push distributes.
     pub(super) fn first_facts(&self, entries: &[Arc<Entry>], details: &Details) -> Vec<Fact> {
         let base = self.store.base();
         let is_first = base.number == 0 && self.roles.policy.auto_push && !details.is_automatic;

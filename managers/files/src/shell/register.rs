@@ -83,7 +83,8 @@ impl Register {
 
     /// Whether all nodes are there, and none has the register that they have had.
     pub(super) fn is_lost(&self) -> bool {
-        matches!(&self.view.standing, Standing::Waiting { why: Why::Lost, needs } if needs.is_empty())
+        let standing = &self.view.standing;
+        matches!(standing, Standing::Waiting { why: Why::Lost, needs } if needs.is_empty())
     }
 
     /// Whether only this node cannot use the register. The others continue without it.

@@ -92,8 +92,8 @@ impl Store {
     }
 
     /// Stores the present rules. If they have changed while this node `was_away`, or the group was
-    /// not configured, the files that it gains become leftovers: another group may have removed them
-    /// on the other nodes.
+    /// not configured, the files that it gains become leftovers: another group may have removed
+    /// them on the other nodes.
     ///
     /// # Errors
     /// The leftovers cannot be stored.

@@ -16,7 +16,8 @@ fn install(site: &Site<'_>, host: usize, programs: &Path) {
     fs::write(file, text).expect("the lab owns it");
 }
 
-/// Crashes a host, which the fencing boots again. Returns the promotions until `primary` is healthy.
+/// Crashes a host, which the fencing boots again. Returns the promotions until `primary` is
+/// healthy.
 #[track_caller]
 fn reboot(site: &Site<'_>, host: usize, primary: usize) -> Vec<String> {
     let boot_id = site.lab.home(host).dir().join("boot-id");
