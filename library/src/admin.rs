@@ -74,9 +74,9 @@ pub struct Health {
     pub node: u32,
     pub cluster: Option<String>,
     pub is_ready: bool,
-    /// Everything that forbids the stop of a voter.
+    /// Everything that forbids the restart of this voter.
     pub problems: Vec<String>,
-    /// The names that this voter has not opened, and those that another one does not use.
+    /// The names that this voter has not opened, and those that another one does not use or lacks.
     /// That is normal while an update adds or drops them.
     pub unopened: Vec<(u32, String)>,
     /// Whether there are two voters without a witness, so that neither continues alone.

@@ -8,7 +8,7 @@
 //! | the name of a group | it has had its first start |
 //! | `copy NODE ID KIND NAME` | the disk of that node has it; `ID` is the seat in the lease table |
 //! | `retired KIND NAME` | the program no longer needs it |
-//! | `deleted map NAME`, `forgotten map NAME` | it is retired, and may begin empty |
+//! | `deleted map NAME`, `forgotten KIND NAME` | it is retired, and may begin empty |
 //! | `emptied REVISION map NAME` | the revision of that deletion |
 //! | `closed NODE KIND NAME` | the program on that node does not use it |
 //! | `history ID KIND NAME` | in memory: the id of its last first start |
@@ -148,14 +148,12 @@ impl Catalog {
         *is_current && (records.contains(&deletion(group)) || records.contains(&forgetting(group)))
     }
 
-    /// Whether the program on a node does not use a group: it is neither loading nor has failed.
-    pub(crate) fn is_closed_on(&self, node: u32, group: &str) -> bool {
-        self.is_recorded(&closure(node, group))
-    }
-
-    /// The nodes that have a copy of a group with their seat.
-    pub(crate) fn holders(&self, seats: &Seats, group: &str) -> Vec<u32> {
-        holders(&lock(&self.0).records, seats, group)
+    /// Whether the program on a node is not expected to open a group: the name is new or retired,
+    /// or is closed there. A replica that is loading or has failed does not count.
+    pub(crate) fn is_unused_on(&self, node: u32, group: &str) -> bool {
+        let Facts { records, is_current, .. } = &*lock(&self.0);
+        let is_needed = records.contains(group) && !records.contains(&retirement(group));
+        *is_current && (!is_needed || records.contains(&closure(node, group)))
     }
 
     /// A problem of this node for each group that was lost from memory.
@@ -215,12 +213,13 @@ impl Catalog {
     }
 
     /// The next change of the records. `seat` is that of this node, if it has a disk. `open` has
-    /// the history of each ready replica.
+    /// the history of each ready replica, and `partial` those that some voter lacks.
     pub(crate) fn correction(
         &self,
         node: u32,
         seat: Option<u64>,
         open: &BTreeMap<String, u64>,
+        partial: &BTreeSet<String>,
     ) -> Option<Correction> {
         let Facts { started, deleted, records, .. } = &*lock(&self.0);
         let copies: Records = started.iter().filter_map(|it| Some(copy(node, seat?, it))).collect();
@@ -240,7 +239,13 @@ impl Catalog {
         }
         let own = format!("copy {node} ");
         let outdated = records.iter().filter(|it| it.starts_with(&own) && !copies.contains(*it));
-        let marks = live.into_iter().flat_map(|it| {
+        // In memory, the consent to a loss lasts until all voters have the name open again.
+        let is_dropped = |group: &String| {
+            let is_given_up =
+                records.contains(&forgetting(group)) && !records.contains(&deletion(group));
+            seat.is_none() && is_given_up && partial.contains(group)
+        };
+        let marks = live.into_iter().filter(|it| !is_dropped(it)).flat_map(|it| {
             let revisions = values(records, "emptied", it).map(|(record, _)| record.clone());
             revisions.chain([forgetting(it), deletion(it), retirement(it)])
         });

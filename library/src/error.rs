@@ -151,8 +151,8 @@ pub enum Wait {
     /// also lack quorum, or be outside of the fence domain. The log has the reason.
     #[error("fenced grants no lock now: a node is not fenced yet, or this one cannot take part")]
     Fencing,
-    /// The map or machine is new, retired or not used on the other voters, and too few have opened
-    /// it. That is normal during the update of a program, so it does not count for
+    /// The map or machine is new, retired or not used on another voter, and does not work without
+    /// that voter. That is normal during the update of a program, so it does not count for
     /// [`Node::ready`](crate::Node::ready).
     #[error("this name is new or unused, and begins when enough voters have opened it")]
     NewName,

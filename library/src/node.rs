@@ -7,6 +7,7 @@ mod founding;
 mod members;
 mod names;
 mod subscriptions;
+mod updates;
 mod voters;
 
 use std::collections::BTreeMap;

@@ -30,6 +30,8 @@ pub(crate) struct Summary {
     pub(crate) history: u64,
     /// Whether the replica waits with [`Wait::NewName`](crate::Wait::NewName).
     pub(crate) is_new: bool,
+    /// Whether some voter has no replica in the group.
+    pub(crate) is_partial: bool,
     pub(crate) seats: Seats,
     pub(crate) seating: Seating,
     pub(crate) is_only_voter: bool,

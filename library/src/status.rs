@@ -124,7 +124,7 @@ impl NodeStatus {
 }
 
 /// [`Risk::Unused`] allows the start of a removed voter, so it must not hide another risk.
-fn first_risk<'a>(risks: impl Iterator<Item = &'a Risk>) -> Option<Risk> {
+pub(crate) fn first_risk<'a>(risks: impl Iterator<Item = &'a Risk>) -> Option<Risk> {
     risks.min_by_key(|risk| **risk == Risk::Unused).cloned()
 }
 

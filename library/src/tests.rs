@@ -26,6 +26,7 @@ mod returns;
 mod rivals;
 mod snapshots;
 mod status;
+mod updates;
 mod voters;
 mod watches;
 mod witness;

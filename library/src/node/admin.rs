@@ -17,12 +17,11 @@ use tracing::warn;
 
 use self::socket::Socket;
 use super::{Inner, Node};
-use crate::admin::{Figures, Health, Participant, Query, Reply, Request, SOCKET, VARIABLE};
-use crate::group::{MAP, group, short_name};
+use crate::Error;
+use crate::admin::{Participant, Query, Reply, Request, SOCKET, VARIABLE};
+use crate::group::{MAP, group};
 use crate::map::to_json;
 use crate::replication::REQUEST_TIMEOUT;
-use crate::replication::wire::Seats;
-use crate::{Condition, Error, Problem, ReplicaStatus, Risk};
 
 /// Maximum size of a request, bytes.
 const MAX_REQUEST: u64 = 1 << 20;
@@ -77,53 +76,6 @@ impl Node {
             Request::Retire { name } => self.retire(&name).await,
             Request::Map { name, query } => forward(self, &name, query, output).await,
         }
-    }
-
-    pub(crate) fn health(&self) -> Health {
-        let mut status = self.status();
-        status.problems.retain(|it| it.node != self.id() || it.condition != Condition::Closed);
-        let needed = self.0.registry.overview.catalog.needed_groups();
-        let mut unopened: Vec<_> = needed.iter().map(|it| short_name(it).to_owned()).collect();
-        unopened.retain(|name| !status.replicas.contains_key(name));
-        let overview = &self.0.registry.overview;
-        let seats = overview.get(&self.0.lease_group).unwrap_or_default().seats;
-        let is_unused = |it: &mut Problem| {
-            let group = needed.iter().find(|group| short_name(group) == it.replica);
-            group.is_some_and(|group| self.is_part_of_update(it, group, &seats))
-        };
-        let unopened = unopened.into_iter().map(|name| (self.id(), name));
-        let elsewhere = status.problems.extract_if(.., is_unused).map(|it| (it.node, it.replica));
-        let unopened = unopened.chain(elsewhere).collect();
-        let has_witness = self.0.registry.witness.is_some() && status.risk != Some(Risk::Unused);
-        let is_indispensable = seats.len() == 2 && !has_witness;
-        let risk = status.risk.filter(|it| *it != Risk::Unused).map(|it| it.to_string());
-        let figures = |it: ReplicaStatus| Figures {
-            is_ready: it.status.waiting.is_none() && it.status.stopped.is_none(),
-            applied: it.applied,
-            keys: it.keys,
-            sequencer: it.status.sequencer,
-        };
-        Health {
-            node: self.id(),
-            cluster: self.cluster_id().map(|it| it.to_string()),
-            is_ready: status.is_ready,
-            unopened,
-            is_indispensable,
-            problems: status.problems.iter().map(ToString::to_string).chain(risk).collect(),
-            replicas: status.replicas.into_iter().map(|(name, it)| (name, figures(it))).collect(),
-        }
-    }
-
-    /// Whether a problem only shows that another voter has a release that does not use a group.
-    fn is_part_of_update(&self, problem: &Problem, group: &str, seats: &Seats) -> bool {
-        let (host, catalog) = (&self.0.registry.host, &self.0.registry.overview.catalog);
-        let holders = catalog.holders(seats, group);
-        let is_safe = host.storage(group).is_none() || 2 * holders.len() > seats.len();
-        // The operator may be about to replace this disk, which a closed group would not survive.
-        let is_dispensable =
-            problem.condition == Condition::Closed && !holders.contains(&self.id());
-        let is_tolerated = problem.condition == Condition::Missing || is_dispensable;
-        is_safe && is_tolerated && catalog.is_closed_on(problem.node, group)
     }
 
     /// The members, and the voters that are absent.

@@ -27,11 +27,13 @@ pub(super) async fn record(table: Replica<Table>, overview: Arc<Overview>) {
         let mut ready = summaries.borrow_and_update().clone();
         ready.retain(|_, summary| summary.is_ready);
         let leases = ready.remove(own);
+        let partial = ready.iter().filter(|(_, it)| it.is_partial).map(|(group, _)| group.clone());
+        let partial = partial.collect();
         let open = ready.into_iter().map(|(group, summary)| (group, summary.history)).collect();
         overview.catalog.on_records(table.read_local(Table::records), leases.is_some());
         let correction = leases.and_then(|leases| {
             let seat = leases.seats.get(&table.node).copied().filter(|_| is_durable);
-            overview.catalog.correction(table.node, seat, &open)
+            overview.catalog.correction(table.node, seat, &open, &partial)
         });
         let command = correction.and_then(|correction| {
             table.read_local(|it| match correction {
@@ -140,11 +142,13 @@ impl Node {
     /// then left out of backups, are no [problem](crate::Condition::Closed), and delay no removal
     /// of a voter. Their data stays on the disks that have it.
     ///
-    /// A voter that has the name open undoes this, so first close it on all. Cancel safe.
+    /// With `state_dir`, a voter that has the name open undoes this, so first close it on all.
+    /// Without it, the call gives up the state, so that an update can close the name on the other
+    /// voters. That lasts until all voters have it open. Cancel safe.
     ///
     /// # Errors
     /// [`Error::Invalid`] if the name is open on this node, or the cluster has never had it. Those
-    /// of [`Replica::submit`].
+    /// of [`Replica::submit`]. Without `state_dir`, [`Wait::Release`] during an upgrade.
     pub async fn retire(&self, name: &str) -> Result<(), Error> {
         self.check_is_voter()?;
         let (registry, table) = (&self.0.registry, self.0.leases.table());
@@ -157,13 +161,18 @@ impl Node {
         if timeout(REQUEST_TIMEOUT, closed).await.is_err() {
             return Err(Error::Invalid(format!("{name:?} is open: first drop its handles")));
         }
+        let is_in_memory = table.host.storage(table.group()).is_none();
+        if is_in_memory {
+            require_release(table).await?;
+        }
+        let marks = |it: &String| [is_in_memory.then(|| forgetting(it)), Some(retirement(it))];
         loop {
             let records = table.read(Table::records).await?;
             groups.retain(|group| records.contains(group));
             if groups.is_empty() {
                 return Err(Error::Invalid(format!("no map or machine has the name {name:?}")));
             }
-            let missing = groups.iter().map(|it| retirement(it)).find(|it| !records.contains(it));
+            let missing = groups.iter().flat_map(marks).flatten().find(|it| !records.contains(it));
             let Some(record) = missing else {
                 registry.overview.catalog.on_records(table.read_local(Table::records), false);
                 return Ok(());

@@ -23,14 +23,11 @@ use super::mesh::Mesh;
 use super::relay::{self, Relay};
 use super::retry::Retrying;
 use super::{Machine, Place, Replica, Shared, Status};
-use crate::catalog::retirement;
 use crate::founding::Founder;
 use crate::host::{Event, Link, Task, compute};
 use crate::overview::Summary;
 use crate::replication::wire::{Claim, Position, Seats};
-use crate::replication::{
-    Action, Core, FirstStart, Input, Notice, Outcome, Output, Rule, Setup, is_majority,
-};
+use crate::replication::{Action, Core, FirstStart, Input, Notice, Outcome, Output, Setup};
 use crate::witness::Risks;
 use crate::{Error, Risk, View, Views, Wait, lock, replacement};
 
@@ -94,7 +91,8 @@ pub(super) struct Driver<M: Machine> {
     claim: Option<Claim>,
     witness_changes: Option<watch::Receiver<()>>,
     witness_risks: Risks,
-    opened_at: Duration,
+    /// The last time at which the replica was ready or catching up, or else its start.
+    worked_at: Duration,
     /// Start of the last write to the disk.
     written_at: Duration,
     /// The end of the wait for the witness to record both voters. It begins in each epoch.
@@ -147,7 +145,7 @@ impl<M: Machine> Driver<M> {
             claim: None,
             witness_changes: place.witness.as_ref().map(|it| it.session.subscribe()),
             witness_risks: Risks::default(),
-            opened_at: host.now(),
+            worked_at: host.now(),
             written_at: Duration::ZERO,
             confirm_until: None,
             place,
@@ -275,24 +273,23 @@ impl<M: Machine> Driver<M> {
         overview.founding.first_start(&founder, &overview.catalog)
     }
 
-    /// Whether a map or machine only waits for programs to open it: it is new or retired, or the
-    /// other voters do not use it.
-    fn is_new_name(&self, waiting: Option<Wait>) -> bool {
+    /// The voters that have no replica in the group.
+    fn absent_voters(&self) -> impl Iterator<Item = u32> {
+        let voters = self.view.iter().flat_map(|view| &view.voters).map(|it| it.id);
+        voters.filter(|id| *id != self.place.node && !self.members.contains(id))
+    }
+
+    /// Whether a map or machine cannot work while some voter does not use it. The reason does not
+    /// matter: see `node::updates`. A replica that is catching up does work.
+    fn awaits_update(&mut self, waiting: Option<Wait>) -> bool {
         let Place { overview, group, host, .. } = &self.place;
-        let is_unused = |view: &View| {
-            let voters: Vec<u32> = view.voters.iter().map(|it| it.id).collect();
-            let is_closed = |node: &u32| overview.catalog.is_closed_on(*node, group);
-            voters.iter().any(is_closed) && !is_majority(&voters, |node| !is_closed(node))
-        };
-        let waits_for_programs = if waiting == Some(Wait::Majority) {
-            self.core.consensus().first_start().is_some_and(|it| it.rule == Rule::Majority)
-                || overview.catalog.is_recorded(&retirement(group))
-                || self.view.as_ref().is_some_and(is_unused)
-        } else {
-            matches!(waiting, Some(Wait::FirstStart | Wait::StateLost))
-                && overview.catalog.is_given_up(group)
-        };
-        waits_for_programs && host.now() >= self.opened_at + NEW_NAME_DELAY
+        if matches!(waiting, None | Some(Wait::CatchUp)) {
+            self.worked_at = host.now();
+        }
+        self.shared.hooks.is_none()
+            && self.outside.is_none()
+            && host.now() >= self.worked_at + NEW_NAME_DELAY
+            && self.absent_voters().any(|node| overview.catalog.is_unused_on(node, group))
     }
 
     fn on_event(&mut self, event: Event) {
@@ -434,7 +431,7 @@ impl<M: Machine> Driver<M> {
     /// Updates the status, and wakes the tasks that wait for a change.
     fn publish(&mut self) {
         let waiting = self.outside.as_ref().map(|(wait, _)| *wait).or_else(|| self.core.wait());
-        let waiting = if self.is_new_name(waiting) { Some(Wait::NewName) } else { waiting };
+        let waiting = if self.awaits_update(waiting) { Some(Wait::NewName) } else { waiting };
         if let Some(hooks) = &self.shared.hooks {
             (hooks.on_applied)(&mut lock(&self.shared.machine), self.place.host.now());
         }
@@ -487,6 +484,7 @@ impl<M: Machine> Driver<M> {
 
     /// Passes the condition of this replica to its node.
     fn summarize(&mut self, waiting: Option<Wait>) {
+        let is_partial = self.absent_voters().next().is_some();
         let Self { core, place, .. } = self;
         let claim = self.shared.hooks.is_some().then(|| core.consensus().claim());
         if let Some(claim) = claim.filter(|claim| self.claim.as_ref() != Some(claim)) {
@@ -495,6 +493,7 @@ impl<M: Machine> Driver<M> {
         let summary = Summary {
             is_ready: waiting.is_none(),
             is_new: waiting == Some(Wait::NewName),
+            is_partial,
             identity: core.consensus().identity().filter(|_| self.shared.hooks.is_some()),
             ancestors: self.claim.as_ref().map(|it| it.ancestors.clone()).unwrap_or_default(),
             history: core.consensus().identity().map_or(0, |it| it.id),

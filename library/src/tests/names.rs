@@ -410,9 +410,11 @@ fn five_voters_may_stop_while_an_update_adds_a_map_and_is_rolled_back() {
         maps[0].put(1, 10).await.unwrap();
         sleep(12 * SECOND).await;
         assert!((1..=5).all(|id| problems(id).is_empty()), "{:?}", [problems(2), problems(5)]);
-        // Once it is closed everywhere, its three copies must stay.
+        // A holder may restart, or no update could open the map again. Its disk must stay.
         drop(maps);
         sleep(12 * SECOND).await;
-        assert_eq!([problems(2).len(), problems(5).len()], [0, 2]);
+        assert_eq!([problems(2).len(), problems(5).len()], [0, 0]);
+        let unopened = cluster.node(5).health().unopened.into_iter().map(|(node, _)| node);
+        assert_eq!(Vec::from_iter(unopened), [1, 2, 5]);
     });
 }
