@@ -174,7 +174,11 @@ impl Node {
         let guest_timeout = options.is_guest.then_some(failure_timeout);
         let registry = Registry { host, id, application, overview, witness, guest_timeout, groups };
         let place = registry.reserve(LEASES, "all", None).await?;
-        let hooks = LeaseHooks { on_loss: Table::after_loss, on_applied: Table::stamp };
+        let hooks = LeaseHooks {
+            on_loss: Table::after_loss,
+            on_applied: Table::stamp,
+            uncertain_until: Table::uncertain_until,
+        };
         let (lease_group, overview) = (place.group.clone(), Arc::clone(&place.overview));
         overview.catalog.on_started(registry.stored_names(&lease_group).await?);
         let mark = replacement::storage(&*registry.host, &registry.application);

@@ -30,7 +30,7 @@ use crate::replication::{REQUEST_TIMEOUT, State};
 use crate::status::instruments::Instruments;
 use crate::status::listing::Listing;
 use crate::witness::Access;
-use crate::{Error, Risk, Wait, lock};
+use crate::{Error, Member, Risk, Wait, lock};
 
 /// Maximum size of an encoded command, bytes.
 const MAX_COMMAND: usize = 512 << 10;
@@ -139,6 +139,8 @@ pub(crate) struct LeaseHooks<M> {
     pub(crate) on_loss: fn(&mut M, Ballot),
     /// Called with the current time after commands may have been applied.
     pub(crate) on_applied: fn(&mut M, Duration),
+    /// Takes the voters and the time. Among daemons, returns the end of the wait after a loss.
+    pub(crate) uncertain_until: fn(&M, &[Member], Duration) -> Option<Duration>,
 }
 
 /// Returns the hash of a machine and its cost, like [`hash::of`].

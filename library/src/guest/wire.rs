@@ -41,6 +41,7 @@ pub(crate) const WAITS: Codes<Wait> = Codes(&[
     Wait::Witness,
     Wait::Overloaded,
     Wait::Upgrade,
+    Wait::Expiry,
 ]);
 
 pub(crate) const CONDITIONS: Codes<Condition> = Codes(&[

@@ -4,7 +4,8 @@
 //! candidate may use a shorter one. So there, a holder relies on a renewal for at most
 //! [`MAX_TERM`], and the first candidate after a loss waits that long. It need not wait if each
 //! voter has the record `settled NODE LOSS`, which says that all its leases from before that loss
-//! have ended.
+//! have ended. A guest cannot tell that its voters are among daemons, so they do not serve it the
+//! table during that wait.
 
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
@@ -12,7 +13,7 @@ use std::time::Duration;
 use tokio::time::sleep_until;
 
 use super::table::Table;
-use crate::{Replica, lock};
+use crate::{Member, Replica, lock};
 
 /// Twice the default token timeout of a daemon, so that a lease outlasts the failure of a node.
 const MAX_TERM: Duration = Duration::from_secs(20);
@@ -22,6 +23,15 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 fn record(node: u32, loss: u64) -> String {
     format!("settled {node} {loss:x}")
+}
+
+impl Table {
+    /// The time until which an absent voter may have a lease that this table lacks.
+    pub(crate) fn uncertain_until(&self, voters: &[Member], now: Duration) -> Option<Duration> {
+        let has_settled = |voter: &Member| self.has_record(&record(voter.id, self.loss()));
+        let end = self.first_grant_at(MAX_TERM, now)?;
+        (voters.is_empty() || !voters.iter().all(has_settled)).then_some(end)
+    }
 }
 
 pub(super) struct Absence {
@@ -56,15 +66,11 @@ impl Absence {
         lease
     }
 
-    /// The time until which an absent voter may have a lease that the table lacks.
+    /// [`Table::uncertain_until`], for a voter in memory among daemons.
     pub(super) fn uncertain_until(&self, table: &Replica<Table>) -> Option<Duration> {
         let voters = self.applies(table).then(|| table.host.views().current().voters)?;
         let now = table.host.now();
-        table.read_local(|it| {
-            let is_settled = !voters.is_empty()
-                && voters.iter().all(|voter| it.has_record(&record(voter.id, it.loss())));
-            it.first_grant_at(MAX_TERM, now).filter(|_| !is_settled)
-        })
+        table.read_local(|it| it.uncertain_until(&voters, now))
     }
 
     /// Keeps the record of this node up to date, until the table stops.

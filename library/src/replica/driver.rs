@@ -361,8 +361,20 @@ impl<M: Machine> Driver<M> {
             self.execute(output);
         }
         self.publish();
+        let delay = self.delays_guests().then_some(Wait::Expiry);
         let health = || relay::health(self.view.as_ref()?, &self.shared.listing);
-        self.relay.flush(&mut self.core, self.place.host.now(), health)
+        self.relay.flush(&mut self.core, self.place.host.now(), delay, health)
+    }
+
+    /// Whether a guest could take a lease that an absent voter still has (`leader::absence`). Its
+    /// commands count only in the epoch that it has seen, so none passes a loss unnoticed.
+    fn delays_guests(&self) -> bool {
+        let (Some(hooks), host) = (&self.shared.hooks, &self.place.host) else { return false };
+        if self.relay.guests() == 0 || self.storage.is_some() || !host.has_daemons() {
+            return false;
+        }
+        let (voters, now) = (self.view.as_ref().map_or(&[][..], |it| &it.voters), host.now());
+        (hooks.uncertain_until)(&lock(&self.shared.machine), voters, now).is_some_and(|it| now < it)
     }
 
     fn execute(&mut self, output: Output<M::Reply>) {

@@ -196,11 +196,13 @@ impl Relay {
         }
     }
 
-    /// Sends the updates that are due. `health` is called for each heartbeat.
+    /// Sends the updates that are due. `health` is called for each heartbeat. With a `delay`, the
+    /// guests are not ready, and so make no calls.
     pub(super) fn flush<S: State>(
         &mut self,
         core: &mut Core<S>,
         now: Duration,
+        delay: Option<Wait>,
         health: impl FnOnce() -> Option<Health>,
     ) -> Result<(), Error> {
         let is_heartbeat = !self.guests.is_empty() && now >= self.heartbeat_at;
@@ -211,7 +213,7 @@ impl Relay {
         for guest in self.guests.values_mut() {
             let mut is_due = is_heartbeat;
             while guest.sent.saturating_sub(guest.received) < WINDOW {
-                let mut update = guest.next_update(core, &mut self.snapshot)?;
+                let mut update = guest.next_update(core, &mut self.snapshot, delay)?;
                 let shown = Some((update.waiting, update.is_serving));
                 let has_changed = std::mem::replace(&mut guest.shown, shown) != shown;
                 if std::mem::take(&mut is_due) || has_changed {
@@ -268,6 +270,7 @@ impl Guest {
         &mut self,
         core: &mut Core<S>,
         snapshot: &mut Option<(Position, Bytes)>,
+        delay: Option<Wait>,
     ) -> Result<Update, Error> {
         let own = core.wait().or(core.is_stalled().then_some(Wait::Majority));
         let own = own.or_else(|| (!self.is_own(core)).then_some(Wait::OtherVoters));
@@ -297,7 +300,8 @@ impl Guest {
             }
         }
         let is_current = matches!(self.stage, Stage::Current);
-        update.waiting = own.or((!is_current).then_some(Wait::CatchUp)).map(|it| WAITS.encode(&it));
+        let waiting = own.or((!is_current).then_some(Wait::CatchUp)).or(delay);
+        update.waiting = waiting.map(|it| WAITS.encode(&it));
         update.is_serving = own.is_none() || needs_snapshot;
         Ok(update)
     }

@@ -90,3 +90,17 @@ fn among_daemons_a_shorter_lease_does_not_overlap_that_of_an_absent_voter() {
         });
     }
 }
+
+#[test]
+fn among_daemons_a_guest_waits_for_the_lease_of_an_absent_voter() {
+    super::among_daemons(3).run(async |cluster| {
+        let first = cluster.node(1).lead("job", Safety::Lease(15 * SECOND)).await.unwrap();
+        cluster.partition(&[1]);
+        for id in [2, 3] {
+            cluster.start(id).await;
+        }
+        let guest = cluster.start_guest(100).await;
+        let second = guest.lead("job", Safety::Lease(2 * SECOND)).await.unwrap();
+        assert!(!first.is_valid() && second.is_valid());
+    });
+}
