@@ -161,12 +161,15 @@ impl Builder {
         self.start_with(id, None).await
     }
 
-    /// Does [`recover`](crate::recover) from a stream of [`Node::backup`], and starts that voter.
+    /// Makes a new cluster from a stream of [`Node::backup`], and starts that voter.
     /// Start all other voters with [`Builder::start`]. Each needs an empty [`Builder::state_dir`].
     /// The name of the cluster, its key and its voters may differ from the old ones.
     ///
     /// No lease is held in the new cluster. Its tokens and revisions are higher than all of the old
     /// one, also those after the backup, if the wall clocks are right. Stop the old cluster first.
+    ///
+    /// **Call it only at an operator's request.** An empty directory does not prove that the
+    /// cluster is gone, and each call makes another one.
     ///
     /// Cancel safe: the directory gets the whole backup or none of it.
     ///

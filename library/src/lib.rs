@@ -11,7 +11,7 @@
 //! | [`Node::map`] | a linearizable [`Map`] with compare-and-set, atomic batches and watch |
 //! | [`Node::replicate`] | a [`Replica`] of your own state [`Machine`] |
 //! | [`Node::status`] | readiness, lag, sizes, and the problems of the replicas on all nodes |
-//! | [`Node::backup`] | all maps and machines as a stream, for [`recover`] |
+//! | [`Node::backup`] | all maps and machines as a stream, for `clusterd-admin restore` |
 //!
 //! A guest ([`Builder::start_guest`]) reads, writes and leads without a vote. This is a complete
 //! program:
@@ -68,7 +68,10 @@ pub use self::identity::ClusterId;
 pub use self::leader::{Guard, Holder, Leader, LeaderInfo, Leaders, Safety};
 pub use self::map::{Batch, Change, Conflict, Map, Page, Versioned, Watch};
 pub use self::node::{MemberInfo, Node};
-pub use self::recovery::{Contents, recover, verify};
+// Only for `clusterd-admin`: a program could repeat it after the loss of its disks.
+#[doc(hidden)]
+pub use self::recovery::recover;
+pub use self::recovery::{Contents, verify};
 pub use self::replica::{Data, Machine, Replica, Status};
 pub use self::status::{Condition, NodeStatus, Problem, ReplicaStatus, Statuses};
 pub use self::view::{Member, View, Views};

@@ -358,11 +358,11 @@ impl Cluster {
         Ok(self.start(id).await)
     }
 
-    /// Cuts the power of a node, does [`recover`](crate::recover) in its own directory, and starts
+    /// Cuts the power of a node, does `clusterd-admin restore` in its own directory, and starts
     /// it with the list of [`Cluster::set_voters`]. [Wipe](Cluster::wipe) the other voters first.
     ///
     /// # Errors
-    /// As that call.
+    /// As that command.
     pub async fn recover(&self, id: u32) -> Result<Node, crate::Error> {
         self.crash(id);
         {

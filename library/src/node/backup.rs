@@ -14,7 +14,7 @@ use crate::{Error, catalog};
 const ATTEMPTS: usize = 3;
 
 impl Node {
-    /// Writes a backup of all maps and machines, for [`recover`](crate::recover).
+    /// Writes a backup of all maps and machines, for `clusterd-admin restore`.
     /// It has their state at one moment, with every write that had returned before this call. The
     /// backup is not encrypted. `output` is flushed, but a file must still be synced.
     ///

@@ -91,7 +91,7 @@ impl Node {
     /// Removes a voter that has stopped, or undoes the addition of one that has never started.
     /// Waits and can be cancelled like [`Node::add_voter`].
     ///
-    /// One of two voters is no majority, and needs a [recovery](crate::recover), unless it
+    /// One of two voters is no majority, and needs a recovery, unless it
     /// continues alone with a witness in all maps and machines. The call waits for up to 5 seconds
     /// until the witness has stored the removal. After that, keep the node stopped until
     /// [`crate::NodeStatus::risk`] is `None` or [`crate::Risk::Unused`].
