@@ -6,10 +6,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
 use tokio::time::{sleep, timeout};
 
 use super::{Numbers, open};
 use crate::testing::{Cluster, Simulation};
+use crate::{Machine, Wait};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -200,6 +202,55 @@ fn three_voters_with_disks_complete_each_update() {
 #[test]
 fn three_voters_in_memory_complete_each_update() {
     check(Setup::Memory(3), true);
+}
+
+#[derive(Default, Serialize, Deserialize)]
+struct Counter(u32);
+
+impl Machine for Counter {
+    type Command = ();
+    type Reply = u32;
+
+    fn apply(&mut self, (): ()) -> u32 {
+        self.0 += 1;
+        self.0
+    }
+}
+
+#[test]
+fn a_machine_in_memory_is_dropped_only_while_it_is_retired() {
+    Simulation::new(3).run(async |cluster| {
+        let open = async |id| cluster.node(id).replicate::<Counter>("it").await.unwrap();
+        let may_stop = async |id, after: u32| {
+            sleep(after * SECOND).await;
+            let health = cluster.node(id).health();
+            health.is_ready && health.problems.is_empty()
+        };
+        let mut replicas = vec![open(1).await, open(2).await, open(3).await];
+        assert_eq!(replicas[0].submit(()).await, Ok(1));
+        for is_rolled_back in [true, false] {
+            cluster.start(3).await;
+            assert!(!may_stop(2, 13).await);
+            // The remedy in the message.
+            cluster.node(3).retire("it").await.unwrap();
+            assert!(may_stop(2, 1).await);
+            if is_rolled_back {
+                replicas.push(open(3).await);
+                assert!(may_stop(3, 1).await);
+                assert_eq!(replicas[3].submit(()).await, Ok(2));
+            }
+        }
+        cluster.start(2).await;
+        assert!(may_stop(1, 4).await);
+        // After a late rollback, the machine begins empty when its last copy is gone.
+        replicas.extend([open(2).await, open(3).await]);
+        sleep(3 * SECOND).await;
+        assert_eq!(replicas[0].status().waiting, Some(Wait::StateLost));
+        cluster.start(1).await;
+        replicas.push(open(1).await);
+        assert!(may_stop(1, 4).await);
+        assert_eq!(replicas[4].submit(()).await, Ok(1));
+    });
 }
 
 mod long {
