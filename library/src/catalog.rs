@@ -151,8 +151,10 @@ impl Catalog {
     /// Whether the program on a node is not expected to open a group: the name is new or retired,
     /// or is closed there. A replica that is loading or has failed does not count.
     pub(crate) fn is_unused_on(&self, node: u32, group: &str) -> bool {
-        let Facts { records, is_current, .. } = &*lock(&self.0);
-        let is_needed = records.contains(group) && !records.contains(&retirement(group));
+        let Facts { started, records, is_current, .. } = &*lock(&self.0);
+        // A node can be cut off before it has the record of a name that has begun.
+        let has_begun = records.contains(group) || started.contains(group);
+        let is_needed = has_begun && !records.contains(&retirement(group));
         *is_current && (!is_needed || records.contains(&closure(node, group)))
     }
 
