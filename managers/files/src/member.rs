@@ -264,7 +264,7 @@ impl Member {
         }
         self.save_edits(change, &entries, network)?;
         let contest = self.roles.contest(&details, change.source, network.me);
-        let facts = self.first_facts(&entries, &details);
+        let facts = self.first_facts(&entries, &details, change.source == network.me);
         let record = VersionLog { id: change.id.clone(), number: result.number, ..details.record };
         let mode = if replace { Mode::Replace } else { Mode::Refuse };
         let update = Update {

@@ -5,10 +5,8 @@ use std::sync::Arc;
 
 use super::{Member, MemberError, Network, Request};
 use crate::entry::{Entry, Kind, argument, display};
-use crate::lineage::{Fact, Stamp};
 use crate::place::{parents, split};
 use crate::selection;
-use crate::transfer::Details;
 
 impl Member {
     /// Refuses to choose among nodes that differ where the group has no history: in its first
@@ -39,14 +37,6 @@ impl Member {
             }
         }
         Ok(())
-    }
-
-    /// The facts with which this node installs a user's first version as a new node would. Its
-    /// other files then are leftovers, which no automatic push distributes.
-    pub(super) fn first_facts(&self, entries: &[Arc<Entry>], details: &Details) -> Vec<Fact> {
-        let base = self.store.base();
-        let is_first = base.number == 0 && self.roles.policy.auto_push && !details.is_automatic;
-        Vec::from_iter(is_first.then(|| Fact::version(Stamp::of(1, &base.manifest.with(entries)))))
     }
 
     /// Leaves the removals that need consent out of an automatic push, and later ones in the same

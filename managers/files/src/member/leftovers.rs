@@ -6,10 +6,27 @@ use std::sync::Arc;
 
 use super::{Member, MemberError, Network, Request};
 use crate::entry::{Entry, Kind, argument};
+use crate::lineage::{Fact, Stamp};
 use crate::place::{parents, split};
 use crate::rules::is_below;
+use crate::transfer::Details;
 
 impl Member {
+    /// The facts with which this node installs a user's first version as a new node would. Its
+    /// other files then are leftovers: after a loss of the history, a version may have removed
+    /// them. The source keeps them as edits, unless an automatic push would distribute those.
+    pub(super) fn first_facts(
+        &self,
+        entries: &[Arc<Entry>],
+        details: &Details,
+        is_source: bool,
+    ) -> Vec<Fact> {
+        let base = self.store.base();
+        let keeps_edits = is_source && !self.roles.policy.auto_push;
+        let is_first = base.number == 0 && !keeps_edits && !details.is_automatic;
+        Vec::from_iter(is_first.then(|| Fact::version(Stamp::of(1, &base.manifest.with(entries)))))
+    }
+
     /// Leaves out the leftovers of the source, unless the user has named them or a new directory
     /// above them, or another edit needs them. Conflicts of this node stay, because they stop a
     /// push, but `--force` alone brings no removed file back. Returns the paths that were left out.

@@ -255,6 +255,21 @@ mod long {
 
     #[test]
     #[ignore = "root"]
+    fn a_push_after_a_loss_of_the_history_leaves_the_old_files_of_its_node_out() {
+        let mut hosts = Hosts::with_version();
+        hosts.stop_all();
+        (0..3).for_each(|host| drop(fs::remove_dir_all(hosts.state(host).join("groups/web"))));
+        hosts.write(2, "sudoers", "test\n");
+        (0..3).for_each(|host| hosts.restart(host));
+        hosts.consent(0, "which no node has");
+        hosts.ok(0, "cluster files push");
+        hosts.change(2, "echo 2 >edit");
+        assert_eq!(hosts.contents("edit"), ["2\n"; 3]);
+        assert_eq!(hosts.contents("sudoers"), ["", "", "test\n"]);
+    }
+
+    #[test]
+    #[ignore = "root"]
     fn no_automatic_push_chooses_among_nodes_that_have_lost_the_history() {
         let policy = "name=\"web\" auto_push=\"yes\"";
         let mut hosts = Hosts::start_with(|it| it.replace("name=\"web\"", policy));
