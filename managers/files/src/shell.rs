@@ -103,6 +103,8 @@ struct Manager {
     link: Link,
     /// The newest view of the register, also for the tasks.
     registers: channel::Sender<Arc<Register>>,
+    /// Passes each new `layout` to the running requests.
+    layouts: channel::Sender<Arc<Layout>>,
     register_wait: Delayed,
     upkeep: Upkeep,
     peers: Peers,

@@ -73,6 +73,7 @@ impl Manager {
             addresses: Vec::new(),
             link: Link::start(&paths.socket, "cluster-files", PREFIX),
             registers: watch::Sender::default(),
+            layouts: watch::Sender::default(),
             register_wait: Delayed::default(),
             upkeep,
             peers,
@@ -136,6 +137,7 @@ impl Manager {
             }
         };
         self.layout = Arc::new(settings.as_ref().map(|it| self.layout_of(it)).unwrap_or_default());
+        self.layouts.send_replace(Arc::clone(&self.layout));
         self.find_orphans(true);
         let policies = Policies::read(&tree);
         if settings == self.settings && policies == self.policies && self.names == self.worker_names

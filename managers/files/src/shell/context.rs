@@ -49,7 +49,9 @@ pub(super) struct Context {
     pub(super) push_lock: Arc<Mutex<()>>,
     /// The channel to a client that follows its request.
     pub(super) progress: Option<watch::Sender<Reply>>,
+    /// The layout when the request began, and the present one.
     pub(super) layout: Arc<Layout>,
+    pub(super) layouts: watch::Receiver<Arc<Layout>>,
     /// A change wakes the receivers of `states` too.
     pub(super) registers: watch::Receiver<Arc<Register>>,
     pub(super) events: mpsc::UnboundedSender<Event>,
@@ -76,6 +78,11 @@ impl Context {
     /// The configured nodes of a group.
     pub(super) fn nodes(&self, group: &files::Group) -> Vec<u32> {
         self.names.iter().filter(|(_, name)| group.has_node(name)).map(|(node, _)| *node).collect()
+    }
+
+    /// Whether the present configuration gives this node the group.
+    pub(super) fn is_in_group(&self, group: &str) -> bool {
+        self.layouts.borrow().get(group).is_some_and(|nodes| nodes.contains(&self.me))
     }
 
     pub(super) fn export(&self, group: &str) -> Export {

@@ -301,6 +301,8 @@ async fn ready(context: &mut Context, group: &str) -> Result<Arc<Register>, Requ
             return Ok(register);
         } else if context.has_lost_quorum().await {
             return Err(RequestError::NoQuorum);
+        } else if !context.is_in_group(group) {
+            return Err(RequestError::NotInGroup(group.to_owned()));
         }
         let shared = context.shared();
         let Some(why) = hindrance(context, &shared, &context.register(), group) else { continue };

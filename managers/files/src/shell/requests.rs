@@ -73,6 +73,7 @@ impl Manager {
             push_lock: Arc::clone(&self.push_lock),
             progress: None,
             layout: Arc::clone(&self.layout),
+            layouts: self.layouts.subscribe(),
             registers: self.registers.subscribe(),
             events: self.events.0.clone(),
         }
