@@ -70,16 +70,19 @@ fn the_id_of_a_lost_node_passes_to_another_host_only_after_a_proof() {
     lab.await_key(&[0, 1, 2]);
     let _ = rack.crash(2);
     let _ = until(&lab, 0, "a failed round", |domain| !domain.history().is_empty());
-    let renamed = text.replace("name=\"iscsi3\"", "name=\"192.168.10.19\"");
-    let renamed = renamed.replace("config_version=\"1\"", "config_version=\"2\"");
-    fs::write(lab.home(0).config(), renamed).expect("the lab owns it");
-    let refused = lab.run(0, "cman_tool version -r");
-    assert!(refused.stderr.contains("run: cluster fence confirm iscsi3"), "{refused:?}");
     let refused = lab.run(0, "cluster key admit iscsi3 2>&1");
     assert!(refused.stdout.contains("run: cluster fence confirm 3"), "{refused:?}");
-    let until_done = "until cluster key admit iscsi3 && cman_tool version -r; do :; done";
-    let ran = lab.run(0, &format!("cluster fence confirm 3 && {until_done}"));
-    assert_eq!(ran.code, Some(0), "{ran:?}");
+    let renamed = text.replace("name=\"iscsi3\"", "name=\"192.168.10.19\"");
+    let renamed = renamed.replace("config_version=\"1\"", "config_version=\"2\"");
+    fs::write(lab.home(0).config(), &renamed).expect("the lab owns it");
+    let refused = lab.run(0, "cman_tool version -r");
+    assert!(refused.stderr.contains("run: cluster fence confirm iscsi3"), "{refused:?}");
+    let admit = "cluster fence confirm 3 && until cluster key admit iscsi3; do :; done";
+    for (file, remedy) in [(text, admit), (renamed, "until cman_tool version -r; do :; done")] {
+        fs::write(lab.home(0).config(), file).expect("the lab owns it");
+        let ran = lab.run(0, remedy);
+        assert_eq!(ran.code, Some(0), "{ran:?}");
+    }
 }
 
 /// The last node has no quorum, and no other node is left to agree to its leaving.
