@@ -1,5 +1,6 @@
 //! Between two steps, the operator waits for the intended state, and follows the advice.
 
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use super::Operator;
@@ -169,6 +170,9 @@ impl Operator {
             return Ok(());
         }
         self.owes_consent = false;
+        // The consent also gives up the writes that only the missing nodes have.
+        let lacks = running.iter().map(|it| self.oracle.lacks(&self.site, *it));
+        self.oracle.write_off(lacks.min_by_key(BTreeSet::len).unwrap_or_default());
         self.run(self.desk(&[]), &remedy)
     }
 
