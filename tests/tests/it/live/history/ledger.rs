@@ -52,8 +52,11 @@ impl Ledger {
     /// Whether a host may have this file or not.
     pub(super) fn tolerates(&self, host: usize, name: &str) -> bool {
         match self.fates.get(name) {
-            Some(fate) => *fate == Fate::Unknown,
-            None => self.leftovers.get(&host).is_some_and(|it| it.contains(name)),
+            Some(Fate::Present) => false,
+            Some(Fate::Unknown) => true,
+            Some(Fate::AtStake) | None => {
+                self.leftovers.get(&host).is_some_and(|it| it.contains(name))
+            }
         }
     }
 
