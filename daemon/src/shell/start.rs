@@ -13,7 +13,6 @@ pub(super) mod missing;
 pub(super) mod names;
 mod origins;
 mod persistent_state;
-mod recreated;
 mod unconfigured;
 mod users;
 pub(super) mod voter;
@@ -350,7 +349,6 @@ fn prepare(options: &Options, logging: &mut Option<Logging>) -> Result<Prepared,
     settings.notes.iter().for_each(|note| info!(target: "MAIN", "{note}"));
     settings.further.1.iter().for_each(|why| warn!(target: "TOTEM", "{why}"));
     announce(&settings);
-    recreated::forget_former_cluster(&options.lib_dir, &settings, keys.authkey.as_ref());
     let held = held(options, &settings, &keys, &text);
     let key = held.revised.map(|_| &keys.current);
     let open = || Recorder::open(options, &settings, &text, key);
