@@ -321,6 +321,7 @@ impl Lookup {
         }
         let sender = self.sender.clone();
         let work = move || {
+            super::realtime::leave();
             let answers = look_up_within(names.into_iter().collect(), limit);
             // Fails only when the shell is gone.
             let _ = sender.blocking_send(answers);

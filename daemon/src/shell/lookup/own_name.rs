@@ -69,6 +69,7 @@ impl OwnName {
         let Some((name, used)) = self.subject.clone() else { return };
         let (sender, receiver) = channel();
         let work = move || {
+            crate::shell::realtime::leave();
             // Fails if the node has ended, or has another address now.
             let _ = sender.send(judge(&name, used, &client::names::addresses(&name)));
         };
