@@ -16,7 +16,7 @@ impl Runner {
     /// Why the service could not start here: the first critical resource without its program.
     pub async fn find_obstacle(&self, service: &Service) -> Option<String> {
         let layout = Layout::new(&service.root);
-        let mut may_mount = service.policy.with.is_some() || service.policy.depend.is_some();
+        let mut may_mount = follows_another(service);
         for place in 0..layout.count() {
             let resource = layout.resource(place);
             let is_hidden = may_mount && self.may_be_unmounted(resource, service);
@@ -42,7 +42,8 @@ impl Runner {
                 let has_entries =
                     |dir: &Path| fs::read_dir(dir).is_ok_and(|mut it| it.next().is_some());
                 // Agents, scripts and other services mount at places that are unknown here.
-                points.any(|point| file.starts_with(point))
+                follows_another(service)
+                    || points.any(|point| file.starts_with(point))
                     || is_dangling(file)
                     || !file.parent().is_some_and(has_entries)
             }
@@ -53,4 +54,8 @@ impl Runner {
             | ResourceBackend::Missing(_) => false,
         }
     }
+}
+
+fn follows_another(service: &Service) -> bool {
+    service.policy.with.is_some() || service.policy.depend.is_some()
 }
