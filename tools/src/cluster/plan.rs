@@ -13,6 +13,7 @@ use std::fmt;
 
 use serde::{Serialize, Serializer};
 
+use super::host_report::Host;
 use super::redact;
 
 /// Seconds.
@@ -121,6 +122,12 @@ pub(super) fn lines(stage: &[HostTask]) -> Vec<String> {
 /// Quotes a word for a step. Commands for the user need [`text::quote`].
 pub(super) fn shell_quote(text: &str) -> String {
     text::quote_for_script(text).into_owned()
+}
+
+/// Waits on the node `at` until the `hosts` are members.
+fn wait_without_quorum(at: &str, hosts: &[&Host]) -> HostTask {
+    let names: String = hosts.iter().map(|it| format!(" {}", shell_quote(&it.name))).collect();
+    HostTask::ensure(at, format!("cluster wait -t {MEMBERSHIP_TIMEOUT} --without-quorum --{names}"))
 }
 
 /// Waits on the hosts `at` until all `nodes` are members and the cluster is quorate.

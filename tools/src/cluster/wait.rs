@@ -38,6 +38,9 @@ pub(super) struct WaitOptions {
     /// Wait until pushes and promotions are possible too.
     #[arg(long, conflicts_with_all = ["gone", "services"])]
     register: bool,
+    /// Do not wait for the quorum, which other missing nodes may prevent.
+    #[arg(long, hide = true)]
+    without_quorum: bool,
 }
 
 impl Session<'_, '_, '_> {
@@ -54,6 +57,7 @@ impl Session<'_, '_, '_> {
         let mut outcome = Outcome::default();
         outcome.result = match wait(&Environment::from_env().socket, options) {
             Ok(()) if options.gone => format!("no longer members: {}", list(&options.nodes)),
+            Ok(()) if options.without_quorum => "the nodes are members".to_owned(),
             Ok(()) => "the nodes are members of a quorate cluster".to_owned(),
             Err(why) => {
                 (outcome.failed, outcome.status) =
@@ -117,7 +121,7 @@ fn missing(daemon: &mut Connection, wait_for: &WaitOptions) -> Result<Vec<String
     if !away.is_empty() {
         missing.push(format!("{} to become a member", list(&away)));
     }
-    if !status.quorum.quorate {
+    if !status.quorum.quorate && !wait_for.without_quorum {
         missing.push(format!("quorum ({})", status.quorum.why));
     }
     if wait_for.witness && status.quorum.device == 0 {

@@ -419,6 +419,7 @@ impl<'a> Running<'a> {
         if !self.here.is_quorate() {
             // The last stage waits for quorum, which other missing nodes may prevent.
             stages.pop();
+            stages.push(vec![super::wait_without_quorum(&self.here.name, hosts)]);
         }
         let activation = changes.then(|| Step::Activate(Box::new(editor)));
         let [before, after] =

@@ -295,7 +295,9 @@ fn replace_updates_key_and_configuration_and_restarts() {
     assert_eq!(steps[3..], ["iscsi3: cluster wait -t 90 -- iscsi1 iscsi2 iscsi3"]);
     // The cluster may lack quorum without this node.
     members(&mut all[0], &["iscsi1"], false);
-    assert_eq!(done(replace(&all[0], "iscsi3", &all[2], false)), files);
+    let steps = done(replace(&all[0], "iscsi3", &all[2], false));
+    assert_eq!(steps[..3], files);
+    assert_eq!(steps[3..], ["iscsi1: cluster wait -t 90 --without-quorum -- iscsi3"]);
     // During a key change, the node needs both keys.
     let conf = all[0].report.conf.as_mut().expect("it has one");
     *conf = conf.replace(" keyfile=", " next_keyfile=\"/etc/cluster/next\" keyfile=");
