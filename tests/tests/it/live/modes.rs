@@ -138,10 +138,12 @@ fn standby(site: &Site<'_>) {
     let before = site.owners().matches("iscsi2").count();
     let refused = site.lab.run(0, "clusvcadm -r a -m iscsi2");
     assert_eq!(refused.code, Some(250), "{refused:?}");
-    // The fence device switches the host off and on again.
+    // The fence device switches the host off and on again, slowly enough to see it offline.
+    site.rack.set_device(Some("waits=5"));
     let _ = site.rack.off(1);
     site.until("clustat | grep 'iscsi2 .* Offline, standby'");
     site.until("clustat | grep 'iscsi2 .* Online, rgmanager, standby'");
+    site.rack.set_device(None);
     assert_eq!(site.owners().matches("iscsi2").count(), before, "no service has started there");
     assert!(site.run_ok(1, "cman_tool nodes").contains("  M  "), "it is a member");
     site.run_ok(0, "cluster unstandby iscsi2");
