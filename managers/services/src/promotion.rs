@@ -80,6 +80,7 @@ pub(crate) enum KeyState {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) struct Key {
     pub(crate) stamp: String,
+    /// 0 if the value cannot be read.
     pub(crate) primary: u32,
     pub(crate) is_listed: bool,
     /// The number of copies that have newer data. `None` for an unknown copy.
@@ -226,6 +227,9 @@ impl Evidence {
     ) -> Option<Obstacle> {
         if let Some(id) = self.ahead() {
             return Some(Obstacle::Diverged(id));
+        }
+        if key.primary == 0 {
+            return Some(Obstacle::Forgotten);
         }
         let not_last = Obstacle::NotLast(key.primary);
         if !key.is_listed && !planted!(UnlistedIsPromoted) {

@@ -3,6 +3,7 @@
 //!
 //! The first manager of each era lists the configured clones that have no key. Until then, all
 //! clones without a key are in doubt. If there is no clone, the consent itself notes that.
+//! A value that cannot be read may be about any clone, so it puts all of them in doubt too.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +11,7 @@ use client::register::{Bytes, View};
 use runtime::digest;
 use serde::{Deserialize, Serialize};
 
-use super::listing::{PREFIX, digests, key};
+use super::listing::{Listing, PREFIX, digests, key};
 use crate::machine::Services;
 
 /// The key of the list. No clone has an empty name.
@@ -34,9 +35,10 @@ fn digests_of(services: &Services, name: &str) -> BTreeSet<u64> {
 }
 
 impl Doubts {
-    fn of(view: &View) -> Self {
-        let entry = view.entries.get(KEY);
-        entry.and_then(|it| serde_json::from_slice(&it.value).ok()).unwrap_or_default()
+    /// `None` if the list cannot be read.
+    fn of(view: &View) -> Option<Self> {
+        let Some(entry) = view.entries.get(KEY) else { return Some(Self::default()) };
+        serde_json::from_slice(&entry.value).ok()
     }
 
     /// The era of the register, if a consent has begun it and its clones are not listed yet.
@@ -47,8 +49,10 @@ impl Doubts {
 
     /// Whether the clone of this primary may have had a key that the register lacks.
     pub(crate) fn include(view: &View, services: &Services, name: &str) -> bool {
-        let doubts = Self::of(view);
+        let Some(doubts) = Self::of(view) else { return true };
+        let mut listings = view.entries.iter().filter(|(key, _)| *key != KEY);
         doubts.unlisted_era(view).is_some()
+            || listings.any(|(_, it)| Listing::read(&it.value).is_none())
             || doubts.digests.len() >= MAX_DIGESTS
             || !doubts.digests.is_disjoint(&digests_of(services, name))
     }
@@ -63,7 +67,7 @@ impl Doubts {
 
     /// The list with these further digests, unless the clones of the present era are listed.
     pub(super) fn extended(view: &View, added: impl IntoIterator<Item = u64>) -> Option<Bytes> {
-        let doubts = Self::of(view);
+        let doubts = Self::of(view)?;
         let era = doubts.unlisted_era(view)?;
         let all: BTreeSet<u64> = doubts.digests.into_iter().chain(added).collect();
         let digests = all.into_iter().take(MAX_DIGESTS).collect();
@@ -89,6 +93,17 @@ mod tests {
             view.entries.insert(KEY.to_owned(), Entry { stamp: Stamp::default(), value });
             assert!(is_doubted(&view, "service:old") && !is_doubted(&view, "service:new"));
             assert_eq!(Doubts::extended(&view, None), None);
+        }
+    }
+
+    #[test]
+    fn a_value_that_cannot_be_read_puts_all_clones_in_doubt() {
+        for (key, value) in [(KEY, "?"), (KEY, "{}"), ("clone/old", "?"), ("clone/old", "{}")] {
+            let entry = Entry { stamp: Stamp::default(), value: value.into() };
+            let mut view = View { entries: [(key.to_owned(), entry)].into(), ..View::default() };
+            assert!(Doubts::include(&view, &Services::default(), "service:new"), "{key} {value}");
+            view.era = Some(Era { id: 7, consented_at: Some(1), ..Era::default() });
+            assert_eq!(Doubts::extended(&view, None).is_none(), key == KEY);
         }
     }
 }

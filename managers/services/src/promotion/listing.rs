@@ -18,7 +18,6 @@ const MAX_CLAIMS: usize = 16;
 
 /// A copy is the instance on a node, with the id that this node has in the register.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-#[serde(default)]
 pub(crate) struct Listing {
     /// The node that was promoted last. It is listed, unless a consent has given it up.
     pub(crate) primary: u32,
@@ -30,7 +29,7 @@ pub(crate) struct Listing {
     /// Digests of the claims of the instance, which identify the clone after a rename.
     pub(crate) claims: BTreeSet<u64>,
     /// The promotions under the old rule that precede this value, by node.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) base: BTreeMap<u32, u64>,
 }
 
@@ -48,9 +47,13 @@ pub(crate) fn digests(claims: &BTreeSet<Claim>) -> BTreeSet<u64> {
 }
 
 impl Listing {
-    /// A value that cannot be read lists no copy.
+    pub(crate) fn read(value: &[u8]) -> Option<Self> {
+        serde_json::from_slice(value).ok()
+    }
+
+    /// A value that cannot be read lists no copy, and has the primary 0.
     pub(crate) fn decode(value: &[u8]) -> Self {
-        serde_json::from_slice(value).unwrap_or_default()
+        Self::read(value).unwrap_or_default()
     }
 
     pub(crate) fn encode(&self) -> Bytes {

@@ -64,12 +64,12 @@ impl Keys {
         self.view.entries.get(&key(name)).map(|it| (it.stamp, Listing::decode(&it.value)))
     }
 
-    /// The keys of removed clones.
+    /// The keys of removed clones. One that cannot be read stays, and keeps new clones in doubt.
     pub(super) fn orphans(&self, services: &Services) -> Vec<(String, Listing)> {
         let mut used = Vec::from_iter(services.primaries().map(|(_, name)| key(name)));
         used.push(doubts::KEY.to_owned());
         let unused = self.view.entries.iter().filter(|(key, _)| !used.contains(key));
-        let decoded = unused.map(|(key, entry)| (key.clone(), Listing::decode(&entry.value)));
+        let decoded = unused.filter_map(|(key, it)| Some((key.clone(), Listing::read(&it.value)?)));
         decoded.filter(|(_, it)| it.version < services.policies().version).collect()
     }
 

@@ -168,6 +168,23 @@ fn a_clone_whose_key_is_lost_is_no_new_one() {
 }
 
 #[test]
+fn a_key_that_cannot_be_read_needs_a_consent_and_outlasts_its_clone() {
+    let mut pair = Pair::new().found();
+    let damage = |pair: &mut Pair| {
+        pair.cool_down();
+        pair.view().entries.get_mut("clone/db").unwrap().value = "?".into();
+        pair.run([]);
+    };
+    damage(&mut pair);
+    assert_eq!(pair.obstacles(), [Some(Obstacle::Forgotten), Some(Obstacle::Forgotten)]);
+    pair.consent(2);
+    assert_eq!((pair.runs_on(), pair.listed()), (Some(2), (2, vec![1, 2])));
+    damage(&mut pair);
+    pair.configure(|policies| policies.clones.clear());
+    assert!(pair.view().entries.contains_key("clone/db"));
+}
+
+#[test]
 fn after_a_consent_only_a_later_clone_is_new() {
     let mut pair = Pair::new().found();
     pair.cool_down();
