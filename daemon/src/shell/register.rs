@@ -28,8 +28,11 @@ use crate::settings::Settings;
 /// Delay before a failed access is retried.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// Interval at which the thread looks whether the files were touched or deleted.
+/// Interval at which the thread looks whether the file was touched, or the one aside was deleted.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Longest delay of the daemon's end by the last of these checks.
+const EXIT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Held during each access. A node can start again within its process, and its old thread must not
 /// write after the new one has read.
@@ -56,6 +59,8 @@ pub(super) struct RegisterStore {
     seed: u64,
     has_id: bool,
     jobs: Sender<Write>,
+    /// Closes when the thread has ended. The mutex only keeps the shell `Sync`.
+    ended: Mutex<Receiver<()>>,
     results: mpsc::Receiver<Done>,
     health: watch::Receiver<Health>,
     /// The standing that was logged last, with its era.
@@ -67,6 +72,7 @@ struct Worker {
     /// `None` with a `uuid`, and once it is written.
     trace: Option<Trace>,
     jobs: Receiver<Write>,
+    _running: Sender<()>,
     done: mpsc::Sender<Done>,
     health: watch::Sender<Health>,
 }
@@ -77,14 +83,19 @@ impl RegisterStore {
         let (id, name) = (settings.cluster.uuid, &settings.cluster.name);
         let file = RegisterFile::new(&options.lib_dir, id, name, settings.me);
         let trace = id.is_none().then(|| Trace::beside(&options.config, name));
+        Self::start(file, trace)
+    }
+
+    fn start(file: RegisterFile, trace: Option<Trace>) -> io::Result<Self> {
+        let (has_id, (running, ended)) = (trace.is_none(), channel());
         let (path, seed) = (file.path(), u64::from(random()?) << 32 | u64::from(random()?));
         let ((jobs, queue), (done, results)) = (channel(), mpsc::channel(1));
         let (report, health) = watch::channel(Health::default());
-        let worker = Worker { file, trace, jobs: queue, done, health: report };
+        let worker = Worker { file, trace, jobs: queue, _running: running, done, health: report };
         let thread = std::thread::Builder::new().name("register".to_owned()).stack_size(256 << 10);
         thread.spawn(move || worker.run())?;
         let logged = (Some(Why::Forming), None);
-        Ok(Self { path, seed, has_id: id.is_some(), jobs, results, health, logged })
+        Ok(Self { path, seed, has_id, jobs, ended: ended.into(), results, health, logged })
     }
 
     /// Waits for the end of the next access. Cancel safe.
@@ -95,6 +106,14 @@ impl RegisterStore {
             return done;
         }
         std::future::pending().await
+    }
+}
+
+impl Drop for RegisterStore {
+    /// Lets the thread check the file once more, so that an earlier `chmod` counts as no restore.
+    fn drop(&mut self) {
+        self.jobs = channel().0;
+        let _ = self.ended.get_mut().map(|it| it.recv_timeout(EXIT_TIMEOUT));
     }
 }
 
@@ -113,14 +132,16 @@ impl Worker {
             let timeout = if is_watched { CHECK_INTERVAL } else { Duration::MAX };
             let write = match self.jobs.recv_timeout(timeout) {
                 Ok(write) => write,
-                Err(RecvTimeoutError::Timeout) => {
+                Err(why) => {
                     if let Some(disk) = self.file.touched() {
                         self.retry(|file| file.write(&disk))?;
                         self.retry(RegisterFile::mirror)?;
                     }
+                    if why == RecvTimeoutError::Disconnected {
+                        return None;
+                    }
                     continue;
                 }
-                Err(RecvTimeoutError::Disconnected) => return None,
             };
             if write.sets_aside {
                 self.retry(RegisterFile::set_aside)?;

@@ -4,6 +4,7 @@
 //! which any instance of a clone may become the primary.
 
 use std::fs;
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use os::file::{PUBLIC, replace, with_suffix};
@@ -21,13 +22,17 @@ impl Trace {
         Self { path: with_suffix(config, ".founded"), content: format!("{name}\n") }
     }
 
+    /// Whether there is a file, unless it names another cluster. A damaged one counts.
     pub(super) fn exists(&self) -> bool {
-        text::read_file(&self.path, 4096).is_ok_and(|it| it == self.content.as_bytes())
+        match text::read_file(&self.path, 4096) {
+            Ok(found) => found == self.content.as_bytes() || !found.ends_with(b"\n"),
+            Err(why) => !matches!(why.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory),
+        }
     }
 
     /// Writes the file. The register also works where the directory is read-only.
     pub(super) fn leave(&self) {
-        if self.exists() {
+        if text::read_file(&self.path, 4096).is_ok_and(|it| it == self.content.as_bytes()) {
             return;
         }
         let created = self.path.parent().map_or(Ok(()), fs::create_dir_all);
@@ -50,4 +55,8 @@ fn a_trace_counts_only_for_the_name_of_its_cluster() {
     assert!(!of("prod").exists());
     of("prod").leave();
     assert!(of("prod").exists() && !of("test").exists());
+    fs::write(of("prod").path, "").unwrap();
+    assert!(of("prod").exists() && of("test").exists());
+    of("prod").leave();
+    assert!(!of("test").exists());
 }

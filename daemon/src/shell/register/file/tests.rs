@@ -1,8 +1,12 @@
-use quorum::register::{Inputs, Node};
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::SeqCst;
+
+use quorum::register::{Inputs, Node, Write};
 use testbed::scratch::Scratch;
 
 use super::*;
 use crate::shell::clock::wall;
+use crate::shell::register::RegisterStore;
 
 const HOUR: Duration = Duration::from_secs(3600);
 
@@ -117,6 +121,32 @@ fn only_a_file_that_another_program_has_touched_is_written_again() {
     assert_eq!(file.touched().as_ref(), writes().last());
     file.write(&writes()[1]).and_then(|()| file.mirror()).unwrap();
     assert_eq!(file.touched(), None);
+}
+
+#[test]
+fn a_touch_just_before_the_end_of_the_daemon_is_no_restore() {
+    // Each write seems an hour old, except those after the start.
+    static HAS_STARTED: AtomicBool = AtomicBool::new(false);
+    let clock =
+        || if HAS_STARTED.load(SeqCst) { wall() + HOUR } else { wall().saturating_sub(HOUR) };
+    let dir = Scratch::new("register").unwrap();
+    let mut store = RegisterStore::start(RegisterFile { clock, ..open(&dir, 1) }, None).unwrap();
+    store.results.blocking_recv().unwrap();
+    store.jobs.send(Write { disk: writes()[1].clone(), sets_aside: false }).unwrap();
+    store.results.blocking_recv().unwrap();
+    HAS_STARTED.store(true, SeqCst);
+    let file = File::open(&store.path).unwrap();
+    let written = changed_at(&file).unwrap();
+    while changed_at(&file).unwrap() == written {
+        file.set_permissions(file.metadata().unwrap().permissions()).unwrap();
+    }
+    // A slow disk may outlast the wait of the daemon.
+    let (ended, results) = (std::sync::mpsc::channel().1, tokio::sync::mpsc::channel(1).1);
+    let _results = std::mem::replace(&mut store.results, results);
+    let ended = std::mem::replace(store.ended.get_mut().unwrap(), ended);
+    drop(store);
+    ended.recv().unwrap_err();
+    assert_eq!(open(&dir, 1).load().unwrap(), Loaded::Intact(writes()[1].clone()));
 }
 
 #[test]
