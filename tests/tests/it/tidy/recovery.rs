@@ -22,7 +22,10 @@ const TESTS: &[(&str, &[&str])] = &[
             "a_consent_that_fails_names_its_parts_and_is_completed",
         ],
     ),
-    ("The majority is lost", &["one_of_three_nodes_continues_with_one_consent"]),
+    (
+        "The majority is lost",
+        &["one_of_three_nodes_continues_with_one_consent", "a_lost_majority_is_removed_for_good"],
+    ),
     ("The survivor is outdated", &["an_outdated_node_of_a_pair_continues_with_one_consent"]),
     (
         "The stored state is lost",
@@ -60,6 +63,7 @@ const TESTS: &[(&str, &[&str])] = &[
         ],
     ),
     ("No instance is promoted", &["a_clone_without_a_known_copy_needs_a_choice"]),
+    ("DRBD waits", &["override_the_handler"]),
     (
         "Files are lost",
         &[

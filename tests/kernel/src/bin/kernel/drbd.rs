@@ -89,7 +89,34 @@ pub(super) fn test(machines: &Machines) -> io::Result<()> {
         "echo typo >/etc/drbd.d/typo.res && {AGENT} monitor && clusvcadm -d data && \
          grep ro:Secondary /proc/drbd && rm /etc/drbd.d/typo.res && drbdadm down r0"
     );
-    machines.run("node2", &typo).map(drop)
+    machines.run("node2", &typo)?;
+    override_the_handler(machines)
+}
+
+/// Runs the commands of `docs/recovery.md` on the second node. Its handler cannot fence the first
+/// one, because the cluster is stopped.
+fn override_the_handler(machines: &Machines) -> io::Result<()> {
+    let page = include_str!("../../../../../docs/recovery.md");
+    let commands = page.lines().filter_map(|it| it.strip_prefix("# drbdadm ")?.split('#').next());
+    let commands = Vec::from_iter(commands.map(|it| format!("drbdadm {it}")));
+    let [resume, force] = &commands[..] else {
+        return Err(io::Error::other(format!("the page has other commands: {commands:?}")));
+    };
+    let lose_peer = |role: &str| {
+        machines.boot("node1")?;
+        machines.run("node1", "drbdadm up r0")?;
+        machines.run("node2", &format!("{}; drbdadm {role} r0", until(SYNCHRONIZED)))?;
+        machines.power_off("node1");
+        machines.run("node2", &until("grep cs:WFConnection /proc/drbd"))
+    };
+    machines.run("node2", "systemctl stop cman.target && drbdadm up r0")?;
+    lose_peer("primary")?;
+    let suspended = until("drbdsetup events2 --now r0 | grep suspended:fencing");
+    machines.run("node2", &format!("{suspended}; {resume} && {}", write("resumed")))?;
+    lose_peer("secondary")?;
+    let (resumed, forced) = (holds("resumed"), write("forced"));
+    let line = format!("! drbdadm primary r0 && {force} && {resumed} && {forced}");
+    machines.run("node2", &format!("{line} && drbdadm down r0")).map(drop)
 }
 
 /// Without fencing, a node is promoted only while it is connected.
