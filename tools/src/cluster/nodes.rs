@@ -109,7 +109,7 @@ impl Session<'_, '_, '_> {
         if new.iter().any(|it| change.conf.cluster.node(it).is_none()) {
             let remedy = "cluster status shows how to end the wait";
             let objection = |(_, facts)| gate::register::objection(&facts, remedy);
-            change.plan.findings.extend(self.connect().ok().and_then(objection));
+            change.plan.findings.extend(self.connect().map_or_else(Some, objection));
         }
     }
 
@@ -127,7 +127,7 @@ impl Session<'_, '_, '_> {
         let others = hosts.iter().filter(|it| !lock_out::is_same_host(remote, &here, it));
         let mut replaced: Vec<String> = others.map(|it| it.name.clone()).collect();
         // A node that was removed can get its id again.
-        plan.findings.extend(replaced.iter().filter_map(|it| lock_out::unproven(it)));
+        plan.findings.extend(replaced.iter().filter_map(|it| lock_out::unproven(remote, &here, it)));
         replaced.retain(|node| lock_out::has_predecessor(conf, node, self.guest.is_none()));
         for node in &replaced {
             plan.findings.extend(probe::inherited(remote, &here, node, node));

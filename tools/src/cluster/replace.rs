@@ -61,7 +61,7 @@ impl ReplaceOptions {
         // prevent the join. The lock-out then fails when it waits for the record.
         let failure = store::prove_join(remote, here, hosts)?;
         if new.name != self.node || !lock_out::is_same_host(remote, here, new) {
-            if let Some(problem) = lock_out::unproven(&self.node) {
+            if let Some(problem) = lock_out::unproven(remote, here, &self.node) {
                 return Err(problem.into());
             }
             lock_out::record(&mut steps, here, &self.node, BTreeSet::new())?;

@@ -251,6 +251,11 @@ fn another_machine_replaces_a_lost_node_only_after_a_proof() {
     lab.agree(&[0, 1]);
     fs::remove_dir_all(lab.home(2).dir().join("lib")).unwrap();
     fs::remove_file(etc(&lab, 2).join("cluster.conf")).unwrap();
+    for line in ["replace iscsi3", "add iscsi3"] {
+        let ran = cluster(&lab, line, u32::MAX);
+        let has_remedy = ran.stdout.contains("a quorate member whose fenced works");
+        assert!(ran.code == Some(3) && has_remedy, "{line}: {ran:?}");
+    }
     // The third node is missing at the start of the fence domain, and has no fence device.
     let programs = lab::programs();
     let mut command = Command::new(programs.join("fenced"));

@@ -4,16 +4,16 @@
 
 use std::collections::BTreeSet;
 
-use client::Connection;
-use client::map::{Map, UNPROVEN, Value};
+use client::proto::Departure;
 use confdb::cluster::ring::Key;
 use confdb::{Configuration, Handle};
+use health::picture::is_there;
 use text::secrets::{is_command_line, of_attribute};
 
 use super::ssh::{self, Survey};
 use super::witness::{self, Witness};
 use super::{AccessList, State, inventory, ring};
-use crate::cluster::backend::RealCluster;
+use crate::cluster::backend::{Inspect, RealCluster};
 use crate::cluster::command::{Checked, Plan, Status, Step};
 use crate::cluster::elements::{descendants, value};
 use crate::cluster::finding::{Finding, list};
@@ -24,8 +24,7 @@ use crate::cluster::plan::shell_quote;
 use crate::cluster::remote::Remote;
 use crate::cluster::witness::record::Voters;
 use crate::cluster::witness::store;
-use crate::cluster::{AGAIN, DEFAULT_SSH, NAME, Session, node_names};
-use crate::loader::Environment;
+use crate::cluster::{AGAIN, DEFAULT_SSH, Session, node_names};
 
 /// Adds the record that the present host of `node` is dropped to the `steps` of a change. The
 /// record is part of their new version, or else precedes them. `marks` are keys of the host.
@@ -152,18 +151,39 @@ pub(in crate::cluster) fn is_same_host(remote: &Remote, here: &Host, host: &Host
     Identity::of(remote, here, host) != Identity::Other
 }
 
-/// The objection to another machine with the name of a node, while `fenced` waits for the proof
-/// that the old one has stopped. Its start would count as that proof.
-pub(in crate::cluster) fn unproven(node: &str) -> Option<Finding> {
-    let lost = Connection::open(&Environment::from_env().socket, NAME)
-        .and_then(|mut daemon| daemon.map_get(Map::Keys, UNPROVEN));
-    let Ok(Value::Text(lost)) = lost else { return None };
-    let lost = String::from_utf8_lossy(&lost);
-    let mut nodes = lost.lines().filter_map(|line| line.split_once(' '));
-    let (_, name) = nodes.find(|(_, name)| name.eq_ignore_ascii_case(node))?;
-    let name = text::operand(name);
-    let remedy = format!("make sure that it is off, then: cluster fence confirm {name}");
-    Some(Finding::problem([node], "it is lost, and its old host may still run", remedy))
+/// The objection to another machine with the name of a node, unless the old one is known to run
+/// nothing. Its start would count as the proof that the old one has stopped.
+pub(in crate::cluster) fn unproven(remote: &Remote, here: &Host, node: &str) -> Option<Finding> {
+    let facts = match RealCluster::new(remote.clone()).facts() {
+        Ok(facts) => facts,
+        Err(why) => return Some(why),
+    };
+    let mut records = facts.fencing.iter().flat_map(|it| it.domain.nodes().values());
+    let is_meant = |name: &str| name.eq_ignore_ascii_case(node);
+    if let Some(lost) = records.clone().find(|it| is_meant(&it.name) && it.victim.is_some()) {
+        let name = text::operand(&lost.name);
+        let remedy = format!("make sure that it is off, then: cluster fence confirm {name}");
+        return Some(Finding::problem(
+            [node],
+            "it is lost, and its old host may still run",
+            remedy,
+        ));
+    }
+    let record = records.find(|it| is_meant(&it.name));
+    // Only a quorate `fenced` has judged every loss.
+    let is_judged = facts.fencing.as_ref().is_ok_and(|it| it.joined && it.acting)
+        && record.is_none_or(|it| !it.member)
+        || record.is_some_and(|it| it.is_safe() && !it.member);
+    let known = facts.picture.nodes.iter().find(|it| is_meant(&it.name));
+    let has_left = known.is_some_and(|it| it.departure == Some(Departure::Left));
+    let needs_proof = facts.required.rgmanager || facts.required.fenced && !has_left;
+    let was_dropped =
+        || here.conf().is_none_or(|it| AccessList::of(&it).dropped.contains_key(node));
+    let is_absent = known.map_or_else(was_dropped, |it| !is_there(it));
+    let what = "its old host may still run, and fenced on this node cannot tell";
+    let remedy =
+        "run this on a quorate member whose fenced works; cluster status shows what is missing";
+    (needs_proof && is_absent && !is_judged).then(|| Finding::problem([node], what, remedy))
 }
 
 /// The warning that a host which is no member counts as the old one without a proof.
