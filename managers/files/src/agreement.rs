@@ -23,6 +23,7 @@ pub(crate) enum Wait {
     /// The group has no key, and these absent nodes may have versions of it.
     Reports(Vec<u32>),
     /// The group has no key. No version descends from all others, or half of the nodes have none.
+    /// Or the newest one may have been given up, or the key cannot be read.
     Diverged,
 }
 
@@ -64,6 +65,12 @@ impl<'a> Agreement<'a> {
                 .reports()
                 .all(|(_, it)| !it.starting.contains(self.group) && !it.removes_keys)
             && self.locals().all(|(_, it)| it.prepared.as_ref().is_none_or(|it| !it.has_begun))
+    }
+
+    /// Whether all present nodes have one version, so that choosing it changes no file.
+    pub(crate) fn is_unanimous(&self) -> bool {
+        let newest = self.newest().map(|(_, version)| version);
+        self.locals().all(|(_, it)| Some(&it.installed) == newest)
     }
 
     /// A present node that has the contents of a version.

@@ -38,6 +38,7 @@ use self::state::State;
 use crate::accounts::{Accounts, Class};
 use crate::agent::Prepared;
 use crate::backup::Backups;
+use crate::disk::Unsynced;
 use crate::entry::{Entry, display};
 use crate::history::History;
 use crate::index::Index;
@@ -49,7 +50,7 @@ use crate::rules::{Rules, TEMPORARY, is_below};
 use crate::scan::{Found, Reader, Scan, Scanner, Scope};
 use crate::version::Version;
 
-pub(crate) use self::aside::{mark_unused, set_aside_unopened};
+pub(crate) use self::aside::{HeldBack, mark_unused, set_aside_unopened};
 pub(crate) use self::stage::fetch;
 pub(crate) use self::update::{Contest, Mode, Refusal, Update};
 
@@ -108,6 +109,8 @@ impl From<io::Error> for FetchError {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Options {
     pub(crate) protected: Protected,
+    /// The patterns of all groups of this host, including this one.
+    pub(crate) groups: Arc<[Rules]>,
     /// Accounts that have precedence over those of the system.
     pub(crate) accounts: Accounts,
     /// Local paths of the lists of users and groups.
@@ -276,14 +279,24 @@ impl Store {
                 && (manifest.get(path).is_none() || self.scope.includes(&self.scope.local(path)))
         };
         let mut settled: Vec<Vec<u8>> = kept.keys().filter(is_settled).cloned().collect();
+        // The scan says nothing about an excluded file, which later patterns may include again.
+        let is_included = |path: &[u8]| self.scope.includes(&self.scope.local(path));
+        let excluded = settled.iter().filter(|it| !is_included(it));
+        let staying = excluded.filter_map(|it| self.state.leftovers.get(it)).cloned().collect();
         let is_gone = |path: &&Vec<u8>| {
-            self.scan.reason(path).is_none() && self.scan.manifest.get(path).is_none()
+            self.scan.reason(path).is_none()
+                && self.scan.manifest.get(path).is_none()
+                && is_included(path)
         };
         let gone = self.state.leftovers.keys().filter(|it| is_gone(it) && !kept.contains_key(*it));
         settled.extend(gone.cloned());
         if !settled.is_empty() && self.journal.as_ref().is_none_or(|it| !it.has_begun) {
+            let mut unsynced = Unsynced::default();
+            let added = settled.iter().try_for_each(|it| self.add_unsynced(it, &mut unsynced));
             // The next scan tries again.
-            let _ = self.state.settle(&settled);
+            let _ = added
+                .and_then(|()| unsynced.sync())
+                .and_then(|()| self.state.settle(&settled, staying));
         }
         self.missed.retain(|path, _| self.state.base.kept.contains_key(path));
         self.remove_abandoned();
@@ -313,9 +326,22 @@ impl Store {
 
     /// Whether a file differs from the version without the work of a user: this host had it before
     /// it joined the group or before the group included its directory, it came with another file
-    /// system, or it is a removed directory that stays for its excluded files.
+    /// system, or it is a removed directory that stays for its excluded files. Only another content
+    /// ends that, because the names of owners change without a user.
+    ///
+    /// A new file that a further group includes counts too: that group may have installed it.
     pub(crate) fn is_leftover(&self, edit: &Entry) -> bool {
-        self.state.leftovers.get(&edit.path).is_some_and(|it| it.is_same(edit))
+        let (base, groups) = (self.base(), &self.options.groups);
+        let is_shared = || {
+            let local = self.scope.local(&edit.path);
+            groups.iter().filter(|it| it.includes(&local)).nth(1).is_some()
+        };
+        let mark = self.state.leftovers.get(&edit.path);
+        mark.is_some_and(|it| (it.kind, &it.content) == (edit.kind, &edit.content))
+            || groups.len() > 1
+                && base.number > 0
+                && base.manifest.get(&edit.path).is_none()
+                && is_shared()
     }
 
     /// Whether the installed version has neither this common path nor a directory above it.
@@ -386,7 +412,7 @@ impl Store {
     /// # Errors
     /// The state cannot be stored.
     pub(crate) fn forget_kept(&mut self) -> io::Result<()> {
-        self.state.settle(&self.base().kept.keys().cloned().collect::<Vec<_>>())
+        self.state.settle(&self.base().kept.keys().cloned().collect::<Vec<_>>(), Vec::new())
     }
 
     /// Accepts the present file system at a local path. Its missing files become pending, and

@@ -146,8 +146,8 @@ impl Manager {
         }
         self.policies = policies;
         self.worker_names = Arc::clone(&self.names);
-        let was_away = self.states.borrow().standing != Standing::Acting;
-        self.worker.give(Job::Configure { groups: self.groups_of(settings.as_ref()), was_away });
+        let may_lag = self.may_lag();
+        self.worker.give(Job::Configure { groups: self.groups_of(settings.as_ref()), may_lag });
         match &settings {
             None => info!("cluster.conf has no element files: nothing to do"),
             Some(files) => {
@@ -164,6 +164,21 @@ impl Manager {
         }
         self.settings = settings;
         self.look().await
+    }
+
+    /// Whether this node may have missed a version. The key of a removed group may be gone already.
+    fn may_lag(&self) -> bool {
+        let register = self.register();
+        let lags = |(name, group): (&String, &super::Group)| {
+            register.hint(name).is_some_and(|it| *it != group.local.installed)
+                || group.wait.due_at.is_some()
+                || group.note.as_ref().is_none_or(|it| it.failure.is_some())
+        };
+        let mut groups = self.groups.iter().filter(|(name, _)| hosts::host_of(name).is_none());
+        self.states.borrow().standing != Standing::Acting
+            || !register.is_current()
+            || !self.damaged.is_empty()
+            || groups.any(lags)
     }
 
     /// The configured nodes of each group. All nodes keep the files of a host.
@@ -186,8 +201,9 @@ impl Manager {
             generations,
         };
         let groups = files.groups.iter().filter(|group| group.has_node(&self.name));
-        let groups = groups.map(|group| {
-            let rules = Rules::new(group, &files.prefixes, &self.name);
+        let all: Arc<[Rules]> =
+            groups.clone().map(|it| Rules::new(it, &files.prefixes, &self.name)).collect();
+        let groups = groups.zip(all.iter().cloned()).map(|(group, rules)| {
             let roles = self.roles(group);
             let options = Options {
                 protected: Protected::new(
@@ -195,6 +211,7 @@ impl Manager {
                     &self.own_paths(files),
                     roles.policy.host_files,
                 ),
+                groups: Arc::clone(&all),
                 account_files: vec![
                     (Class::User, b"/etc/passwd".to_vec()),
                     (Class::Group, b"/etc/group".to_vec()),

@@ -81,7 +81,9 @@ pub(super) async fn accept(context: &mut Context, shown: &[Kept]) -> Result<Repl
         }
         let table = context.shared();
         given_up.retain(|it| register.founders.contains(it));
-        let swap = if let Some(Kept { group, version, digest, .. }) = waiting.pop() {
+        let swap = if let Some(swap) = register.note_consent().filter(|_| !waiting.is_empty()) {
+            swap
+        } else if let Some(Kept { group, version, digest, .. }) = waiting.pop() {
             warn!(group, "group {group}: a consent keeps version {version}");
             given_up.extend(register.founders.iter().filter(|it| table.report(**it).is_none()));
             register.set(&group, &Version { number: version, digest })

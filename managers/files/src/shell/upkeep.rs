@@ -132,9 +132,9 @@ impl Manager {
         let (register, upkeep) = (self.register(), &mut self.upkeep);
         // Without an era, nothing is installed or pushed.
         let Some(era) = &register.view.era else { return };
-        let owner =
-            Owner { origin: era.origin, downgrades: register.downgrades, ..self.cluster.clone() };
-        let claim = owner.claim(upkeep.owner.as_ref(), register.founders.contains(&self.me));
+        let downgrades = register.downgrades(upkeep.owner.as_ref());
+        let owner = Owner { origin: era.origin, downgrades, ..self.cluster.clone() };
+        let claim = owner.claim(upkeep.owner.as_ref(), register.may_bring_state(self.me));
         upkeep.removes_keys = claim == Claim::Own && upkeep.was_downgraded;
         upkeep.is_own = claim == Claim::Own && !upkeep.was_downgraded;
         let is_due = register.is_current() && self.settings.is_some() && now >= upkeep.retry_at;
@@ -175,7 +175,7 @@ impl Manager {
         } else if register.is_current() && self.upkeep.removes_keys {
             // The report keeps the other nodes from creating a key again.
             if self.may_swap(now) && table.report(self.me).is_some_and(|it| it.removes_keys) {
-                self.swap(register.after_downgrade(), Purpose::Other);
+                self.swap(register.after_downgrade(self.upkeep.owner.as_ref()), Purpose::Other);
             }
         } else if register.is_current() {
             let import = self.import(table, &register);
@@ -197,22 +197,27 @@ impl Manager {
     fn is_settled(&self, register: &Register) -> bool {
         let mut own = self.layout.iter().filter(|(_, nodes)| nodes.contains(&self.me));
         self.upkeep.is_own
-            && register.founders.contains(&self.me)
+            && register.may_bring_state(self.me)
             && own.all(|(name, _)| register.stamp(name).is_some())
     }
 
-    /// Judges the groups without a key. Returns a key that this node has to create.
+    /// Judges the groups without a version. Returns a key that this node has to create.
     fn import(&mut self, table: &Table, register: &Register) -> Option<(String, Swap)> {
         let mut found = None;
         for (name, group) in &mut self.groups {
             let is_reported = table.local(self.me, name) == Some(&group.local);
-            let is_new = register.stamp(name).is_none() && self.layout.contains_key(name);
+            let is_new = register.hint(name).is_none() && self.layout.contains_key(name);
             let export = if is_new && is_reported { self.worker.export(name) } else { None };
             let agreement = register.agreement(table, name, &self.layout);
             let import = export.and_then(|it| agreement.import(self.me, &it.lineage));
-            group.has_diverged = matches!(import, Some(Err(_)));
+            // A key that cannot be read may have a version that no present node knows. One that was
+            // given up descends from the version that the consent has kept.
+            let is_certain = register.stamp(name).is_none()
+                && (!register.may_have_given_up(self.me) || agreement.is_unanimous());
+            let import = import.map(|it| it.ok().filter(|_| is_certain));
+            group.has_diverged = matches!(import, Some(None));
             group.is_too_large &= is_new;
-            if let Some(Ok(version)) = import {
+            if let Some(Some(version)) = import {
                 found = Some((name.clone(), register.set(name, version)));
             }
         }

@@ -23,7 +23,7 @@ use crate::member::{Member, MemberError, Network, Plan, Request, Roles, actions}
 use crate::notes::Note;
 use crate::ownership::{Claim, Owner};
 use crate::rules::Rules;
-use crate::store::{Changed, Options, Store, mark_unused, migrate, set_aside_unopened};
+use crate::store::{Changed, HeldBack, Options, Store, mark_unused, migrate, set_aside_unopened};
 use crate::table::{Refusal, Table};
 use crate::transfer::client::{Peer, PeerError};
 use crate::transfer::export::{Busy, Export, Provider};
@@ -42,8 +42,8 @@ pub(super) enum Job {
     /// Use these settings from now on, and scan all groups.
     Configure {
         groups: Vec<Settings>,
-        /// The other nodes may have used them without this one.
-        was_away: bool,
+        /// This node may lack a version, or the others may have used the settings without it.
+        may_lag: bool,
     },
     /// Store this owner of the state.
     Claim(Owner, Claim),
@@ -178,7 +178,7 @@ impl Worker {
     /// Answers are dropped if the user has given up.
     fn run(&mut self, job: Job) {
         match job {
-            Job::Configure { groups, was_away } => self.configure(groups, was_away),
+            Job::Configure { groups, may_lag } => self.configure(groups, may_lag),
             Job::Claim(owner, claim) => {
                 let result = self.claim(&owner, claim).map(|()| owner);
                 // Without a receiver, the daemon is ending.
@@ -274,20 +274,21 @@ impl Worker {
         Ok(work(member, &network)?)
     }
 
-    fn configure(&mut self, groups: Vec<Settings>, was_away: bool) {
+    fn configure(&mut self, groups: Vec<Settings>, may_lag: bool) {
+        let held = HeldBack::new(self.directory.join("groups"));
         let (mut names, mut damaged) = (Vec::new(), BTreeMap::new());
         for Settings { name, rules, backups, options, roles } in groups {
             let directory = self.directory.join("groups").join(&name);
             if let Some(member) = self.members.get_mut(&name) {
                 member.store.configure(rules, backups, options);
                 member.set_roles(roles);
-                if let Err(why) = member.store.note_rules(was_away) {
+                if let Err(why) = member.store.note_rules(may_lag, &held) {
                     damaged.insert(name, why.to_string());
                     continue;
                 }
             } else {
                 let opened = Store::open(&directory, rules, backups, options);
-                match opened.and_then(|mut store| store.note_rules(true).map(|()| store)) {
+                match opened.and_then(|mut store| store.note_rules(true, &held).map(|()| store)) {
                     Ok(store) => drop(
                         self.members.insert(name.clone(), Member::new(store, roles, &directory)),
                     ),

@@ -1,6 +1,8 @@
 //! Sets a state aside that belongs to another cluster, or to versions that were given up. The host
 //! then counts as a new one. Its files stay, and no push sends them unless a user names them.
 
+use std::cell::OnceCell;
+use std::collections::BTreeSet;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -10,12 +12,12 @@ use runtime::planted;
 use tracing::warn;
 
 use super::journal::{BEGUN, PREPARED};
-use super::state::INSTALLED;
+use super::state::{INSTALLED, State};
 use super::{HISTORY, Store};
 use crate::disk;
 use crate::entry::Entry;
 use crate::history::History;
-use crate::place::optional;
+use crate::place::{optional, split};
 
 /// Directory in the state of a group, with one directory for each state that was set aside.
 const ASIDE: &str = "set-aside";
@@ -30,6 +32,47 @@ const RULES: &str = "rules";
 pub(crate) fn mark_unused(directory: &Path) -> io::Result<()> {
     let path = directory.join(RULES);
     if fs::read(&path).is_ok_and(|it| it.is_empty()) { Ok(()) } else { disk::replace(&path, b"") }
+}
+
+/// The last name, the kind and the content of a file. Its path depends on the prefixes.
+type Mark = (Vec<u8>, i32, Vec<u8>);
+
+fn mark(entry: &Entry) -> Mark {
+    (split(&entry.path).1.to_vec(), entry.kind, entry.content.clone())
+}
+
+/// The files of this host that no push may send, in all stored groups, configured or not: the
+/// leftovers, and those whose removal is pending.
+#[derive(Debug)]
+pub(crate) struct HeldBack {
+    /// Has a directory for each group.
+    groups: PathBuf,
+    marks: OnceCell<(BTreeSet<Mark>, bool)>,
+}
+
+impl HeldBack {
+    pub(crate) const fn new(groups: PathBuf) -> Self {
+        Self { groups, marks: OnceCell::new() }
+    }
+
+    /// The files at the time of the first call, and whether all states could be read.
+    fn marks(&self) -> &(BTreeSet<Mark>, bool) {
+        self.marks.get_or_init(|| {
+            let groups = fs::read_dir(&self.groups);
+            let (mut marks, mut is_complete) = (BTreeSet::new(), groups.is_ok());
+            for group in groups.into_iter().flatten() {
+                let Ok(State { base, leftovers, .. }) =
+                    group.and_then(|it| State::load(&it.path()))
+                else {
+                    is_complete = false;
+                    continue;
+                };
+                let removed = base.kept.values().filter(|it| base.manifest.get(&it.path).is_none());
+                marks.extend(leftovers.values().chain(removed).map(mark));
+            }
+            (marks, is_complete)
+        })
+    }
 }
 
 /// Creates the directory for a state of the group in `directory`.
@@ -91,25 +134,32 @@ impl Store {
         Ok(())
     }
 
-    /// Stores the present rules. If they have changed while this node `was_away`, or the group was
-    /// not configured, the files that it gains become leftovers: another group may have removed
-    /// them on the other nodes.
+    /// Stores the present rules. If they have changed, the files that the group gains stay
+    /// leftovers if any group has held them back. All of them become leftovers if this node
+    /// `may_lag`, or the group was not configured: another group may have removed them on the other
+    /// nodes.
     ///
     /// # Errors
     /// The leftovers cannot be stored.
-    pub(crate) fn note_rules(&mut self, was_away: bool) -> io::Result<()> {
+    pub(crate) fn note_rules(&mut self, may_lag: bool, held: &HeldBack) -> io::Result<()> {
         let rules = runtime::digest::of(&format!("{:?}", self.scope.rules)).to_string();
         let path = self.directory.join(RULES);
-        let stored = fs::read_to_string(&path).ok();
+        // A file that cannot be read may say that the group was not configured.
+        let stored = optional(fs::read_to_string(&path)).unwrap_or(Some(String::new()));
         if stored.as_ref() == Some(&rules) || self.options.is_own_host || self.options.is_private {
             return Ok(());
         }
-        let was_unused = stored.as_ref().is_some_and(String::is_empty);
-        if self.base().number > 0 && stored.is_some() && (was_away || was_unused) {
+        let has_past = self.base().number > 0 && stored.is_some();
+        let was_unused = has_past && stored.as_ref().is_some_and(String::is_empty);
+        let (marks, is_complete) = held.marks();
+        let takes_all = was_unused || has_past && (may_lag || !is_complete);
+        if takes_all || !marks.is_empty() {
             self.rescan();
             let mut found = self.user_edits();
             found.retain(|it| {
-                !it.is_missing() && (was_unused || self.base().manifest.get(&it.path).is_none())
+                !it.is_missing()
+                    && (was_unused || self.base().manifest.get(&it.path).is_none())
+                    && (takes_all || marks.contains(&mark(it)))
             });
             let leftovers = found.into_iter().map(Arc::unwrap_or_clone).collect();
             self.state.set_foreign(Vec::new(), leftovers)?;

@@ -1,7 +1,7 @@
 //! First step of an installation: everything that can fail is done before a file changes.
 
 use std::collections::{BTreeMap, BTreeSet};
-
+use std::io;
 use std::sync::Arc;
 
 use super::hold::Hold;
@@ -12,8 +12,8 @@ use super::{Source, Store};
 use crate::disk::Unsynced;
 use crate::entry::{Entry, Kind};
 use crate::history::VersionLog;
-
 use crate::manifest::Manifest;
+use crate::place::{optional, parents};
 
 impl Store {
     /// Writes everything that [`Store::commit`] needs. Files of the group do not change yet.
@@ -44,6 +44,14 @@ impl Store {
         let written = stage.plan(compared.steps, source, &mut head).and_then(|()| {
             stage.write(source, &head)?;
             let (steps, held, mut unsynced) = stage.finish();
+            // The state will count the files without a step as installed too, such as all of the
+            // source. After a loss of power, their old contents would look like edits.
+            let staged: BTreeSet<&[u8]> = steps.iter().map(|it| &it.entry.path[..]).collect();
+            for Entry { path, .. } in update.entries.iter().map(Arc::as_ref) {
+                if !staged.contains(&path[..]) && !held.contains_key(path) {
+                    self.add_unsynced(path, &mut unsynced)?;
+                }
+            }
             let blocked = held.iter().filter(|(path, why)| {
                 **why != Hold::Edited && self.scope.includes(&self.scope.local(path))
             });
@@ -66,6 +74,20 @@ impl Store {
         })?;
         self.journal = Some(journal);
         Ok(obstacles)
+    }
+
+    /// Adds a scanned file and its name. The absence of one is in the nearest directory above it.
+    pub(super) fn add_unsynced(&self, path: &[u8], unsynced: &mut Unsynced) -> io::Result<()> {
+        let (tree, local) = (&self.scope.tree, self.scope.local(path));
+        let kind = self.scan.manifest.get(path).map(Entry::kind);
+        // A file that has gone since the scan is an edit.
+        if kind.is_some_and(|it| it != Kind::Symlink)
+            && let Some(file) = optional(tree.place(&local).and_then(|it| it.open()))?
+        {
+            unsynced.add(file)?;
+        }
+        let directory = parents(&local).find_map(|it| tree.directory(it).ok());
+        directory.map_or(Ok(()), |it| unsynced.add(it))
     }
 
     /// Prepares the record of a version, and its old and new contents. A content that has only

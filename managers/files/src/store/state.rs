@@ -175,9 +175,9 @@ impl State {
         Delta { number, is_sum, change: self.change.clone(), ..Delta::default() }
     }
 
-    /// Forgets the origins of kept files.
-    pub(super) fn settle(&mut self, settled: &[Vec<u8>]) -> io::Result<()> {
-        self.store(Delta { settled: settled.to_vec(), ..self.unchanged() }, &[])
+    /// Forgets the origins of kept files, and that they are leftovers, except these.
+    pub(super) fn settle(&mut self, settled: &[Vec<u8>], leftovers: Vec<Entry>) -> io::Result<()> {
+        self.store(Delta { settled: settled.to_vec(), leftovers, ..self.unchanged() }, &[])
     }
 
     /// Records the origins and the leftovers of another file system.

@@ -21,6 +21,10 @@ impl Host {
     fn new(name: &str) -> Self {
         let root = std::env::temp_dir().join(format!("store-{name}-{}", std::process::id()));
         let _ = fs::remove_dir_all(&root);
+        Self::at(root)
+    }
+
+    fn at(root: PathBuf) -> Self {
         fs::create_dir_all(root.join("etc")).unwrap();
         let path = root.to_str().unwrap().to_owned();
         let prefix = Prefix { name: "root".to_owned(), host: "*".to_owned(), path };
@@ -101,6 +105,42 @@ fn a_version_is_installed_with_types_links_permissions_and_times() {
     // Nothing temporary stays.
     let names = fs::read_dir(other.root.join("etc")).unwrap();
     assert_eq!(names.count(), 3);
+}
+
+/// The copy of a disk image lacks the cache of the kernel.
+#[test]
+#[ignore = "root"]
+fn the_files_of_the_source_survive_a_loss_of_power_with_their_version() {
+    let directory = private_mounts();
+    let shell = |line: &str| {
+        let mut command = std::process::Command::new("sh");
+        assert!(command.args(["-c", line]).current_dir(&directory).status().unwrap().success());
+    };
+    shell("mkdir disk && truncate -s 32M image && mkfs.ext4 -q image && mount -o loop image disk");
+    let mut host = Host::at(directory.path().join("disk/host"));
+    fs::write(host.file("new"), "text").unwrap();
+    host.store.rescan();
+    let own = Update { is_own: true, ..update("own", 1, host.store.user_edits(), Mode::Refuse) };
+    // Without a history, no other copy of the file is synced.
+    host.store.history.set_limit(0);
+    let _ = host.store.prepare(own, &mut Copier(Rules::default())).unwrap();
+    host.store.commit().unwrap();
+    shell("cp image copy && umount disk && mount -o loop copy disk");
+    let found = fs::read_to_string(host.file("new")).ok();
+    drop(host);
+    shell("umount disk");
+    assert_eq!(found.as_deref(), Some("text"));
+}
+
+#[test]
+fn a_leftover_stays_one_with_another_owner_but_not_with_another_content() {
+    let mut host = Host::new("owner");
+    fs::write(host.file("a"), "1").unwrap();
+    let found = Entry::clone(host.store.rescan().manifest.entries().last().unwrap());
+    let before = Entry { user: "gone".to_owned(), ..found.clone() };
+    host.store.state.set_foreign(Vec::new(), vec![before]).unwrap();
+    assert!(host.store.is_leftover(&found));
+    assert!(!host.store.is_leftover(&Entry { content: vec![2], ..found }));
 }
 
 /// Editors write to linked files in place, so only the content of one name has changed.

@@ -52,6 +52,36 @@ mod long {
 
     #[test]
     #[ignore = "root"]
+    fn a_given_up_version_does_not_return_with_its_group() {
+        let mut hosts = Hosts::with_version();
+        drop(hosts.daemons[2].take());
+        hosts.change(0, "echo 2 >a");
+        hosts.start_alone(2, &lab::programs());
+        hosts.consent(2, "lacks version 2");
+        hosts.reconfigure(2, "name=\"web\"", "name=\"other\"");
+        hosts.until_keys(&["other"]);
+        hosts.reconfigure(3, "name=\"other\"", "name=\"web\"");
+        (0..2).for_each(|host| hosts.restart(host));
+        hosts.consent(2, "has found no version");
+        hosts.converge();
+        assert_eq!(hosts.contents("a")[2], "1\n");
+    }
+
+    #[test]
+    #[ignore = "root"]
+    fn a_key_that_cannot_be_read_needs_a_consent() {
+        let hosts = Hosts::with_version();
+        let mut daemon = hosts.lab.connect(0).expect("it runs");
+        let stamp = daemon.register("files/").expect("it runs").entries["files/web"].stamp;
+        let swapped = daemon.swap("files/web", Some(stamp), Some("?".into()));
+        swapped.expect("it runs").expect("nobody else swaps");
+        hosts.consent(0, "has found no version");
+        hosts.change(2, "echo 3 >a");
+        hosts.expect(0, "cluster-files log", 0, "web version 2");
+    }
+
+    #[test]
+    #[ignore = "root"]
     fn a_node_with_a_damaged_register_holds_up_no_push() {
         let mut hosts = Hosts::with_version();
         drop(hosts.daemons[2].take());

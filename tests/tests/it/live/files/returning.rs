@@ -350,6 +350,64 @@ mod long {
 
     #[test]
     #[ignore = "root"]
+    fn a_leftover_stays_one_through_an_exclusion_a_merge_and_a_rename() {
+        const CRON: &str = "<group name=\"cron\"><include path=\"%root%/etc/cron\"/></group>";
+        const EXCLUDE: &str = "<exclude path=\"%root%/etc/cron\"/>";
+        let mut hosts = Hosts::start_with(|it| {
+            let groups = it.replace("<exclude ", &format!("{EXCLUDE}<exclude "));
+            groups.replace("</files>", &format!("{CRON}</files>"))
+        });
+        hosts.change(0, "mkdir cron && echo 1 | tee a old cron/a");
+        hosts.change(0, "rm old");
+        hosts.wipe(2);
+        ["old", "stray", "cron/stray"].iter().for_each(|name| hosts.write(2, name, "past\n"));
+        hosts.restart(2);
+        hosts.until(2, "cluster-files push -n --force", |ran| {
+            ["etc/stray, which", "cron/stray, which"].iter().all(|it| ran.stdout.contains(it))
+        });
+        let hidden = "<exclude path=\"old\"/><exclude path=\"stray\"/>";
+        for (version, old, new) in [
+            (2, "<run ", &*format!("{hidden}<run ")),
+            (3, hidden, ""),
+            (4, CRON, ""),
+            (5, EXCLUDE, ""),
+            (6, "name=\"web\"", "name=\"other\""),
+        ] {
+            hosts.reconfigure(version, old, new);
+            let (edit, group) =
+                (format!("edit{version}"), if version < 6 { "web" } else { "other" });
+            hosts.write(2, &edit, "2\n");
+            let push = format!("cluster-files push --group {group}");
+            hosts.until(2, &push, |_| hosts.contents(&edit) == ["2\n"; 3]);
+            for name in ["old", "stray", "cron/stray"] {
+                assert_eq!(hosts.contents(name), ["", "", "past\n"], "{name} in {version}");
+            }
+        }
+    }
+
+    #[test]
+    #[ignore = "root"]
+    fn a_file_that_an_overlapping_group_installs_is_no_edit() {
+        let inner = "<group name=\"inner\"><include path=\"%root%/etc/inner\"/></group></files>";
+        let mut hosts = Hosts::start_with(|it| it.replace("</files>", inner));
+        hosts.change(0, "mkdir inner && echo 1 | tee inner/a inner/old");
+        let old = hosts.path(0, "inner/old");
+        hosts.ok(0, &format!("rm {old} && cluster-files push --group inner"));
+        // The other group still has the file, and a new node gets it in this way.
+        hosts.wipe(2);
+        hosts.restart(2);
+        hosts.until(2, "cluster-files status", |_| hosts.contents("inner/old")[2] == "1\n");
+        hosts.write(2, "inner/new", "2\n");
+        hosts.until(2, "cluster-files push -n --force --group inner", |ran| {
+            ["old, which is a", "new, which is a"].iter().all(|it| ran.stdout.contains(it))
+        });
+        hosts.ok(2, &format!("cluster-files push {}", hosts.path(2, "inner/new")));
+        assert_eq!(hosts.contents("inner/new"), ["2\n"; 3]);
+        assert_eq!(hosts.contents("inner/old")[..2], [""; 2]);
+    }
+
+    #[test]
+    #[ignore = "root"]
     fn a_node_that_can_read_no_file_is_not_called_identical() {
         let hosts = Hosts::with_version();
         hosts.beside(2, &format!("mount -t tmpfs test {}", hosts.path(2, "")));
