@@ -153,8 +153,8 @@ fn execute(session: &mut Session<'_, '_, '_>, command: &Command) -> Status {
         }
         Command::Apply(options) => session.apply_description(options)?,
         Command::Invitation(command) => session.invitation(command)?,
-        Command::Remove { node, force, change_options } => {
-            session.change_nodes(session.plan_remove(node, *force)?, change_options.dry_run)?
+        Command::Remove { nodes, force, change_options } => {
+            session.change_nodes(session.plan_remove(nodes, *force)?, change_options.dry_run)?
         }
         Command::Replace(options) => session.replace(options)?,
         Command::AcceptLoss(options) => session.accept_loss(*options)?,

@@ -10,6 +10,7 @@ mod progress;
 mod version;
 mod votes;
 
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use clap::Args;
@@ -97,6 +98,7 @@ impl Session<'_, '_, '_> {
         let is_in_doubt = force && !loss.is_current && !loss.side.absent.is_empty();
         if loss.waits() || progress::is_incomplete(&loss.side) || is_in_doubt {
             loss.require_silence(&remote)?;
+            loss.require_no_other_primary()?;
             let summary = loss.summary();
             if self.options.json {
                 plan.findings.push(Finding::warning([&here.name], summary.join("\n"), ""));
@@ -106,7 +108,7 @@ impl Session<'_, '_, '_> {
                     .try_for_each(|it| writeln!(self.streams.out, "{}", printable(it)))?;
             }
             plan.findings.extend((!force).then(|| loss.question()));
-            plan.findings.extend(loss.unknown_copies());
+            plan.findings.extend(loss.unknown_copies().into_iter().chain(loss.other_text()));
             plan.result = format!("the loss is accepted, and {} continues", here.name);
             let side = loss.side.clone();
             let votes = loss.votes.as_ref().map(|it| ("the votes".to_owned(), it.steps(&side)));
@@ -144,9 +146,12 @@ fn absent(picture: &Picture) -> Vec<String> {
     picture.nodes.iter().filter(|it| !is_there(it)).map(|it| it.name.clone()).collect()
 }
 
-/// Whether this node is in a group of files. A daemon without reports has no register.
+/// Whether this node may be in a group of files. A daemon that refuses reports has no register.
 fn needs_files(daemon: &mut Connection, picture: &Picture) -> bool {
-    let own = daemon.faults().into_iter().flatten().find(|it| it.node == picture.status.me.id);
+    let own = match daemon.faults() {
+        Ok(all) => all.into_iter().find(|it| it.node == picture.status.me.id),
+        Err(why) => return !matches!(why, client::Error::Refused { .. }),
+    };
     own.is_some_and(|it| it.of_kind(FaultKind::NeedsFiles).next().is_some())
 }
 
@@ -260,6 +265,40 @@ impl Loss {
         })
     }
 
+    /// The members whose history the consent gives up.
+    fn others(&self) -> Option<&BTreeSet<u32>> {
+        let Standing::Waiting { why, needs } = &self.register.as_ref()?.standing else {
+            return None;
+        };
+        (*why == Why::Diverged).then_some(needs)
+    }
+
+    /// Refuses the consent while a copy that it would give up is the primary. It would remain that,
+    /// and the kept copy would follow it.
+    fn require_no_other_primary(&self) -> Result<(), Finding> {
+        let names = self.clones.iter().map(|it| &it.name).chain(&self.unrecorded);
+        let (Some(others), Some(_)) = (self.others(), names.clone().next()) else { return Ok(()) };
+        let view = managers().services();
+        let view = view.map_err(|why| self.side.failure(&format!("rgmanager {why}")))?;
+        for name in names {
+            let primary = view.services.services().get(&format!("service:{name}"));
+            if let Some(id) = primary.and_then(|it| it.owner).filter(|id| others.contains(id)) {
+                let what = format!("it is the primary of {name}, with data that would be given up");
+                let remedy =
+                    format!("until after the consent: cluster service disable {}", quote(name));
+                return Err(Finding::problem([self.name(id)], what, remedy));
+            }
+        }
+        Ok(())
+    }
+
+    /// The warning that two sides have taken the higher version of the configuration when they met.
+    fn other_text(&self) -> Option<Finding> {
+        let what = "the configuration in use may be that of the other history";
+        let remedy = "cluster config list shows the earlier versions of this node";
+        self.others().map(|_| Finding::warning([&self.side.here], what, remedy))
+    }
+
     fn name(&self, id: u32) -> String {
         self.picture.node(id).map_or_else(|| format!("node {id}"), |it| it.name.clone())
     }
@@ -296,7 +335,8 @@ impl Loss {
             hosts => format!("all that only {} have", list(hosts)),
         };
         let version = confdb::replica::version::shown(self.picture.status.config_version);
-        let mut kept = vec![("configuration".to_owned(), format!("version {version}"))];
+        let origin = if self.others().is_some() { ", the higher one of both sides" } else { "" };
+        let mut kept = vec![("configuration".to_owned(), format!("version {version}{origin}"))];
         kept.extend(self.files.iter().map(|it| {
             let version = format!("version {} of {}", it.version, it.node);
             let what = if it.version == 0 { "no version".to_owned() } else { version };

@@ -127,7 +127,8 @@ impl Session<'_, '_, '_> {
         let others = hosts.iter().filter(|it| !lock_out::is_same_host(remote, &here, it));
         let mut replaced: Vec<String> = others.map(|it| it.name.clone()).collect();
         // A node that was removed can get its id again.
-        plan.findings.extend(replaced.iter().filter_map(|it| lock_out::unproven(remote, &here, it)));
+        plan.findings
+            .extend(replaced.iter().filter_map(|it| lock_out::unproven(remote, &here, it)));
         replaced.retain(|node| lock_out::has_predecessor(conf, node, self.guest.is_none()));
         for node in &replaced {
             plan.findings.extend(probe::inherited(remote, &here, node, node));
@@ -180,13 +181,16 @@ impl Session<'_, '_, '_> {
         Ok((NodeChange { plan, remote, conf, hosts }, here))
     }
 
-    pub(super) fn plan_remove(&self, node: &String, force: bool) -> Checked<NodeChange> {
+    pub(super) fn plan_remove(&self, names: &[String], force: bool) -> Checked<NodeChange> {
         let (here, conf) = self.editable_host(&[])?;
         let mut nodes = node_names(&conf);
-        let remote = self.remote(nodes.iter().chain([node]));
-        let (hosts, unreached) =
-            collect::reports(&remote, std::slice::from_ref(node), &ReportRequest::default());
-        if let Some(why) = unreached.first().filter(|_| here.members().contains(node)) {
+        let names = Vec::from_iter(names.iter().cloned().collect::<BTreeSet<_>>());
+        let remote = self.remote(nodes.iter().chain(&names));
+        let (hosts, unreached) = collect::reports(&remote, &names, &ReportRequest::default());
+        let host = |node: &String| hosts.iter().find(|it| it.name == *node);
+        let mut failures =
+            unreached.iter().flat_map(|why| why.nodes.iter().map(move |it| (it, why)));
+        if let Some((node, why)) = failures.find(|(node, _)| here.members().contains(node)) {
             let what = format!("it is running, and cannot be stopped from here: {}", why.what);
             let remedy = format!(
                 "on {0}: systemctl stop clusterd; then run this command again, and delete \
@@ -195,18 +199,25 @@ impl Session<'_, '_, '_> {
             );
             return Err(Finding::problem([node], what, remedy).into());
         }
-        let stages = plan::change::remove(&here, node, hosts.first());
-        if let (Ok(_), Some(known)) = (&stages, conf.cluster.node(node)) {
+        let removed = Vec::from_iter(names.iter().map(|it| (it.as_str(), host(it))));
+        let stages = plan::change::remove(&here, &removed);
+        let known = names.iter().filter_map(|it| conf.cluster.node(it));
+        let leaves = Vec::from_iter(known.map(|it| Change::Leave(it.id.get())));
+        if stages.is_ok() && !leaves.is_empty() {
             let (cluster, facts) = self.connect()?;
-            gate::check(&cluster, &facts, &[Change::Leave(known.id.get())], force)?;
+            gate::check(&cluster, &facts, &leaves, force)?;
         }
         // A node that is down can still be removed.
         let remedy = "it is removed anyway; if it comes back, stop its clusterd";
         let findings = unreached.into_iter().map(|it| Finding::warning(it.nodes, it.what, remedy));
-        let result = format!("{node} is not in cluster {}", conf.cluster.name);
+        let are = if names.len() == 1 { "is" } else { "are" };
+        let result = format!("{} {are} not in cluster {}", list(&names), conf.cluster.name);
         let mut plan = plan_of(stages, findings.collect(), result);
-        let dropped = drop_host(&mut plan.steps, &remote, &here, node, hosts.first())?;
-        nodes.retain(|it| it != node);
+        let mut dropped = Vec::new();
+        for node in &names {
+            dropped.extend(drop_host(&mut plan.steps, &remote, &here, node, host(node))?);
+        }
+        nodes.retain(|it| !names.contains(it));
         plan.steps.push(self.exchange_keys(&remote, &nodes, &conf).only_if_used().into());
         plan.steps.push(self.lock_out(&remote, &here, &conf, dropped));
         Ok(NodeChange { plan, remote, conf, hosts })

@@ -75,10 +75,11 @@ pub(super) enum Command {
     },
     #[command(flatten)]
     Invitation(Invitation),
-    /// Remove a node from the cluster, even if it is down.
+    /// Remove nodes from the cluster, even if they are down.
     Remove {
-        /// Name of the node.
-        node: String,
+        /// Names of the nodes.
+        #[arg(required = true, value_name = "NODE")]
+        nodes: Vec<String>,
         /// Accept services that stop.
         #[arg(short, long)]
         force: bool,

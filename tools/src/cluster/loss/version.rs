@@ -16,18 +16,23 @@ use crate::retry::retry;
 /// The Unix time of 2026-01-01.
 const EPOCH: i64 = 1_767_225_600;
 
-/// The increase of a version that is ahead of the clock.
-const STEP: u32 = 1000;
+/// The smallest increase.
+const MIN_STEP: u32 = 1000;
 
 /// A clock beyond this would leave too few of the 2³¹ versions.
-const MAX_SECONDS: u32 = 2_000_000_000;
+const MAX_TIME: u32 = 2_100_000_000;
 
-/// The version after a consent at the Unix time `now`. It counts seconds, so that it also exceeds
-/// that of an earlier consent on the other side, with less than one change a second since.
+/// The version after a consent at the Unix time `now`: the present time in the shortest notation
+/// that exceeds `version`. A lost host stays below it if it counts its changes, uses the Unix time
+/// or a date such as 2027010801, or has had a consent and less than one change a second since.
 fn raised(version: u32, now: i64) -> u32 {
-    let seconds = u32::try_from(now.saturating_sub(EPOCH)).ok();
-    let seconds = seconds.filter(|it| (version.saturating_add(1)..MAX_SECONDS).contains(it));
-    seconds.unwrap_or(version.saturating_add(STEP))
+    // Another time zone may have the next day.
+    let tomorrow = jiff::Timestamp::from_second(now.saturating_add(86_400)).ok();
+    let date = tomorrow.and_then(|it| it.strftime("%Y%m%d99").to_string().parse().ok());
+    let times = [now.saturating_sub(EPOCH), now].into_iter().chain(date);
+    let times = times.filter_map(|it| u32::try_from(it).ok());
+    let time = times.filter(|it| (version.saturating_add(1)..MAX_TIME).contains(it)).min();
+    time.unwrap_or(0).max(version.saturating_add(MIN_STEP))
 }
 
 /// The steps that raise the version. An LDAP directory has only one history, and needs none.
@@ -61,8 +66,10 @@ mod tests {
     fn a_later_consent_outranks_an_earlier_one_and_its_changes() {
         let (day, now) = (86_400, EPOCH + 30_000_000);
         assert!(raised(1, now + day) > raised(900, now) + 10_000);
+        assert_eq!(raised(2_026_010_101, now), 2_026_121_599, "a date as the version");
+        assert_eq!(i64::from(raised(1_700_000_000, now)), now, "the Unix time as the version");
         for now in [0, EPOCH, now, i64::MAX] {
-            assert_eq!(raised(2_026_010_101, now), 2_026_011_101, "a date as the version");
+            assert!(raised(2_026_010_101, now) >= 2_026_011_101, "{now}");
             assert!((1007..i32::MAX.unsigned_abs()).contains(&raised(7, now)), "{now}");
         }
     }

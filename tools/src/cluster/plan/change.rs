@@ -67,25 +67,22 @@ pub(in crate::cluster) fn add(here: &Host, new: &[Host], overwrite: bool) -> Che
     running.join_hosts(&Vec::from_iter(new), &all, editor, overwrite)
 }
 
-/// Removes a node. `host` is its report, if it can be reached.
+/// Removes nodes with one version. Each comes with its report, if it can be reached.
 pub(in crate::cluster) fn remove(
     here: &Host,
-    node: &str,
-    host: Option<&Host>,
+    nodes: &[(&str, Option<&Host>)],
 ) -> Checked<Vec<Step>> {
     let running = Running::read(here)?;
-    if node == here.name {
-        return Err(vec![Finding::problem(
-            [node],
-            "a node cannot remove itself",
-            "run this on another node",
-        )]);
-    }
-    let nodes = &running.conf.cluster.nodes;
     let (mut steps, mut editor) = (Vec::new(), running.editor()?);
-    if let Some(element) = find_named(editor.tree(), NODES, node) {
-        let its = running.conf.cluster.node(node).map_or(0, |node| node.votes);
-        running.check_quorum_after_remove(node, its)?;
+    let (mut removed, mut votes) = (Vec::new(), 0);
+    for &(node, host) in nodes {
+        if node == here.name {
+            let remedy = "run this on another node";
+            return Err(Finding::problem([node], "a node cannot remove itself", remedy).into());
+        }
+        let Some(element) = find_named(editor.tree(), NODES, node) else { continue };
+        removed.push(node);
+        votes = running.votes_of(node).saturating_add(votes);
         if let Some(host) = host.filter(|host| host.report.daemon.is_some()) {
             let leave = "cman_tool -t 60 -w leave";
             let line = if host.report.systemd { "systemctl stop clusterd" } else { leave };
@@ -101,8 +98,12 @@ pub(in crate::cluster) fn remove(
         while let Some(entry) = domain_entry(&editor, node) {
             editor.delete(entry)?;
         }
-        let votes = running.total_votes() - its + running.device();
-        set_votes(&mut editor, &running.conf, running.is_two_node(nodes.len() - 1), votes)?;
+    }
+    if !removed.is_empty() {
+        let votes = running.total_votes() - votes + running.device();
+        running.check_quorum_after_remove(&removed, votes)?;
+        let count = running.conf.cluster.nodes.len() - removed.len();
+        set_votes(&mut editor, &running.conf, running.is_two_node(count), votes)?;
         steps.push(Step::Activate(Box::new(editor)));
     }
     Ok(steps)
@@ -370,26 +371,41 @@ impl<'a> Running<'a> {
         Err(Finding::problem([&self.here.name], what, remedy).into())
     }
 
-    /// Refuses the removal of a node if the others would lose quorum.
-    fn check_quorum_after_remove(&self, node: &str, its: u32) -> Checked<()> {
-        let there = self.here.members().iter().any(|member| member == node);
-        let rest = self.present() - if there { its } else { 0 };
-        let needed = (self.total_votes() + self.device()) / 2 + 1;
+    fn votes_of(&self, node: &str) -> u32 {
+        self.conf.cluster.node(node).map_or(0, |node| node.votes)
+    }
+
+    /// Refuses the removal of nodes if the others would lose quorum. `votes` is the new total.
+    fn check_quorum_after_remove(&self, nodes: &[&str], votes: u32) -> Checked<()> {
+        let members = self.here.members();
+        let leaving = nodes.iter().filter(|node| members.iter().any(|it| it == *node));
+        let leaving: u32 = leaving.map(|node| self.votes_of(node)).sum();
+        // Members leave while the old version is in force.
+        let total = if leaving > 0 { self.total_votes() + self.device() } else { votes };
+        let (rest, needed) = (self.present() - leaving, total / 2 + 1);
         if rest >= needed || self.conf.cluster.voting.two_node {
             return Ok(());
         }
-        Err(vec![Finding::problem(
-            [&self.here.name],
-            format!(
-                "without {node}, {rest} of {needed} needed votes are left: the cluster would lose \
-                 quorum"
-            ),
-            match list(&self.missing()) {
-                _ if self.lacks_witness() => REPAIR_WITNESS.to_owned(),
-                missing if missing.is_empty() => "add another node first".to_owned(),
-                missing => format!("bring {missing} back first, or remove that one"),
-            },
-        )])
+        let (removes_several, missing) = (nodes.len() > 1, self.missing());
+        let nodes = list(nodes);
+        let what = format!(
+            "without {nodes}, {rest} of {needed} needed votes are left: the cluster would lose \
+             quorum"
+        );
+        let remedy = if self.lacks_witness() {
+            REPAIR_WITNESS.to_owned()
+        } else if missing.is_empty() {
+            let step = if removes_several {
+                "remove one node at a time"
+            } else {
+                "add another node first"
+            };
+            step.to_owned()
+        } else {
+            let names = Vec::from_iter(missing.iter().map(|it| quote(it))).join(" ");
+            format!("bring {} back first, or: cluster remove {names}", list(&missing))
+        };
+        Err(Finding::problem([&self.here.name], what, remedy).into())
     }
 
     /// Whether this number of nodes needs two-node mode. A witness makes it unnecessary.

@@ -216,7 +216,7 @@ fn adding_nodes_adapts_the_two_node_mode() {
 #[test]
 fn removing_a_node_keeps_quorum() {
     let mut all = nodes(3, 3, &conf(3));
-    let steps = done(remove(&all[0], "iscsi3", all.get(2)));
+    let steps = done(remove(&all[0], &[("iscsi3", all.get(2))]));
     assert_eq!(
         steps[..2],
         ["iscsi3: cman_tool -t 60 -w leave", "iscsi1: cluster wait --gone -- iscsi3"]
@@ -224,10 +224,16 @@ fn removing_a_node_keeps_quorum() {
     assert!(steps[2].contains(TWO_NODE) && !steps[2].contains("iscsi3"), "{steps:?}");
     // A node that cannot be reached is removed by the others.
     all = nodes(3, 2, &conf(3));
-    assert!(done(remove(&all[0], "iscsi3", None))[0].contains(TWO_NODE));
-    let reason = refused(remove(&all[0], "iscsi2", all.get(1)));
+    assert!(done(remove(&all[0], &[("iscsi3", None)]))[0].contains(TWO_NODE));
+    let reason = refused(remove(&all[0], &[("iscsi2", all.get(1))]));
     assert!(reason.contains("would lose quorum"), "{reason}");
-    assert!(refused(remove(&all[0], "iscsi1", all.first())).contains("itself"));
+    assert!(refused(remove(&all[0], &[("iscsi1", all.first())])).contains("itself"));
+    // After a consent, a minority is quorate.
+    all = nodes(5, 2, &conf(5));
+    let reason = refused(remove(&all[0], &[("iscsi3", None)]));
+    assert!(reason.contains("cluster remove iscsi3 iscsi4 iscsi5"), "{reason}");
+    let lost = ["iscsi3", "iscsi4", "iscsi5"].map(|it| (it, None));
+    assert!(done(remove(&all[0], &lost))[0].contains(TWO_NODE));
 }
 
 #[test]
@@ -239,7 +245,7 @@ fn a_removed_node_leaves_its_failover_domains_and_keeps_no_password() {
          <rm><failoverdomains>{domain}</failoverdomains></rm>"
     );
     let all = nodes(3, 3, &conf(3).replace("<fencedevices/>", &more));
-    let steps = texts(remove(&all[0], "iscsi3", all.get(2)));
+    let steps = texts(remove(&all[0], &[("iscsi3", all.get(2))]));
     assert!(
         steps[2].contains(r#"<failoverdomainnode name="iscsi1"/></failoverdomain>"#),
         "{steps:?}"

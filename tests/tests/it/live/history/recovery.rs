@@ -144,6 +144,27 @@ mod long {
 
     #[test]
     #[ignore = "root"]
+    fn a_lost_majority_is_removed_for_good() {
+        with_site("shrink", THREE, |site| {
+            site.set_up(1);
+            push(site, 0, "before");
+            (1..3).for_each(|host| site.off(host));
+            follow(site, 0, "no quorum here", "The majority is lost");
+            until_primary(site, 0);
+            let refused = site.run(0, "cluster remove iscsi2 2>&1").stdout;
+            let remedy = refused.lines().find_map(|line| line.split_once("first, or: "));
+            let ran = site.run(0, remedy.expect(&refused).1);
+            // The check at its end cannot see the agents, which only the managers of a site have.
+            assert!(ran.stdout.contains("iscsi2 and iscsi3 are not in cluster"), "{ran:?}");
+            site.off(0);
+            site.on(0);
+            push(site, 0, "after");
+            until_primary(site, 0);
+        });
+    }
+
+    #[test]
+    #[ignore = "root"]
     fn a_consent_that_fails_names_its_parts_and_is_completed() {
         with_site("half", THREE, |site| {
             site.set_up(1);
@@ -308,6 +329,30 @@ mod long {
             follow(site, 1, "has another history than iscsi1", "Two histories meet");
             push(site, 1, "later");
             assert_eq!(Vec::from_iter(site.files(1)), ["common", "kept", "later"]);
+        });
+    }
+
+    #[test]
+    #[ignore = "root"]
+    fn the_primary_of_a_history_stops_before_that_is_given_up() {
+        with_site("other-primary", PAIR, |site| {
+            super::leave_second_host_behind(site, 0);
+            follow(site, 1, "no quorum here", "The survivor is outdated");
+            site.off(1);
+            site.on(0);
+            push(site, 0, "kept");
+            site.off(0);
+            site.on(1);
+            until_primary(site, 1);
+            site.until_complete();
+            site.until(0, "cluster accept-loss 2>&1 | grep 'cluster service disable db'");
+            assert_eq!(site.run(0, "cluster accept-loss --force").code, Some(3));
+            site.until(0, "cluster service disable db");
+            let shown = follow(site, 0, "has another history than iscsi2", "Two histories meet");
+            assert!(shown.contains("the higher one of both sides"), "{shown}");
+            site.until(0, "cluster config list && cluster config restore 1");
+            site.until(0, "cluster service enable db");
+            until_primary(site, 0);
         });
     }
 

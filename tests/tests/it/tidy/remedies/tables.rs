@@ -104,6 +104,14 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
         &[("loss/progress.rs", "cluster accept-loss")],
     ),
     (
+        "the_primary_of_a_history_stops_before_that_is_given_up",
+        &[
+            ("cluster/loss.rs", "cluster service disable"),
+            ("cluster/loss.rs", "cluster config list"),
+        ],
+    ),
+    ("a_lost_majority_is_removed_for_good", &[("plan/change.rs", "or: cluster remove")]),
+    (
         "a_clone_without_a_known_copy_needs_a_choice",
         &[("cluster/loss.rs", "cluster service promote")],
     ),
