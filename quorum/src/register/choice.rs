@@ -29,7 +29,9 @@ pub(super) struct Histories {
 impl Histories {
     pub(super) fn of(reports: &Reports, policy: &Inputs) -> Self {
         let newest = newest_by_era(reports);
-        let is_head = |it: &&Arc<Record>| !newest.values().any(|other| replaces(other, it));
+        let is_head = |it: &&Arc<Record>| {
+            !newest.values().any(|other| replaces(other, it) || outdates(other, it, reports))
+        };
         let mut heads: Vec<_> = newest.values().filter(is_head).cloned().collect();
         if heads.is_empty() {
             // Wrong clocks can make eras replace each other.
@@ -112,6 +114,17 @@ fn replaces(new: &Record, old: &Record) -> bool {
     let emptied_at = new.era.emptied_at.filter(|_| is_unrelated && !bug!(EmptyEraReplacesNothing));
     given_up_at.is_some_and(|at| old.changed_at <= *at || bug!(ConsentCoversLaterSwaps))
         || emptied_at.is_some_and(|at| old.changed_at < at)
+}
+
+/// Whether a consent has given up the hosts of `old` without knowing its era, which another consent
+/// had begun. Only clocks show that, so an era that has ended never outdates one that runs.
+fn outdates(new: &Record, old: &Record, reports: &Reports) -> bool {
+    let runs = |record: &Record| reports.values().any(|it| it.current_in == Some(record.era.id));
+    old.era.origin == new.era.origin
+        && (runs(new) || !runs(old))
+        && !old.era.ancestors.contains_key(&new.era.id)
+        && new.era.consented_at.is_some_and(|at| old.changed_at < at)
+        && !bug!(ConsentNamesNoAncestor)
 }
 
 /// The nodes that have a record of such an era.

@@ -309,6 +309,28 @@ fn a_consent_applies_only_to_the_loss_that_was_shown_which_never_returns() {
 }
 
 #[test]
+fn a_second_consent_gives_up_the_era_of_the_first_one_without_having_seen_it() {
+    let mut cluster = Cluster::founded(TWO);
+    for id in [1, 2] {
+        cluster.kill(id);
+    }
+    for id in [2, 1] {
+        cluster.start(id);
+        cluster.until("a wait", |it| matches!(it.view(id).waiting, Some(Why::Voters | Why::Proof)));
+        cluster.pass(Duration::from_secs(2));
+        cluster.consent(id).expect("as shown");
+        cluster.await_current(&[id]);
+        cluster.append(id, u8::try_from(id).expect("small")).expect("current");
+        if id == 2 {
+            cluster.kill(id);
+        }
+    }
+    cluster.start(2);
+    cluster.await_current(&[1, 2]);
+    assert_eq!(cluster.log(2).0, [1]);
+}
+
+#[test]
 fn a_side_that_has_continued_after_a_false_consent_needs_another_one() {
     let mut cluster = Cluster::founded(TWO);
     cluster.isolate(1);
