@@ -1,4 +1,6 @@
 //! The time of a swap on three hosts, beside that of a synced write and of a round trip.
+//!
+//! The limit is twice their sum. The hosts share one disk, which the three writes of a swap load.
 
 mod long {
     use std::fs::File;
@@ -15,8 +17,8 @@ mod long {
     /// Time before each sample, in which the hosts mirror their last write.
     const IDLE: Duration = Duration::from_millis(20);
 
-    fn millis(work: impl FnOnce()) -> f64 {
-        std::thread::park_timeout(IDLE);
+    fn millis(idle: Duration, work: impl FnOnce()) -> f64 {
+        std::thread::park_timeout(idle);
         let began = Instant::now();
         work();
         began.elapsed().as_secs_f64() * 1000.0
@@ -25,6 +27,7 @@ mod long {
     #[test]
     #[ignore = "root"]
     fn a_swap_is_measured_against_a_synced_write_and_a_round_trip() {
+        let _alone = lab::alone();
         let mut lab = Lab::new(&Setup::new(THREE, 3));
         lab.start_all();
         lab.agree(&[0, 1, 2]);
@@ -40,20 +43,27 @@ mod long {
         let file = File::create(lab.home(0).dir().join("lib/probe")).expect("the lab owns it");
         let write = || file.write_all_at(&[7; 512], 0).and_then(|()| file.sync_data());
         let (mut stamp, mut times) =
-            (swap(None).expect("it is current"), [const { Vec::new() }; 3]);
+            (swap(None).expect("it is current"), [const { Vec::new() }; 4]);
         for _ in 0..SAMPLES {
-            times[0].push(millis(|| stamp = swap(Some(stamp)).expect("nobody else swaps")));
-            times[1].push(millis(|| write().expect("the lab owns it")));
+            // The second swap waits for the mirror of the first one.
+            for (at, idle) in [(0, IDLE), (3, Duration::ZERO)] {
+                times[at].push(millis(idle, || stamp = swap(Some(stamp)).expect("it is alone")));
+            }
+            times[1].push(millis(IDLE, || write().expect("the lab owns it")));
             // A conflict passes the ring like a swap, and writes nothing.
-            times[2].push(millis(|| assert!(matches!(swap(None), Err(Failure::Conflict(_))))));
+            times[2]
+                .push(millis(IDLE, || assert!(matches!(swap(None), Err(Failure::Conflict(_))))));
         }
-        let [swap, write, trip] = times.map(|mut samples| {
+        let [swap, write, trip, next] = times.map(|mut samples| {
             samples.sort_by(f64::total_cmp);
             samples[SAMPLES / 2]
         });
-        let ratio = swap / (write + trip);
-        let medians = format!("swap {swap:.2} ms, synced write {write:.2} ms, trip {trip:.2} ms");
-        let ratios = format!("{:.2} writes, {ratio:.2} times write and trip", swap / write);
-        figure_of("register on three hosts with one disk", &format!("{medians}; {ratios}"));
+        figure_of("register, floor", &format!("synced write {write:.2} ms, trip {trip:.2} ms"));
+        for (what, time) in [("register, swap", swap), ("register, swap behind another", next)] {
+            let ratio = time / (write + trip);
+            figure_of(what, &format!("{time:.2} ms, {ratio:.2} times write and trip (limit 2)"));
+        }
+        // A debug build measures its own processor time.
+        assert!(lab::programs().ends_with("debug") || swap <= 2.0 * (write + trip));
     }
 }
