@@ -231,7 +231,7 @@ fn removing_a_node_keeps_quorum() {
     // After a consent, a minority is quorate.
     all = nodes(5, 2, &conf(5));
     let reason = refused(remove(&all[0], &[("iscsi3", None)]));
-    assert!(reason.contains("cluster remove iscsi3 iscsi4 iscsi5"), "{reason}");
+    assert!(reason.contains("2 of 3 needed votes"), "{reason}");
     let lost = ["iscsi3", "iscsi4", "iscsi5"].map(|it| (it, None));
     assert!(done(remove(&all[0], &lost))[0].contains(TWO_NODE));
 }
