@@ -27,7 +27,6 @@ mod long {
     #[test]
     #[ignore = "root"]
     fn a_swap_is_measured_against_a_synced_write_and_a_round_trip() {
-        let _alone = lab::alone();
         let mut lab = Lab::new(&Setup::new(THREE, 3));
         lab.start_all();
         lab.agree(&[0, 1, 2]);
