@@ -2,6 +2,7 @@
 //! was not synced.
 
 pub(super) mod overlay;
+pub(super) mod uncached;
 #[cfg(test)]
 pub(super) mod volatile;
 
@@ -14,6 +15,8 @@ use redb::StorageBackend;
 use redb::backends::FileBackend;
 use rustix::fs::{Advice, Mode, OFlags, fadvise};
 use tracing::warn;
+
+use self::uncached::Uncached;
 
 /// Mode of all state files.
 pub(super) const PRIVATE: u32 = 0o600;
@@ -35,6 +38,11 @@ pub(super) trait Directory {
     fn rename(&self, from: &str, to: &str) -> io::Result<()>;
     fn remove(&self, name: &str) -> io::Result<()>;
     fn sync(&self) -> io::Result<()>;
+
+    /// Like [`Directory::open`], for a file that is synced after each write.
+    fn open_uncached(&self, name: &str) -> io::Result<Box<dyn StorageBackend>> {
+        Ok(Box::new(self.open(name)?))
+    }
 
     /// Removes a name. Returns the open file unless it has another name, as after `cp -l`.
     fn unlink(&self, name: &str) -> io::Result<Option<File>> {
@@ -119,6 +127,10 @@ impl Directory for StateDir {
 
     fn open(&self, name: &str) -> io::Result<FileBackend> {
         self.open_file(name).map(FileBackend::new)
+    }
+
+    fn open_uncached(&self, name: &str) -> io::Result<Box<dyn StorageBackend>> {
+        Ok(Box::new(Uncached::new(self.open_file(name)?, &self.0.join(name))))
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {

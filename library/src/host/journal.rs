@@ -28,6 +28,8 @@ use std::io;
 use bytes::{Buf, BufMut, Bytes};
 use redb::StorageBackend;
 
+use super::files::uncached::aligned;
+
 const BLOCK: usize = 4096;
 const SECTOR: usize = 512;
 const HEADER: usize = 20;
@@ -125,7 +127,8 @@ impl Journal {
     /// Writes a record that is padded to `size` bytes, and syncs it.
     fn write(&self, start: usize, payload: &[u8], size: usize) -> io::Result<()> {
         let number = |it: usize| u32::try_from(it).map_err(io::Error::other);
-        let (mut record, mut parts) = (vec![0; size], payload.chunks(DATA));
+        let mut buffer = Vec::new();
+        let (record, mut parts) = (aligned(&mut buffer, size), payload.chunks(DATA));
         for (sector, offset) in record.chunks_mut(SECTOR).zip((start..).step_by(SECTOR)) {
             let data = parts.next().unwrap_or_default();
             let mut fields = &mut sector[4..];
@@ -136,7 +139,7 @@ impl Journal {
             let sum = checksum(number(offset)?, &sector[4..HEADER + data.len()]);
             sector[..4].copy_from_slice(&sum.to_le_bytes());
         }
-        self.file.write(number(start)?.into(), &record)?;
+        self.file.write(number(start)?.into(), record)?;
         Ok(self.file.sync_data()?)
     }
 }

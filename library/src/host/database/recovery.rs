@@ -81,7 +81,7 @@ pub(super) fn open(dir: &impl Directory, capacity: usize) -> Result<Opened, Fail
     } else {
         transaction.abort()?;
     }
-    let journal = Journal::new(Box::new(dir.open(JOURNAL_FILE)?), capacity, generation)?;
+    let journal = Journal::new(dir.open_uncached(JOURNAL_FILE)?, capacity, generation)?;
     dir.sync()?;
     let damaged = dir.damaged()?;
     if !damaged.is_empty() {

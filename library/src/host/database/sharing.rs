@@ -22,7 +22,7 @@ pub(super) fn encode(entries: &[JournalEntry]) -> Vec<u8> {
     }
     let mut payload = vec![SHARED];
     for entry in entries {
-        payload.extend(entry.encode_length_delimited_to_vec());
+        entry.encode_length_delimited(&mut payload).expect("a vector grows as needed");
     }
     payload
 }
