@@ -27,6 +27,8 @@ pub(crate) mod socket;
 #[cfg_attr(not(target_os = "linux"), path = "host/unsupported.rs")]
 pub(crate) mod system;
 #[cfg(target_os = "linux")]
+mod trunk;
+#[cfg(target_os = "linux")]
 mod voters;
 
 use std::io;

@@ -126,6 +126,11 @@ impl Overview {
         let _ = self.replicas.subscribe().wait_for(holds).await;
     }
 
+    /// Number of running replicas.
+    pub(crate) fn count(&self) -> usize {
+        self.replicas.borrow().len()
+    }
+
     pub(crate) fn get(&self, group: &str) -> Option<Summary> {
         self.replicas.borrow().get(group).cloned()
     }

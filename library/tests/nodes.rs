@@ -4,6 +4,7 @@
 #[path = "founding/operator.rs"]
 mod founding;
 
+use std::net::Ipv4Addr;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Stdio;
@@ -382,5 +383,45 @@ async fn commands_bypass_the_ring_and_another_node_orders_them_after_the_first_h
         let bytes = usize::try_from(delivered(&dir.path().join("2")).await - before).unwrap();
         assert!(bytes < SIZE, "{bytes} bytes");
         limited(nodes.remove(0).leave()).await;
+    }
+}
+
+/// Number of established TCP connections that this host has accepted or opened.
+fn connections(host: &str) -> usize {
+    let address = u32::from_ne_bytes(host.parse::<Ipv4Addr>().expect("IPv4").octets());
+    let is_own = |line: &&str| {
+        let fields = Vec::from_iter(line.split_whitespace());
+        fields[1].starts_with(&format!("{address:08X}:")) && fields[3] == "01"
+    };
+    std::fs::read_to_string("/proc/net/tcp").expect("Linux").lines().filter(is_own).count()
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn many_maps_share_their_connections_also_with_a_restarted_node() {
+    const MAPS: usize = 24;
+    let start = async |id| {
+        let (node, mut maps) = (builder(21, 3).start(id).await.unwrap(), Vec::new());
+        for name in 0..MAPS {
+            maps.push(node.map::<u32, String>(&name.to_string()).await.unwrap());
+        }
+        (node, maps)
+    };
+    let mut nodes = vec![start(1).await, start(2).await, start(3).await];
+    for value in ["x".repeat(100_000), "y".to_owned()] {
+        for (writer, reader) in nodes[0].1.iter().zip(&nodes[2].1) {
+            limited(async {
+                while [writer, reader].iter().any(|it| it.status().sequencer.is_none()) {
+                    put(writer, 0, "").await;
+                }
+            })
+            .await;
+            put(writer, 1, &value).await;
+            assert!(get(reader, 1).await.as_ref() == Some(&value));
+        }
+        let count = connections(&host(21, 1));
+        assert!((1..MAPS).contains(&count), "{count} connections");
+        limited(nodes.pop().unwrap().0.leave()).await;
+        nodes.push(start(3).await);
     }
 }

@@ -5,11 +5,12 @@
 //! sends the id, and the donor replies with the part. The next part uses the same connection.
 //!
 //! The direct connections between replicas share the port, and guests may. Their connections begin
-//! with an id, too.
+//! with an id, too, and so does a [`Trunk`].
 
 use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -25,12 +26,16 @@ use tokio::time::{sleep, timeout};
 
 use super::local::TcpPort;
 use super::pipe::{Ends, Pipe};
-use super::sealed;
+use super::sealed::{self, Stream};
+use super::trunk::{Channel, Trunk};
 use crate::lock;
 use crate::replication::wire::Ticket;
 
 pub(super) const ID_SIZE: usize = 16;
 const KEY_SIZE: usize = 32;
+
+/// The first bytes on a trunk.
+const TRUNK_ID: [u8; ID_SIZE] = *b"clusterd trunk 1";
 
 /// A part is at most 64 KiB and one command of 512 KiB.
 const MAX_PART: usize = 1 << 20;
@@ -53,8 +58,15 @@ const ACCEPT_DELAY: Duration = Duration::from_millis(100);
 /// The id and the content of the last part for each group and receiver.
 type Parts = Mutex<BTreeMap<(String, u32), ([u8; ID_SIZE], Bytes)>>;
 
-/// The receivers of direct connections and of guests, by the id of the connection.
-type Waiters = Mutex<BTreeMap<Vec<u8>, mpsc::Sender<TcpStream>>>;
+/// The receivers of connections, by the id of the connection.
+type Receivers<T> = Mutex<BTreeMap<Vec<u8>, mpsc::Sender<T>>>;
+
+#[derive(Debug, Default)]
+struct Waiters {
+    streams: Receivers<TcpStream>,
+    /// Only replicas accept a channel. Their ids are random, and that of the guests is not.
+    channels: Receivers<Channel>,
+}
 
 /// Number of connections with the same id that wait for their handshake.
 const BACKLOG: usize = 8;
@@ -70,6 +82,8 @@ pub(super) struct Courier {
     waiters: Arc<Waiters>,
     /// The idle connection to each donor.
     connections: Mutex<BTreeMap<SocketAddr, TcpStream>>,
+    /// The trunk for the next channel to each node.
+    trunks: Mutex<BTreeMap<SocketAddr, Arc<Trunk>>>,
 }
 
 impl Courier {
@@ -92,46 +106,80 @@ impl Courier {
         let (mut id, mut key) = (vec![0; ID_SIZE], vec![0; KEY_SIZE]);
         getrandom(&mut id[..], GetRandomFlags::empty())?;
         getrandom(&mut key[..], GetRandomFlags::empty())?;
-        Ok(Ticket { address: self.listen()?.to_string(), id, key, ..Ticket::default() })
+        Ok(Ticket { address: self.listen()?.to_string(), id, key, size: 0, accepts_trunk: true })
     }
 
     /// Connects from the address of this node, which a firewall may require.
-    async fn connect(&self, to: SocketAddr) -> io::Result<TcpStream> {
-        let socket = if to.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+    fn connect(&self, to: SocketAddr) -> impl Future<Output = io::Result<TcpStream>> + use<> {
         let own = self.address().map(|node| self.port.local(node).ip());
-        if let Some(own) = own.filter(|it| it.is_ipv4() == to.is_ipv4()) {
-            socket.bind((own, 0).into())?;
+        async move {
+            let socket = if to.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+            if let Some(own) = own.filter(|it| it.is_ipv4() == to.is_ipv4()) {
+                socket.bind((own, 0).into())?;
+            }
+            timeout(CONNECT_TIMEOUT, socket.connect(to)).await?
         }
-        timeout(CONNECT_TIMEOUT, socket.connect(to)).await?
     }
 
     /// Opens a direct connection, or waits for it.
     pub(super) async fn open_pipe(&self, ends: &Ends) -> io::Result<Pipe> {
         if ends.dials {
-            let address: SocketAddr = ends.peer.address.parse().map_err(io::Error::other)?;
-            let mut stream = self.connect(address).await?;
-            stream.write_all(&ends.id()).await?;
-            return timeout(CONNECT_TIMEOUT, sealed::open(stream, ends)).await?;
+            return self.dial(ends).await;
         }
         let mut streams = self.subscribe(ends.id(), BACKLOG);
+        let mut channels = subscribe(&self.waiters.channels, ends.id(), BACKLOG);
         let accept = async {
             // After a pause of this process, the first ones have been given up.
-            while let Some(stream) = streams.recv().await {
+            loop {
+                let stream = tokio::select! {
+                    Some(stream) = streams.recv() => Stream::Own(stream),
+                    Some(channel) = channels.recv() => Stream::Shared(channel),
+                    else => return Err(io::ErrorKind::ConnectionAborted.into()),
+                };
                 if let Ok(Ok(pipe)) = timeout(CONNECT_TIMEOUT, sealed::open(stream, ends)).await {
                     return Ok(pipe);
                 }
             }
-            Err(io::ErrorKind::ConnectionAborted.into())
         };
         timeout(STALL_TIMEOUT, accept).await?
     }
 
+    async fn dial(&self, ends: &Ends) -> io::Result<Pipe> {
+        let address: SocketAddr = ends.peer.address.parse().map_err(io::Error::other)?;
+        if !(ends.may_share && ends.peer.accepts_trunk) {
+            let mut stream = self.connect(address).await?;
+            stream.write_all(&ends.id()).await?;
+            return timeout(CONNECT_TIMEOUT, sealed::open(stream.into(), ends)).await?;
+        }
+        let trunk = self.trunk(address);
+        let open = async {
+            let channel = trunk.open(&ends.id()).ok_or(io::ErrorKind::ConnectionAborted)?;
+            sealed::open(Stream::Shared(channel), ends).await
+        };
+        // A trunk that has stalled gets no further channel, and ends with its last one.
+        let forget = |_: &_| lock(&self.trunks).retain(|_, it| !Arc::ptr_eq(it, &trunk));
+        timeout(CONNECT_TIMEOUT, open).await.inspect_err(forget)?
+    }
+
+    /// Returns the trunk to a node, which may still be connecting.
+    fn trunk(&self, to: SocketAddr) -> Arc<Trunk> {
+        let mut trunks = lock(&self.trunks);
+        trunks.retain(|_, trunk| !trunk.has_ended());
+        Arc::clone(trunks.entry(to).or_insert_with(|| {
+            let (trunk, stream) = (Trunk::new(), self.connect(to));
+            let connect = async {
+                let mut stream = stream.await?;
+                stream.set_nodelay(true)?;
+                stream.write_all(&TRUNK_ID).await.map(|()| stream)
+            };
+            tokio::spawn(Arc::clone(&trunk).run(connect, |_| None));
+            trunk
+        }))
+    }
+
     /// Returns the connections that begin with this id. Up to `backlog` of them can wait.
     pub(super) fn subscribe(&self, id: Vec<u8>, backlog: usize) -> mpsc::Receiver<TcpStream> {
-        let ((waiter, streams), mut waiters) = (mpsc::channel(backlog), lock(&self.waiters));
-        waiters.retain(|_, waiter| !waiter.is_closed());
-        waiters.insert(id, waiter);
-        streams
+        subscribe(&self.waiters.streams, id, backlog)
     }
 
     /// Keeps a part for node `to`, in place of the previous one.
@@ -145,7 +193,7 @@ impl Courier {
         let sealed = sealed.map_err(|_| io::Error::other("the part is too large"))?;
         let size = u32::try_from(sealed.len()).map_err(io::Error::other)?;
         lock(&self.parts).insert((group.to_owned(), to), (id, sealed.into()));
-        Ok(Ticket { address, id: id.to_vec(), key: key.to_vec(), size })
+        Ok(Ticket { address, id: id.to_vec(), key: key.to_vec(), size, ..Ticket::default() })
     }
 
     /// Fetches the part that a ticket names.
@@ -210,6 +258,13 @@ impl Drop for Courier {
     }
 }
 
+fn subscribe<T>(all: &Receivers<T>, id: Vec<u8>, backlog: usize) -> mpsc::Receiver<T> {
+    let ((waiter, connections), mut all) = (mpsc::channel(backlog), lock(all));
+    all.retain(|_, waiter| !waiter.is_closed());
+    all.insert(id, waiter);
+    connections
+}
+
 fn is_open(stream: &TcpStream) -> bool {
     stream.try_read(&mut [0]).is_err_and(|why| why.kind() == io::ErrorKind::WouldBlock)
 }
@@ -226,28 +281,42 @@ async fn request(stream: &mut TcpStream, id: &[u8], mut rest: &mut [u8]) -> io::
 }
 
 async fn accept(listener: TcpListener, parts: Arc<Parts>, waiters: Arc<Waiters>) {
-    let (mut tasks, mut open) = (JoinSet::new(), Vec::<AbortHandle>::new());
+    let (mut tasks, mut open) = (JoinSet::new(), Vec::<(AbortHandle, Arc<AtomicBool>)>::new());
     loop {
         let Ok((mut stream, _)) = listener.accept().await else {
             sleep(ACCEPT_DELAY).await;
             continue;
         };
         while tasks.try_join_next().is_some() {}
-        open.retain(|task| !task.is_finished());
+        open.retain(|(task, is_used)| !task.is_finished() && !is_used.load(Ordering::Relaxed));
         if open.len() == MAX_CONNECTIONS {
-            open.remove(0).abort();
+            open.remove(0).0.abort();
         }
-        let (parts, waiters) = (Arc::clone(&parts), Arc::clone(&waiters));
-        open.push(tasks.spawn(async move {
+        let (parts, waiters, is_used) = (Arc::clone(&parts), Arc::clone(&waiters), Arc::default());
+        let mark = Arc::clone(&is_used);
+        let task = tasks.spawn(async move {
             while let Ok(Ok(other)) = timeout(PART_TIMEOUT, reply(&mut stream, &parts)).await {
-                if let Some(id) = other {
+                if other == Some(TRUNK_ID) {
+                    return serve_trunk(stream, &waiters, &mark).await;
+                } else if let Some(id) = other {
                     // Without a waiter or without room, this closes the connection.
-                    lock(&waiters).get(&id[..]).map(|waiter| waiter.try_send(stream));
+                    lock(&waiters.streams).get(&id[..]).map(|waiter| waiter.try_send(stream));
                     break;
                 }
             }
-        }));
+        });
+        open.push((task, is_used));
     }
+}
+
+/// A trunk that `is_used` by a replica no longer counts for [`MAX_CONNECTIONS`].
+async fn serve_trunk(stream: TcpStream, waiters: &Waiters, is_used: &AtomicBool) {
+    let accept = |id: &[u8]| {
+        let place = lock(&waiters.channels).get(id)?.clone().try_reserve_owned().ok()?;
+        is_used.store(true, Ordering::Relaxed);
+        Some(place)
+    };
+    Trunk::new().run(async { stream.set_nodelay(true).map(|()| stream) }, accept).await;
 }
 
 /// Sends the part that is requested next, or returns an id that names no part.

@@ -51,7 +51,7 @@ fn ends(secret: &[u8], dials: bool) -> Ends {
     let ticket = |key: &[u8]| Ticket { key: key.to_vec(), ..Ticket::default() };
     let (guest, voter) = (ticket(secret), ticket(b"voter"));
     let (own, peer) = if dials { (guest, voter) } else { (voter, guest) };
-    Ends { own, peer, dials }
+    Ends { own, peer, dials, may_share: false }
 }
 
 impl Gate {
@@ -78,7 +78,7 @@ impl Gate {
         for secret in &self.secrets {
             let mut stream = TcpStream::connect(address).await?;
             stream.write_all(&GUEST_ID).await?;
-            match sealed::open(stream, &ends(secret, true)).await {
+            match sealed::open(stream.into(), &ends(secret, true)).await {
                 Ok(pipe) => return Ok(pipe),
                 Err(why) => failure = why.to_string(),
             }
@@ -132,7 +132,7 @@ impl Gate {
             open.push(tasks.spawn(async move {
                 let all: Vec<_> = gate.secrets.iter().map(|secret| ends(secret, false)).collect();
                 if let Ok(Ok(pipe)) =
-                    timeout(HANDSHAKE_TIMEOUT, sealed::open_any(stream, &all)).await
+                    timeout(HANDSHAKE_TIMEOUT, sealed::open_any(stream.into(), &all)).await
                 {
                     // Fails if the node has left.
                     let _ = pipes.send(pipe).await;

@@ -27,6 +27,8 @@ pub(crate) struct Ends {
     pub(crate) peer: Ticket,
     /// Whether this end opens the connection.
     pub(crate) dials: bool,
+    /// Whether it may share a TCP connection with other replicas.
+    pub(crate) may_share: bool,
 }
 
 impl Ends {

@@ -20,6 +20,7 @@ use tokio::net::TcpStream;
 use tokio::net::tcp::OwnedWriteHalf;
 
 use super::pipe::{Ends, Incoming, Outgoing, Pipe, Signal};
+use super::trunk::{self, Channel};
 
 /// Maximum size of a frame, bytes. A message has at most 64 KiB and one command of 512 KiB.
 const MAX_FRAME: usize = 4 << 20;
@@ -28,6 +29,48 @@ const MAX_FRAME: usize = 4 << 20;
 const BATCH: usize = 64 << 10;
 
 const SALT_SIZE: usize = 32;
+
+/// The bytes between two ends.
+pub(super) enum Stream {
+    Own(TcpStream),
+    Shared(Channel),
+}
+
+enum Writer {
+    Own(OwnedWriteHalf),
+    Shared(trunk::Sender),
+}
+
+impl From<TcpStream> for Stream {
+    fn from(stream: TcpStream) -> Self {
+        Self::Own(stream)
+    }
+}
+
+impl Stream {
+    fn split(self) -> io::Result<(Box<dyn AsyncRead + Send + Unpin>, Writer)> {
+        match self {
+            Self::Own(stream) => {
+                stream.set_nodelay(true)?;
+                let (reader, writer) = stream.into_split();
+                Ok((Box::new(BufReader::with_capacity(BATCH, reader)), Writer::Own(writer)))
+            }
+            Self::Shared(channel) => {
+                let writer = Writer::Shared(channel.sender());
+                Ok((Box::new(channel), writer))
+            }
+        }
+    }
+}
+
+impl Writer {
+    async fn write_all(&mut self, bytes: &[u8]) -> io::Result<()> {
+        match self {
+            Self::Own(writer) => writer.write_all(bytes).await,
+            Self::Shared(sender) => sender.write_all(bytes).await,
+        }
+    }
+}
 
 pub(super) struct Direction {
     key: LessSafeKey,
@@ -96,15 +139,13 @@ impl Direction {
 }
 
 /// Agrees on the keys, and checks that the other end has them.
-pub(super) async fn open(stream: TcpStream, ends: &Ends) -> io::Result<Pipe> {
+pub(super) async fn open(stream: Stream, ends: &Ends) -> io::Result<Pipe> {
     open_any(stream, std::slice::from_ref(ends)).await
 }
 
 /// Like [`open`]. With several candidates, the proof of the other end selects one.
-pub(super) async fn open_any(stream: TcpStream, candidates: &[Ends]) -> io::Result<Pipe> {
-    stream.set_nodelay(true)?;
-    let (reader, mut writer) = stream.into_split();
-    let mut reader = BufReader::with_capacity(BATCH, reader);
+pub(super) async fn open_any(stream: Stream, candidates: &[Ends]) -> io::Result<Pipe> {
+    let (mut reader, mut writer) = stream.split()?;
     let (mut own, mut peer) = ([0; SALT_SIZE], [0; SALT_SIZE]);
     SystemRandom::new().fill(&mut own).map_err(failed)?;
     writer.write_all(&own).await?;
@@ -131,7 +172,7 @@ pub(super) async fn open_any(stream: TcpStream, candidates: &[Ends]) -> io::Resu
 }
 
 async fn prove(
-    writer: &mut OwnedWriteHalf,
+    writer: &mut Writer,
     ends: &Ends,
     salts: [[u8; SALT_SIZE]; 2],
 ) -> io::Result<Direction> {
@@ -159,7 +200,7 @@ async fn check_proof<'a>(
 }
 
 async fn send(
-    mut writer: OwnedWriteHalf,
+    mut writer: Writer,
     mut direction: Direction,
     mut outgoing: Outgoing,
 ) -> io::Result<Infallible> {

@@ -12,8 +12,10 @@ use tokio::time::{Instant, Sleep, sleep, sleep_until};
 use tracing::{debug, info, warn};
 
 use super::Place;
+use crate::group::{LEASES, short_name};
 use crate::host::Host;
 use crate::host::pipe::{Ends, Incoming, Outbox, Signal, queue};
+use crate::overview::Overview;
 use crate::replication::wire::Ticket;
 use crate::replication::{Action, Core, Input, State, announcement};
 
@@ -32,6 +34,10 @@ const LOG_DELAY: Duration = Duration::from_secs(4);
 /// With 2 ms, the syncs of the third node made a write 5 % slower on a shared disk.
 const DEFER_DELAY: Duration = Duration::from_millis(5);
 
+/// On a node with more replicas, the maps and machines share one TCP connection to each peer. Up to
+/// here that would save little, and a lost packet delays only one of them.
+const MAX_SEPARATE: usize = 8;
+
 struct Peer {
     /// Identifies the signals of the task.
     number: u64,
@@ -44,6 +50,7 @@ struct Peer {
 
 pub(super) struct Mesh {
     host: Arc<dyn Host>,
+    overview: Arc<Overview>,
     node: u32,
     group: String,
     /// The last announcement, and whether the last attempt to open the port has failed.
@@ -64,6 +71,7 @@ impl Mesh {
         let (sender, signals) = mpsc::channel(QUEUE);
         Self {
             host: Arc::clone(&place.host),
+            overview: Arc::clone(&place.overview),
             node: place.node,
             group: place.group.clone(),
             ticket: None,
@@ -179,11 +187,14 @@ impl Mesh {
         self.incoming.number += 1;
         let (number, deferred) = (self.incoming.number, Vec::new());
         self.peers.insert(node, Peer { number, outbox: None, deferred, _task: task });
+        // The renewal of a lease must not wait behind the writes of maps.
+        let may_share =
+            self.overview.count() > MAX_SEPARATE && !short_name(&self.group).starts_with(LEASES);
         let connector = Connector {
             host: Arc::clone(&self.host),
             group: self.group.clone(),
             node,
-            ends: Ends { own, peer, dials: self.node < node },
+            ends: Ends { own, peer, dials: self.node < node, may_share },
             incoming: self.incoming.clone(),
         };
         self.host.spawn(Box::pin(async move {

@@ -420,6 +420,9 @@ pub(crate) struct Ticket {
     /// Size of the encrypted part, bytes.
     #[prost(uint32, tag = "4")]
     pub(crate) size: u32,
+    /// Whether the host accepts a connection that several replicas share. Release 0.5 does not.
+    #[prost(bool, tag = "5")]
+    pub(crate) accepts_trunk: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]

@@ -16,10 +16,10 @@ fn courier() -> Arc<Courier> {
 }
 
 /// The ends of a connection to this courier: first its own, then that of the dialer.
-fn ends(acceptor: &Courier) -> [Ends; 2] {
+fn ends(acceptor: &Courier, may_share: bool) -> [Ends; 2] {
     let (own, peer) = (acceptor.ticket().unwrap(), acceptor.ticket().unwrap());
-    let dialer = Ends { own: peer.clone(), peer: own.clone(), dials: true };
-    [Ends { own, peer, dials: false }, dialer]
+    let dialer = Ends { own: peer.clone(), peer: own.clone(), dials: true, may_share };
+    [Ends { own, peer, dials: false, may_share }, dialer]
 }
 
 fn run(pipe: Pipe) -> (Outbox, mpsc::Receiver<(u64, Signal)>) {
@@ -30,8 +30,13 @@ fn run(pipe: Pipe) -> (Outbox, mpsc::Receiver<(u64, Signal)>) {
 
 #[tokio::test]
 async fn only_a_dialer_with_both_keys_is_connected() {
+    connect_and_send(false).await;
+    connect_and_send(true).await;
+}
+
+async fn connect_and_send(may_share: bool) {
     let (acceptor, dialer) = (courier(), courier());
-    let [waiting, dialing] = ends(&acceptor);
+    let [waiting, dialing] = ends(&acceptor, may_share);
     assert!(dialer.open_pipe(&dialing).await.is_err(), "no replica waits");
     let attempts = async {
         let mut wrong = dialing.clone();
