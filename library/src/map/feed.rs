@@ -1,7 +1,8 @@
 //! Passes the changes of a map to its watches, and keeps the latest ones for a watch that resumes.
 //!
-//! All queues share one copy of a change. A write visits and wakes only the watches that cover its
-//! keys, and they see its changes together.
+//! The watches of one prefix share a queue, in which each has a cursor. So the cost of a write does
+//! not grow with their number. It wakes only the watches that cover its keys, and they see its
+//! changes together.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
@@ -18,6 +19,9 @@ const MAX_BACKLOG: usize = 16 << 20;
 
 /// Size of the changes that a replica keeps for a watch that resumes, bytes.
 const MAX_HISTORY: usize = 4 << 20;
+
+/// Size of the changes that a watch takes from its queue at once, bytes. It takes whole writes.
+const BATCH: usize = 64 << 10;
 
 /// Approximate memory of a change without its key and value, bytes.
 const OVERHEAD: usize = 128;
@@ -49,85 +53,145 @@ impl<K, V> Events<K, V> {
     }
 }
 
-/// The changes that one watch has not returned yet.
-pub(super) struct Backlog<K, V> {
+/// The changes under one prefix that some watch has not taken yet.
+struct Topic<K, V> {
     queue: Mutex<Queue<K, V>>,
-    /// Notified after a write, and at a gap.
-    pub(super) changed: Notify,
+    /// Notified after a write, and at the end.
+    changed: Notify,
 }
 
 struct Queue<K, V> {
     events: Events<K, V>,
-    /// Number of events whose write is applied completely.
-    complete: usize,
-    /// An overflow or a snapshot ends a subscription.
-    is_subscribed: bool,
+    /// The number of the first event, and of the one after the last complete write.
+    first: u64,
+    complete: u64,
+    /// Number of watches at each cursor. Those before `first` have fallen too far behind.
+    cursors: BTreeMap<u64, usize>,
+    /// Whether a snapshot has replaced the state.
+    has_ended: bool,
 }
 
-impl<K, V> Backlog<K, V> {
-    pub(super) fn new() -> Arc<Self> {
-        let queue = Queue { events: Events::new(), complete: 0, is_subscribed: false };
+impl<K, V> Queue<K, V> {
+    fn end(&self) -> u64 {
+        self.first + u64::try_from(self.events.list.len()).unwrap_or(0)
+    }
+
+    fn add_cursor(&mut self, cursor: u64) {
+        *self.cursors.entry(cursor).or_default() += 1;
+    }
+
+    /// Frees the events that no other watch needs.
+    fn remove_cursor(&mut self, cursor: u64) {
+        let count = self.cursors.entry(cursor).or_insert(1);
+        *count -= 1;
+        if *count > 0 {
+            return;
+        }
+        self.cursors.remove(&cursor);
+        let needed = self.cursors.range(self.first..).next().map_or(self.complete, |it| *it.0);
+        while self.first < needed && self.events.pop().is_some() {
+            self.first += 1;
+        }
+    }
+}
+
+impl<K, V> Topic<K, V> {
+    fn new() -> Arc<Self> {
+        let (events, cursors) = (Events::new(), BTreeMap::new());
+        let queue = Queue { events, first: 0, complete: 0, cursors, has_ended: false };
         Arc::new(Self { queue: Mutex::new(queue), changed: Notify::new() })
     }
 
+    /// Returns whether the event is the first one of its write.
+    fn push(&self, event: &Arc<Event<K, V>>) -> bool {
+        let mut queue = lock(&self.queue);
+        let is_first = queue.end() == queue.complete;
+        queue.events.push(Arc::clone(event));
+        while queue.events.bytes > MAX_BACKLOG && queue.events.pop().is_some() {
+            queue.first += 1;
+        }
+        is_first
+    }
+}
+
+/// The changes that one watch has not returned yet.
+pub(super) struct Backlog<K, V> {
+    topic: Arc<Topic<K, V>>,
+    /// The number of the next event of the topic. A write begins there.
+    cursor: u64,
+    /// The events before the cursor. An overflow leaves them, so no write is returned in part.
+    taken: VecDeque<Arc<Event<K, V>>>,
+}
+
+impl<K, V> Backlog<K, V> {
     /// Whether changes are missing before the next one.
     pub(super) fn has_gap(&self) -> bool {
-        let queue = lock(&self.queue);
-        !queue.is_subscribed && queue.complete == 0
+        let queue = lock(&self.topic.queue);
+        self.taken.is_empty()
+            && (self.cursor < queue.first || (queue.has_ended && self.cursor == queue.complete))
+    }
+
+    /// Waits until there is a change or a gap. Cancel safe.
+    pub(super) async fn changed(&self) {
+        let changed = self.topic.changed.notified();
+        let is_idle = |queue: &Queue<K, V>| self.cursor == queue.complete && !queue.has_ended;
+        if is_idle(&lock(&self.topic.queue)) {
+            changed.await;
+        }
     }
 
     /// Takes the next change. With a `revision`, it must belong to that write.
-    pub(super) fn pop(&self, revision: Option<u64>) -> Option<Change<K, V>>
+    pub(super) fn pop(&mut self, revision: Option<u64>) -> Option<Change<K, V>>
     where
         Change<K, V>: Clone,
     {
-        let event = {
-            let mut queue = lock(&self.queue);
-            queue.events.list.front().filter(|it| revision.is_none_or(|own| own == it.revision))?;
-            queue.complete = queue.complete.checked_sub(1)?;
-            queue.events.pop()?
-        };
-        Some(lock(&event.change).clone())
+        if self.taken.is_empty() && revision.is_none() {
+            self.take_writes();
+        }
+        self.taken.front().filter(|it| revision.is_none_or(|own| own == it.revision))?;
+        self.taken.pop_front().map(|event| lock(&event.change).clone())
     }
 
-    /// Returns `false` after an overflow. It frees all changes except the rest of the first write,
-    /// of which the watch may have returned a part.
-    fn push(self: Arc<Self>, event: &Arc<Event<K, V>>, touched: &mut Vec<Arc<Self>>) -> bool {
-        let mut queue = lock(&self.queue);
-        let is_first = queue.events.list.len() == queue.complete;
-        queue.events.push(Arc::clone(event));
-        let fits = queue.events.bytes <= MAX_BACKLOG;
-        if !fits {
-            let mut old = std::mem::replace(&mut queue.events, Events::new());
-            let first = old.list.front().map(|it| it.revision).filter(|it| *it < event.revision);
-            while let Some(kept) = old.pop().filter(|it| Some(it.revision) == first) {
-                queue.events.push(kept);
+    fn take_writes(&mut self) {
+        let (mut queue, start, mut bytes) = (lock(&self.topic.queue), self.cursor, 0);
+        let offset = start.checked_sub(queue.first).and_then(|it| usize::try_from(it).ok());
+        let Some(offset) = offset.filter(|_| start < queue.complete) else { return };
+        for event in queue.events.list.range(offset..) {
+            let is_next_write = || self.taken.back().is_none_or(|it| it.revision != event.revision);
+            if self.cursor == queue.complete || (bytes >= BATCH && is_next_write()) {
+                break;
             }
-            queue.is_subscribed = false;
+            (self.cursor, bytes) = (self.cursor + 1, bytes + event.size);
+            self.taken.push_back(Arc::clone(event));
         }
-        drop(queue);
-        touched.extend(is_first.then_some(self));
-        fits
+        queue.add_cursor(self.cursor);
+        queue.remove_cursor(start);
+    }
+}
+
+impl<K, V> Drop for Backlog<K, V> {
+    fn drop(&mut self) {
+        lock(&self.topic.queue).remove_cursor(self.cursor);
     }
 }
 
 /// The watches and the history of one state.
 pub(super) struct Feed<K, V>(Mutex<State<K, V>>);
 
-/// The watches under each prefix of one length.
-type Subscribers<K, V> = BTreeMap<Vec<u8>, Vec<Weak<Backlog<K, V>>>>;
+/// The topic of each prefix of one length.
+type Topics<K, V> = BTreeMap<Vec<u8>, Weak<Topic<K, V>>>;
 
 struct State<K, V> {
     history: Events<K, V>,
     /// The history has all changes after this revision.
     start: u64,
     /// By the length of the prefix. A watch of the whole map has the empty one.
-    subscribers: BTreeMap<usize, Subscribers<K, V>>,
+    topics: BTreeMap<usize, Topics<K, V>>,
     key_bytes: fn(&K) -> &[u8],
-    /// Number of subscriptions until the dropped watches are removed.
+    /// Number of subscriptions until the topics without a watch are removed.
     until_cleanup: usize,
-    /// The watches that the write in progress concerns.
-    touched: Vec<Arc<Backlog<K, V>>>,
+    /// The topics that the write in progress concerns.
+    touched: Vec<Arc<Topic<K, V>>>,
 }
 
 impl<K, V> Feed<K, V> {
@@ -136,7 +200,7 @@ impl<K, V> Feed<K, V> {
         Self(Mutex::new(State {
             history: Events::new(),
             start: revision,
-            subscribers: BTreeMap::new(),
+            topics: BTreeMap::new(),
             key_bytes: |_| &[],
             until_cleanup: 0,
             touched: Vec::new(),
@@ -149,38 +213,40 @@ impl<K, V> Feed<K, V> {
 
     /// Shows the changes of a write to its watches.
     pub(super) fn end_write(&mut self) {
-        for backlog in self.state().touched.drain(..) {
-            let mut queue = lock(&backlog.queue);
-            queue.complete = queue.events.list.len();
+        for topic in self.state().touched.drain(..) {
+            let mut queue = lock(&topic.queue);
+            queue.complete = queue.end();
             drop(queue);
-            backlog.changed.notify_one();
+            topic.changed.notify_waiters();
         }
     }
 
-    /// Adds a watch. Returns whether the history had all changes `after` a revision, and queues
-    /// them.
+    /// Adds a watch. Also returns whether the history had all changes `after` a revision, which the
+    /// backlog then begins with.
     pub(super) fn subscribe(
         &self,
-        backlog: &Arc<Backlog<K, V>>,
         prefix: Option<&Prefix<K>>,
         after: Option<u64>,
-    ) -> bool {
-        let (mut state, mut events) = (lock(&self.0), Events::new());
+    ) -> (Backlog<K, V>, bool) {
+        let (mut state, mut taken) = (lock(&self.0), VecDeque::new());
         state.remove_dropped();
         state.key_bytes = prefix.map_or(state.key_bytes, |it| it.bytes);
         let bytes = prefix.map_or(&[][..], Prefix::as_bytes);
-        let of_length = state.subscribers.entry(bytes.len()).or_default();
-        of_length.entry(bytes.to_vec()).or_default().push(Arc::downgrade(backlog));
+        let slot = state.topics.entry(bytes.len()).or_default().entry(bytes.to_vec()).or_default();
+        let topic = slot.upgrade().unwrap_or_else(Topic::new);
+        *slot = Arc::downgrade(&topic);
         let after = after.filter(|revision| *revision >= state.start);
         if let Some(after) = after {
             let covers = |key: &K| prefix.is_none_or(|it| it.covers(key));
             let list = &state.history.list;
             let later = list.range(list.partition_point(|it| it.revision <= after)..);
-            let covered = later.filter(|it| lock(&it.change).key().is_some_and(covers));
-            covered.for_each(|event| events.push(Arc::clone(event)));
+            taken.extend(later.filter(|it| lock(&it.change).key().is_some_and(covers)).cloned());
         }
-        *lock(&backlog.queue) = Queue { complete: events.list.len(), events, is_subscribed: true };
-        after.is_some()
+        let mut queue = lock(&topic.queue);
+        let cursor = queue.complete;
+        queue.add_cursor(cursor);
+        drop(queue);
+        (Backlog { topic, cursor, taken }, after.is_some())
     }
 }
 
@@ -195,12 +261,11 @@ impl<K: Data + Clone, V: Data + Clone> Feed<K, V> {
             None => Change::Removed { key: key.clone(), revision },
         };
         let event = Arc::new(Event { revision, size: size.0, change: Mutex::new(change) });
-        let State { history, start, subscribers, key_bytes, touched, .. } = self.state();
+        let State { history, start, topics, key_bytes, touched, .. } = self.state();
         let bytes = key_bytes(key);
-        for (length, of_length) in subscribers.range_mut(..=bytes.len()) {
-            if let Some(backlogs) = of_length.get_mut(&bytes[..*length]) {
-                backlogs.retain(|it| it.upgrade().is_some_and(|it| it.push(&event, touched)));
-            }
+        for (length, of_length) in topics.range(..=bytes.len()) {
+            let topic = of_length.get(&bytes[..*length]).and_then(Weak::upgrade);
+            touched.extend(topic.filter(|topic| topic.push(&event)));
         }
         history.push(event);
         while history.bytes > MAX_HISTORY
@@ -218,12 +283,9 @@ impl<K, V> State<K, V> {
             self.until_cleanup -= 1;
             return;
         }
-        self.subscribers.retain(|_, of_length| {
-            of_length.retain(|_, backlogs| {
-                backlogs.retain(|it| it.strong_count() > 0);
-                self.until_cleanup += backlogs.len();
-                !backlogs.is_empty()
-            });
+        self.topics.retain(|_, of_length| {
+            of_length.retain(|_, topic| topic.strong_count() > 0);
+            self.until_cleanup += of_length.len();
             !of_length.is_empty()
         });
     }
@@ -232,10 +294,9 @@ impl<K, V> State<K, V> {
 /// A snapshot has replaced the state.
 impl<K, V> Drop for State<K, V> {
     fn drop(&mut self) {
-        let all = self.subscribers.values().flat_map(BTreeMap::values).flatten();
-        for backlog in all.filter_map(Weak::upgrade) {
-            lock(&backlog.queue).is_subscribed = false;
-            backlog.changed.notify_one();
+        for topic in self.topics.values().flat_map(BTreeMap::values).filter_map(Weak::upgrade) {
+            lock(&topic.queue).has_ended = true;
+            topic.changed.notify_waiters();
         }
     }
 }

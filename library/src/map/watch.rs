@@ -1,7 +1,7 @@
 //! Watches: each has a bounded queue of changes, and starts again with a copy after a gap.
 
 use std::fmt;
-use std::sync::{Arc, Mutex};
+use std::sync::Mutex;
 use std::time::Duration;
 
 use tokio::time::timeout_at;
@@ -18,7 +18,8 @@ pub struct Watch<K: Data + Clone + Ord, V: Data + Clone> {
     map: Map<K, V>,
     /// The lock makes a watch `Sync` for all keys.
     prefix: Mutex<Option<Prefix<K>>>,
-    backlog: Arc<Backlog<K, V>>,
+    /// `None` until the first subscription.
+    backlog: Option<Backlog<K, V>>,
     /// The argument of [`Watch::after`], until the first subscription.
     after: Option<u64>,
     requires_ready: bool,
@@ -28,7 +29,7 @@ pub struct Watch<K: Data + Clone + Ord, V: Data + Clone> {
 
 impl<K: Data + Clone + Ord, V: Data + Clone> Watch<K, V> {
     pub(super) fn new(map: Map<K, V>, prefix: Option<Prefix<K>>) -> Self {
-        let (prefix, backlog) = (prefix.into(), Backlog::new());
+        let (prefix, backlog) = (prefix.into(), None);
         Self { map, prefix, backlog, after: None, requires_ready: false, deadline: None }
     }
 
@@ -47,7 +48,7 @@ impl<K: Data + Clone + Ord, V: Data + Clone> Watch<K, V> {
     /// Voters without a `state_dir` use revisions again, so there it always begins with a reset.
     #[must_use]
     pub fn after(self, revision: u64) -> Self {
-        Self { backlog: Backlog::new(), after: Some(revision), ..self }
+        Self { backlog: None, after: Some(revision), ..self }
     }
 
     /// Waits until the replica is ready and returns [`Change::Reset`]. Then returns each change, in
@@ -60,12 +61,13 @@ impl<K: Data + Clone + Ord, V: Data + Clone> Watch<K, V> {
     pub async fn next(&mut self) -> Result<Change<K, V>, Error> {
         loop {
             let (deadline, replica) = (self.deadline.take(), &self.map.0);
-            let changed = replica.changed();
-            if let Some(change) = self.backlog.pop(None) {
+            if let Some(change) = self.backlog.as_mut().and_then(|it| it.pop(None)) {
                 return Ok(change);
             }
+            let changed = replica.changed();
             replica.check()?;
-            let has_gap = self.backlog.has_gap();
+            let backlog = self.backlog.as_ref().filter(|it| !it.has_gap());
+            let has_gap = backlog.is_none();
             let waiting = (has_gap || self.requires_ready).then(|| replica.status().waiting);
             match waiting {
                 Some(None) if has_gap => {
@@ -86,7 +88,7 @@ impl<K: Data + Clone + Ord, V: Data + Clone> Watch<K, V> {
                 }
                 _ => tokio::select! {
                     biased;
-                    () = self.backlog.changed.notified() => {}
+                    Some(()) = async { backlog?.changed().await; Some(()) } => {}
                     () = changed, if waiting.is_some() => {}
                     why = replica.ended() => return Err(why),
                 },
@@ -103,7 +105,7 @@ impl<K: Data + Clone + Ord, V: Data + Clone> Watch<K, V> {
     pub async fn next_batch(&mut self) -> Result<Vec<Change<K, V>>, Error> {
         let first = self.next().await?;
         let revision = Some(first.revision());
-        let rest = std::iter::from_fn(|| self.backlog.pop(revision));
+        let rest = std::iter::from_fn(|| self.backlog.as_mut()?.pop(revision));
         Ok(std::iter::once(first).chain(rest).collect())
     }
 
@@ -121,7 +123,9 @@ impl<K: Data + Clone + Ord, V: Data + Clone> Watch<K, V> {
         let prefix = lock(&self.prefix);
         Ok(replica.read_local(|map| {
             let (revision, prefix) = (map.head.revision, prefix.as_ref());
-            if map.feed.subscribe(&self.backlog, prefix, after.filter(|it| *it <= revision)) {
+            let (backlog, resumes) = map.feed.subscribe(prefix, after.filter(|it| *it <= revision));
+            self.backlog = Some(backlog);
+            if resumes {
                 return None;
             }
             let entries = prefix.map_or_else(|| map.copy(), |it| map.copy_prefix(it));

@@ -42,12 +42,21 @@ fn a_stalled_watch_holds_a_bounded_number_of_bytes() {
         for watch in [&mut stalled, &mut prompt] {
             watch.next().await.unwrap();
         }
+        let batch = (1..=3).fold(Batch::new(), |all, key| all.put(key, "x".repeat(100_000)));
+        map.write(batch).await.unwrap();
+        assert_eq!(prompt.next_batch().await.unwrap().len(), 3);
+        assert!(matches!(stalled.next().await, Ok(Change::Put { key: 1, .. })));
         for _ in 0..34 {
             map.put(0, "x".repeat(500_000)).await.unwrap();
             assert!(matches!(prompt.next().await, Ok(Change::Put { .. })));
         }
-        assert!(matches!(stalled.next().await, Ok(Change::Put { revision: 1, .. })));
-        assert!(matches!(stalled.next().await, Ok(Change::Reset { revision: 34, .. })));
+        // The rest of the write that it has begun.
+        assert_eq!(stalled.next_batch().await.unwrap().len(), 2);
+        assert!(matches!(stalled.next().await, Ok(Change::Reset { revision: 35, .. })));
+        let revision = map.put(0, String::new()).await.unwrap();
+        for watch in [&mut stalled, &mut prompt] {
+            assert_eq!(watch.next().await, Ok(Change::Put { key: 0, value: "".into(), revision }));
+        }
     });
 }
 
