@@ -142,7 +142,7 @@ impl Catalog {
         facts.is_current && !facts.records.contains(group)
     }
 
-    /// Whether a map was deleted or forgotten, and has not been written since.
+    /// Whether a name was deleted or forgotten, and has not been written since.
     pub(crate) fn is_given_up(&self, group: &str) -> bool {
         let Facts { records, is_current, .. } = &*lock(&self.0);
         *is_current && (records.contains(&deletion(group)) || records.contains(&forgetting(group)))

@@ -185,10 +185,11 @@ impl Node {
         if let Some(mark) = &mark {
             overview.replacement.load(&**mark).await?;
         }
-        let leases = Leases::new(Replica::open(place, Some(hooks)).await?, options.is_guest);
+        let table = Replica::open(place, Some(hooks), Box::new(|_| None)).await?;
+        let leases = Leases::new(table, options.is_guest);
         if !options.is_guest {
             leases.spawn(guest::admit(Arc::clone(&registry.host), Arc::clone(&overview)));
-            leases.spawn(voters::follow(leases.table().clone()));
+            leases.spawn(voters::follow(leases.table().clone(), Arc::clone(&overview)));
             leases.spawn(names::record(leases.table().clone(), Arc::clone(&overview)));
             leases.spawn(members::publish(leases.table().clone(), Arc::clone(&overview)));
             leases.spawn(leader::remove_expired(leases.table().clone()));
@@ -358,7 +359,9 @@ impl Node {
     /// `/`. [`Error::Io`] or [`Error::Encoding`] if the stored state cannot be read.
     /// [`Error::Stopped`] if the machine panics on it.
     pub async fn replicate<M: Machine>(&self, name: &str) -> Result<Replica<M>, Error> {
-        Replica::open(self.0.registry.reserve(MACHINE, name, Some(self)).await?, None).await
+        let place = self.0.registry.reserve(MACHINE, name, Some(self)).await?;
+        let opener = names::machine_opener(self.0.leases.table().clone(), &place.group);
+        Replica::open(place, None, opener).await
     }
 
     fn check_is_voter(&self) -> Result<(), Error> {

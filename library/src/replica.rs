@@ -172,9 +172,13 @@ struct Shared<M> {
 }
 
 impl<M: Machine> Replica<M> {
-    pub(crate) async fn open(place: Place, hooks: Option<LeaseHooks<M>>) -> Result<Self, Error> {
+    pub(crate) async fn open(
+        place: Place,
+        hooks: Option<LeaseHooks<M>>,
+        opener: Opener<M>,
+    ) -> Result<Self, Error> {
         let save = |machine: &Mutex<M>| encode(&*lock(machine));
-        Self::open_with(place, hooks, hash::of, save, Box::new(|_| None)).await
+        Self::open_with(place, hooks, hash::of, save, opener).await
     }
 
     pub(crate) async fn open_with(
@@ -410,6 +414,11 @@ impl<M: Machine> State for Arc<Shared<M>> {
         let command = decode("a command", command)?;
         let _hint = PanicHint(std::any::type_name::<M>());
         Ok(lock(&self.machine).apply(command))
+    }
+
+    fn reset(&mut self) {
+        // The old state is freed without the lock.
+        let _old = std::mem::take(&mut *lock(&self.machine));
     }
 
     fn after_loss(&mut self, epoch: Ballot) {

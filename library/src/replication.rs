@@ -125,12 +125,25 @@ use self::watchdog::Watchdog;
 use self::wire::{Ballot, Body, Envelope, StateHash};
 use crate::{Error, checksum};
 
+/// The command that empties a machine. MessagePack never uses this byte.
+pub(crate) const RESET: &[u8] = &[0xc1];
+
 /// The replicated state, with encoded commands and snapshots. An error ends the replica.
 pub(crate) trait State {
     type Reply;
     /// Whether the replicas compare the results of [`State::hash`].
     const HAS_HASH: bool = false;
     fn apply(&mut self, command: &[u8]) -> Result<Self::Reply, Error>;
+    /// Returns to the initial state. Only a state whose opening can be [`RESET`] needs it.
+    fn reset(&mut self) {}
+    /// Applies a command of the log. [`RESET`] has no reply.
+    fn execute(&mut self, command: &[u8]) -> Result<Option<Self::Reply>, Error> {
+        if command == RESET {
+            self.reset();
+            return Ok(None);
+        }
+        self.apply(command).map(Some)
+    }
     /// Committed commands may be missing before this epoch.
     fn after_loss(&mut self, epoch: Ballot);
     /// The first command, if a forced epoch lets this name begin again.

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use tokio::time::{sleep_until, timeout};
 
 use super::{Node, require_release};
@@ -12,7 +13,9 @@ use crate::catalog::{self, Correction, RAISED, forgetting, loss, retirement};
 use crate::group::{MACHINE, MAP, group, short_name};
 use crate::leader::table::Table;
 use crate::overview::Overview;
-use crate::replication::REQUEST_TIMEOUT;
+use crate::replica::Opener;
+use crate::replication::wire::Opening;
+use crate::replication::{REQUEST_TIMEOUT, RESET};
 use crate::{Error, Replica, Wait};
 
 /// Minimum time between two scans of the records for a change of the leases (rate limit).
@@ -55,6 +58,16 @@ pub(super) async fn record(table: Replica<Table>, overview: Arc<Overview>) {
     }
 }
 
+/// Lets a machine that was given up begin empty, when it has lost the majority of its copies.
+pub(super) fn machine_opener<M>(table: Replica<Table>, group: &str) -> Opener<M> {
+    let record = forgetting(group);
+    Box::new(move |_| {
+        let is_current = table.status().waiting.is_none();
+        let is_given_up = is_current && table.read_local(|it| it.has_record(&record));
+        is_given_up.then(|| Opening { command: Bytes::from_static(RESET), replaces_state: true })
+    })
+}
+
 async fn add_record(table: &Replica<Table>, record: &str) -> Result<(), Error> {
     while !table.read_local(|it| it.has_record(record)) {
         table.submit(table.read_local(|it| it.add_record(record, table.node))).await?;
@@ -88,8 +101,8 @@ impl Node {
     ///
     /// - If no voter has a copy, as after a restore without it, the name is new again, and begins
     ///   when a majority has it open.
-    /// - If it is a [retired](Node::retire) map of which only a minority has a copy, these copies
-    ///   are deleted when all voters have it open.
+    /// - If it is [retired](Node::retire), and only a minority has a copy, these copies are
+    ///   deleted when all voters have it open.
     /// - Without `state_dir`, the call confirms a [`Condition::Lost`](crate::Condition::Lost).
     ///
     /// # Errors
@@ -106,14 +119,14 @@ impl Node {
             let mut holders = BTreeSet::from_iter(catalog::holders(&records, &seats, &group));
             let has_own = registry.overview.catalog.started_groups().contains(&group);
             holders.extend(has_own.then_some(table.node));
-            let is_retired_map = kind == MAP && records.contains(&retirement(&group));
+            let is_retired = records.contains(&retirement(&group));
             if records.contains(&loss(&group)) {
                 remove_record(table, &loss(&group)).await?;
             } else if let Some(node) = holders.first() {
-                // The map can have further seats, on voters that were removed since.
+                // The name can have further seats, on voters that were removed since.
                 let own = self.status().replicas.remove(short_name(&group));
                 let is_lost = own.is_some_and(|it| it.status.waiting == Some(Wait::StateLost));
-                if !is_retired_map || (2 * holders.len() > seats.len() && !is_lost) {
+                if !is_retired || (2 * holders.len() > seats.len() && !is_lost) {
                     let text = format!(
                         "node {node} has a copy of {kind}/{name}, so it is not lost. To give up \
                          that copy, let that node catch up from an empty state_dir, and repeat \

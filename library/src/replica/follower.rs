@@ -239,8 +239,9 @@ impl<M: Machine> Follower<M> {
             }
             if let Some(request) = entry.request
                 && let Some(command) = request.command
+                && let Some(reply) = self.shared.execute(&command)?
             {
-                self.calls.on_applied(request.id, self.shared.apply(&command)?);
+                self.calls.on_applied(request.id, reply);
             }
             self.applied = Position { epoch: entry.epoch, index: self.applied.index + 1 };
             self.history = entry.voters.map(|it| *it).or(self.history.take());

@@ -127,7 +127,7 @@ impl<S: State> Applier<S> {
             self.state.after_loss(entry.epoch);
         }
         let command = entry.request.as_ref().and_then(|it| it.command.as_deref());
-        let reply = command.map(|command| self.state.apply(command)).transpose()?;
+        let reply = command.map(|command| self.state.execute(command)).transpose()?.flatten();
         self.applied = Position { epoch: entry.epoch, index: self.applied.index + 1 };
         Ok(reply)
     }

@@ -11,7 +11,7 @@ use tokio::time::{sleep, timeout};
 
 use super::{Numbers, open};
 use crate::testing::{Cluster, Simulation};
-use crate::{Machine, Wait};
+use crate::{Error, Machine, Wait};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -242,14 +242,43 @@ fn a_machine_in_memory_is_dropped_only_while_it_is_retired() {
         }
         cluster.start(2).await;
         assert!(may_stop(1, 4).await);
-        // After a late rollback, the machine begins empty when its last copy is gone.
+        // After a late rollback, the machine begins empty, also on the voter that still has it.
         replicas.extend([open(2).await, open(3).await]);
-        sleep(3 * SECOND).await;
-        assert_eq!(replicas[0].status().waiting, Some(Wait::StateLost));
-        cluster.start(1).await;
-        replicas.push(open(1).await);
+        assert_eq!(replicas[0].submit(()).await, Ok(1));
         assert!(may_stop(1, 4).await);
-        assert_eq!(replicas[4].submit(()).await, Ok(1));
+        assert_eq!(replicas[5].read(|it| it.0).await, Ok(1));
+        let guest = cluster.start_guest(100).await.replicate::<Counter>("it").await.unwrap();
+        assert_eq!(guest.submit(()).await, Ok(2));
+        // The consent has ended with that.
+        cluster.start(3).await;
+        assert!(!may_stop(2, 13).await);
+    });
+}
+
+#[test]
+fn the_last_disk_of_a_retired_machine_is_emptied_only_by_forget() {
+    Simulation::new(3).durable().run(async |cluster| {
+        let open = async |id| cluster.node(id).replicate::<Counter>("it").await.unwrap();
+        let replicas = [open(1).await, open(2).await, open(3).await];
+        assert_eq!(replicas[0].submit(()).await, Ok(1));
+        sleep(SECOND).await;
+        drop(replicas);
+        sleep(SECOND).await;
+        cluster.node(1).retire("it").await.unwrap();
+        assert!(matches!(cluster.node(1).forget("it").await, Err(Error::Invalid(_))));
+        for id in [2, 3] {
+            cluster.wipe(id);
+            cluster.start(id).await.ready().await.unwrap();
+        }
+        let replicas = [open(1).await, open(2).await, open(3).await];
+        assert_eq!(replicas[0].submit(()).await, Err(Error::Unavailable(Wait::StateLost)));
+        cluster.node(1).forget("it").await.unwrap();
+        replicas[0].ready().await.unwrap();
+        assert_eq!(replicas[0].submit(()).await, Ok(1));
+        sleep(SECOND).await;
+        // A restart applies the log again.
+        cluster.start(1).await;
+        assert_eq!(open(1).await.submit(()).await, Ok(2));
     });
 }
 
