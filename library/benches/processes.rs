@@ -4,7 +4,8 @@
 //! - `etcd [SECONDS] [ROW…]` measures writes, reads and pauses, beside etcd. The rows are `write`,
 //!   `read`, `writers`, `large`, `follower`, `sequencer`, `distance` and `snapshot`, or
 //!   all. If `HIQLITE_NODE` names the program of `tests/hiqlite`, the first three include hiqlite.
-//! - `scale` measures the library with guests, 1,000 watches, 100 maps and a million keys.
+//! - `scale [ROW…]` measures the library alone. The rows are `one`, `prefixes`, `watches`, `guests`,
+//!   `keys` and `maps`, or all.
 //! - `faults [SECONDS]` kills and stops processes, and checks the history for linearizability.
 //! - `steady [SECONDS]` checks that the leader stays on a loaded machine.
 
@@ -66,7 +67,7 @@ async fn main() {
             speed::compare(seconds(time), rows).await;
         }
         ["etcd", ref rows @ ..] => speed::compare(TURN, rows).await,
-        ["scale"] => scale::measure(scratch().path()).await,
+        ["scale", ref rows @ ..] => scale::measure(scratch().path(), rows).await,
         ["faults"] => faults::run(Duration::from_secs(600)).await,
         ["faults", time] => faults::run(seconds(time)).await,
         ["steady"] => steady::run(Duration::from_secs(3600)).await,

@@ -6,13 +6,16 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use clusterd::{Batch, Builder, Change, Map, Node};
-use tokio::io::{AsyncBufReadExt, BufReader};
+use serde::{Deserialize, Serialize};
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::process::Child;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use crate::calls::{self, Caller, Row, spread};
 use crate::{IDS, start_node};
+
+const ROWS: [&str; 6] = ["one", "prefixes", "watches", "guests", "keys", "maps"];
 
 const MAPS: usize = 100;
 const GUESTS: u32 = 20;
@@ -44,18 +47,46 @@ impl Caller for Writer {
     }
 }
 
-/// Prints the time of one write, and the rate of 64 writers.
-async fn print(title: &str, maps: &[Texts]) {
-    let (writer, mut cells) = (Writer(maps.to_vec()), Vec::new());
-    for (row, digits) in [(Row::Write, 2), (Row::Writers, 0)] {
-        let mut results = Vec::new();
-        for _ in 0..3 {
-            results.push(calls::measure(&writer, row, TURN).await);
-        }
-        let [low, median, high] = spread(results);
-        cells.push(format!("{median:.digits$} ({low:.digits$}–{high:.digits$})"));
+/// The line that the first process reads.
+#[derive(Serialize, Deserialize)]
+struct Plan {
+    rows: Vec<String>,
+    processes: [u32; 3],
+}
+
+impl Plan {
+    fn has(&self, row: &str) -> bool {
+        self.rows.is_empty() || self.rows.iter().any(|it| it == row)
     }
-    println!("| {title} | {} |", cells.join(" | "));
+
+    /// The processor time of all three processes so far, microseconds.
+    fn processor_time(&self) -> f64 {
+        let ticks = |pid: &u32| -> f64 {
+            let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).expect("it runs");
+            stat.split(' ').skip(13).take(2).flat_map(str::parse::<f64>).sum()
+        };
+        self.processes.iter().map(ticks).sum::<f64>() * 1e4
+    }
+
+    /// Prints the time of one write, the rate of 64 writers, and the cost of each of their writes.
+    async fn print(&self, title: &str, maps: &[Texts]) {
+        let (writer, mut times) = (Writer(maps.to_vec()), Vec::new());
+        let (mut rates, mut costs) = (Vec::new(), Vec::new());
+        for _ in 0..3 {
+            times.push(calls::measure(&writer, Row::Write, TURN).await);
+        }
+        for _ in 0..3 {
+            let (start, before) = (Instant::now(), self.processor_time());
+            let rate = calls::measure(&writer, Row::Writers, TURN).await;
+            costs.push((self.processor_time() - before) / (rate * start.elapsed().as_secs_f64()));
+            rates.push(rate);
+        }
+        let cells = [(times, 2), (rates, 0), (costs, 0)].map(|(results, digits)| {
+            let [low, median, high] = spread(results);
+            format!("{median:.digits$} ({low:.digits$}–{high:.digits$})")
+        });
+        println!("| {title} | {} |", cells.join(" | "));
+    }
 }
 
 async fn open(node: &Node, name: &str) -> Texts {
@@ -63,7 +94,7 @@ async fn open(node: &Node, name: &str) -> Texts {
 }
 
 /// The watches run beside the writers, so their work is part of the figures.
-async fn watches(map: &Texts, title: &str, prefix: fn(usize) -> String) {
+async fn watches(plan: &Plan, map: &Texts, title: &str, prefix: fn(usize) -> String) {
     let mut tasks = JoinSet::new();
     for number in 0..WATCHES {
         let mut watch = map.watch_prefix(prefix(number));
@@ -72,27 +103,83 @@ async fn watches(map: &Texts, title: &str, prefix: fn(usize) -> String) {
             while !matches!(watch.next().await, Ok(Change::Reset { .. }) | Err(_)) {}
         });
     }
-    print(title, std::slice::from_ref(map)).await;
+    plan.print(title, std::slice::from_ref(map)).await;
     assert!(tasks.try_join_next().is_none(), "a watch has lost changes");
 }
 
-async fn guests(builder: &Builder, map: &Texts) {
+async fn guests(plan: &Plan, builder: &Builder, map: &Texts) {
     let mut maps = Vec::new();
     for id in 101..=100 + GUESTS {
         let guest = builder.clone().start_guest(id).await.expect("the guest starts");
         maps.push(open(&guest, "0").await);
         guest.ready().await.expect("the guest runs");
         if maps.len() == 1 {
-            print("through a guest", &maps).await;
+            plan.print("through a guest", &maps).await;
         }
     }
-    print(&format!("{GUESTS} guests follow, in the same process"), std::slice::from_ref(map)).await;
+    let title = format!("{GUESTS} guests follow, in the same process");
+    plan.print(&title, std::slice::from_ref(map)).await;
 }
 
 fn resident_megabytes() -> u64 {
     let status = std::fs::read_to_string("/proc/self/status").expect("this is Linux");
     let line = status.lines().find_map(|it| it.strip_prefix("VmRSS:")?.split_whitespace().next());
     line.and_then(|it| it.parse::<u64>().ok()).expect("the line exists") / 1000
+}
+
+/// The rows before the further maps are opened.
+async fn single_maps(plan: &Plan, builder: &Builder, small: &Texts, large: &Texts) {
+    if plan.has("one") {
+        plan.print("one map", std::slice::from_ref(small)).await;
+    }
+    if plan.has("prefixes") {
+        watches(plan, small, "1,000 watches with a prefix each", |it| format!("{it}/")).await;
+    }
+    if plan.has("watches") {
+        watches(plan, small, "1,000 watches of all keys", |_| String::new()).await;
+    }
+    if plan.has("guests") {
+        guests(plan, builder, small).await;
+    }
+    if plan.has("keys") {
+        for first in (0..KEYS).step_by(BATCH) {
+            let put = |all: Batch<_, _>, it| all.put(format!("key/{it}"), "x".repeat(100));
+            while large.write((first..first + BATCH).fold(Batch::new(), put)).await.is_err() {}
+        }
+        plan.print("a map with a million keys", std::slice::from_ref(large)).await;
+    }
+}
+
+async fn open_further(node: &Node, first: Texts) -> Vec<Texts> {
+    let mut maps = vec![first];
+    for name in 1..MAPS {
+        maps.push(open(node, &name.to_string()).await);
+    }
+    maps
+}
+
+async fn lead(node: &Node, builder: &Builder, small: Texts, large: &Texts) {
+    let line = tokio::task::spawn_blocking(|| std::io::stdin().lines().next()).await;
+    let line = line.ok().flatten().and_then(Result::ok).expect("the parent writes a line");
+    let plan: Plan = serde_json::from_str(&line).expect("a plan");
+    small.ready().await.expect("the replica runs");
+    single_maps(&plan, builder, &small, large).await;
+    let mut maps = Vec::new();
+    if plan.has("maps") {
+        while small.put("next".to_owned(), String::new()).await.is_err() {}
+        let start = Instant::now();
+        maps = open_further(node, small).await;
+        for map in &maps {
+            map.ready().await.expect("the replica runs");
+        }
+        plan.print(&format!("{MAPS} maps, created in {:.1?}", start.elapsed()), &maps).await;
+    }
+    println!();
+    keep(maps).await;
+}
+
+async fn keep(_maps: Vec<Texts>) {
+    std::future::pending::<()>().await;
 }
 
 /// Runs inside a node. A restarted one reports its start.
@@ -103,35 +190,15 @@ pub(crate) async fn serve(node: Node, builder: Builder, start: Instant) {
         let (time, memory) = (start.elapsed(), resident_megabytes());
         return println!("With a million keys, a node starts in {time:.2?}, and has {memory} MB.");
     }
-    let mut maps = vec![open(&node, "0").await];
+    let small = open(&node, "0").await;
     if node.id() == IDS[0] {
-        print("one map", &maps).await;
-        watches(&maps[0], "1,000 watches with a prefix each", |it| format!("{it}/")).await;
-        watches(&maps[0], "1,000 watches of all keys", |_| String::new()).await;
-        guests(&builder, &maps[0]).await;
-        for first in (0..KEYS).step_by(BATCH) {
-            let put = |all: Batch<_, _>, it| all.put(format!("key/{it}"), "x".repeat(100));
-            while large.write((first..first + BATCH).fold(Batch::new(), put)).await.is_err() {}
-        }
-        print("a map with a million keys", std::slice::from_ref(&large)).await;
-        while maps[0].put("next".to_owned(), String::new()).await.is_err() {}
+        return lead(&node, &builder, small, &large).await;
     }
-    let mut next = maps[0].watch_prefix("next");
-    while maps[0].get_local(&"next".to_owned()).is_none() {
+    let mut next = small.watch_prefix("next");
+    while small.get_local(&"next".to_owned()).is_none() {
         next.next().await.expect("the replica runs");
     }
-    let start = Instant::now();
-    for name in 1..MAPS {
-        maps.push(open(&node, &name.to_string()).await);
-    }
-    if node.id() == IDS[0] {
-        for map in &maps {
-            map.ready().await.expect("the replica runs");
-        }
-        print(&format!("{MAPS} maps, created in {:.1?}", start.elapsed()), &maps).await;
-        println!();
-    }
-    std::future::pending::<()>().await;
+    keep(open_further(&node, small).await).await;
 }
 
 /// Prints the lines of a process, up to an empty one or its end.
@@ -146,12 +213,22 @@ async fn relay(process: &mut Child) {
     }
 }
 
-pub(crate) async fn measure(dir: &Path) {
-    println!("| median (span) | one durable write, ms | 64 writers, writes per second |");
-    println!("|---|---|---|");
+/// Prints the rows with these names, or all rows.
+pub(crate) async fn measure(dir: &Path, rows: &[&str]) {
+    assert!(rows.iter().all(|row| ROWS.contains(row)), "the rows are {ROWS:?}");
+    let columns = "one durable write, ms | 64 writers, writes per second | processor time, µs each";
+    println!("| median (span) | {columns} |");
+    println!("|---|---|---|---|");
     let mut processes = IDS.map(|id| start_node("scale", id, dir));
+    let rows = rows.iter().map(|row| (*row).to_owned()).collect();
+    let plan = Plan { rows, processes: processes.each_ref().map(|it| it.id().expect("it runs")) };
+    let line = serde_json::to_string(&plan).expect("names and numbers") + "\n";
+    let input = processes[0].stdin.as_mut().expect("a pipe");
+    input.write_all(line.as_bytes()).await.expect("the node runs");
     relay(&mut processes[0]).await;
     assert!(processes[0].try_wait().is_ok_and(|it| it.is_none()), "the node has failed");
-    processes[0].kill().await.expect("the process is ours");
-    relay(&mut start_node("scale", IDS[0], dir)).await;
+    if plan.has("keys") {
+        processes[0].kill().await.expect("the process is ours");
+        relay(&mut start_node("scale", IDS[0], dir)).await;
+    }
 }
