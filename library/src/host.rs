@@ -86,7 +86,12 @@ pub(crate) trait Host: Send + Sync {
     fn stored_groups(&self) -> Task<'_, Result<Vec<String>, Error>>;
     fn configuration(&self) -> Task<'_, Result<InUse, Error>>;
     /// Makes all nodes use another version of the configuration, also without quorum.
+    /// [`Error::Invalid`] is a refusal, which a repetition would not change.
     fn reconfigure(&self, configuration: Configuration) -> Task<'_, Result<(), Error>>;
+    /// Fails unless this node could use that version, and start with it. It changes nothing.
+    fn try_configuration(&self, _: Configuration) -> Task<'_, Result<(), Error>> {
+        Box::pin(std::future::ready(Ok(())))
+    }
     /// Whether the files that this node has opened are still in its state directory.
     fn has_files(&self) -> Task<'_, bool> {
         Box::pin(std::future::ready(true))

@@ -2,6 +2,7 @@
 //! readiness and seats.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Mutex, Weak};
 
 use witness::watch;
@@ -46,6 +47,8 @@ pub(crate) struct Overview {
     pub(crate) founding: Founding,
     pub(crate) catalog: Catalog,
     pub(crate) replacement: Replacement,
+    /// Whether the last attempt to give the ring the voters of the log has failed.
+    pub(crate) has_refused_voters: AtomicBool,
     /// The open replicas, for the status of the node.
     pub(crate) rows: watch::Sender<Rows>,
     pub(crate) relays: Relays,
@@ -70,6 +73,7 @@ impl Overview {
             founding,
             catalog,
             replacement: Replacement::default(),
+            has_refused_voters: AtomicBool::new(false),
             rows,
             relays,
             guests,

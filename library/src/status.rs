@@ -99,6 +99,10 @@ pub enum Condition {
     /// empty. The problem stays until [`Node::forget`](crate::Node::forget) confirms it.
     #[error("it was lost from memory, and has begun empty: use state_dir. To confirm, call forget")]
     Lost,
+    /// The nodes do not use the last change of the voters, and the log of this one has the reason.
+    /// [`Node::remove_voter`](crate::Node::remove_voter) withdraws an addition.
+    #[error("the last change of the voters is not in use: see the log, or remove the added voter")]
+    RefusedVoters,
 }
 
 impl fmt::Display for Problem {

@@ -296,6 +296,12 @@ impl Cluster {
         self.shared.world().on_node(id, |node| node.garbles = true);
     }
 
+    /// Makes a running node refuse each list of voters with this host.
+    #[cfg(test)]
+    pub(crate) fn refuse_host(&self, id: u32, host: &str) {
+        self.shared.world().on_node(id, |node| node.refused_host = Some(host.to_owned()));
+    }
+
     /// Drops the packets of a node that are larger than this, in bytes before encryption.
     #[cfg(test)]
     pub(crate) fn set_max_packet(&self, id: u32, size: Option<usize>) {

@@ -92,6 +92,10 @@ async fn a_voter_is_added_and_removed_at_run_time() {
     let (map, mut views) = (open(&first).await, first.views());
     put(&map, 1, "tea").await;
     limited(async { while !views.next().await.unwrap().quorate {} }).await;
+    for unusable in ["[::1]:5405", "0.0.0.0"] {
+        let result = first.add_voter(2, unusable).await;
+        assert!(matches!(result, Err(Error::Invalid(_))), "{unusable}: {result:?}");
+    }
     first.add_voter(2, &host(2, 2)).await.unwrap();
     let second = builder(2, 2).start(2).await.unwrap();
     let copy = open(&second).await;

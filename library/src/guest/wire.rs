@@ -50,6 +50,7 @@ pub(crate) const CONDITIONS: Codes<Condition> = Codes(&[
     Condition::Missing,
     Condition::Unresponsive,
     Condition::Differs,
+    Condition::RefusedVoters,
 ]);
 
 pub(crate) const RISKS: Codes<Risk> = Codes(&[Risk::Unconfirmed, Risk::Unused, Risk::Full]);

@@ -106,6 +106,8 @@ pub(crate) struct System {
     database: Mutex<Option<Arc<Database>>>,
     weak_database: Option<Weak<Database>>,
     queue: Arc<Queue>,
+    /// Held during a reload, because the shell has one candidate.
+    reloading: tokio::sync::Mutex<()>,
     /// The task of an embedded node, which leaves the cluster when the sender is dropped.
     shell: Mutex<Option<(oneshot::Sender<()>, JoinHandle<()>)>>,
 }
@@ -209,6 +211,24 @@ impl System {
         blocking(move || database.restore(seeds)).await
     }
 
+    async fn reload(&self, configuration: Configuration, dry_run: bool) -> Result<(), Error> {
+        let Endpoint::Embedded(node) = &*self.endpoint else {
+            return Err(Error::Invalid(NOT_EMBEDDED.to_owned()));
+        };
+        let _reloading = self.reloading.lock().await;
+        node.set_candidate(&configuration).map_err(|why| Error::Invalid(why.to_string()))?;
+        let reload = proto::Reload { force: true, dry_run, ..proto::Reload::default() };
+        match self.endpoint.request(request::What::Reload(reload)).await {
+            Ok(_) => Ok(()),
+            Err(Failure::Refused(why)) if why.reason() != proto::Reason::TryAgain => {
+                Err(Error::Invalid(why.text))
+            }
+            Err(Failure::Refused(_)) => Err(Error::Unavailable(Wait::Change)),
+            Err(_) if dry_run => Err(Error::Unavailable(Wait::Connection)),
+            Err(_) => Err(Error::OutcomeUnknown),
+        }
+    }
+
     pub(crate) fn into_host(self) -> Arc<dyn Host> {
         Arc::new(self)
     }
@@ -227,6 +247,7 @@ impl System {
             views,
             weak_database: database.as_ref().map(Arc::downgrade),
             queue: Arc::default(),
+            reloading: tokio::sync::Mutex::default(),
             database: Mutex::new(database),
             shell: Mutex::new(None),
         }
@@ -427,21 +448,11 @@ impl Host for System {
     }
 
     fn reconfigure(&self, configuration: Configuration) -> Task<'_, Result<(), Error>> {
-        Box::pin(async move {
-            let Endpoint::Embedded(node) = &*self.endpoint else {
-                return Err(Error::Invalid(NOT_EMBEDDED.to_owned()));
-            };
-            node.set_candidate(&configuration).map_err(|why| Error::Invalid(why.to_string()))?;
-            let reload = proto::Reload { force: true, ..proto::Reload::default() };
-            match self.endpoint.request(request::What::Reload(reload)).await {
-                Ok(_) => Ok(()),
-                Err(Failure::Refused(why)) if why.reason() == proto::Reason::TryAgain => {
-                    Err(Error::Unavailable(Wait::Change))
-                }
-                Err(Failure::Refused(why)) => Err(Error::Invalid(why.text)),
-                Err(_) => Err(Error::OutcomeUnknown),
-            }
-        })
+        Box::pin(self.reload(configuration, false))
+    }
+
+    fn try_configuration(&self, configuration: Configuration) -> Task<'_, Result<(), Error>> {
+        Box::pin(self.reload(configuration, true))
     }
 
     fn has_files(&self) -> Task<'_, bool> {

@@ -2,8 +2,13 @@
 //!
 //! A change is a [record](crate::voter_list) in the log. The ring follows the record, and the seats
 //! of each replica follow the ring.
+//!
+//! **A record that the ring refuses disables nothing.** The caller first tries the list on its own
+//! node. If another node refuses an addition, the caller withdraws it. If the caller has failed,
+//! the status reports the record, and the removal of that voter withdraws it.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tokio::time::{sleep_until, timeout};
@@ -13,7 +18,7 @@ use super::{Node, Registry};
 use crate::configuration::{self, Configuration, DEFAULT_FAILURE_TIMEOUT, InUse, Proposal};
 use crate::group::short_name;
 use crate::leader::table::Table;
-use crate::overview::Summary;
+use crate::overview::{Overview, Summary};
 use crate::replication::wire::Seats;
 use crate::replication::{REQUEST_TIMEOUT, Seating};
 use crate::voter_list::VoterList;
@@ -27,15 +32,20 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const UNSEAT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Completes the changes whose caller has failed, until the table stops.
-pub(super) async fn follow(table: Replica<Table>) {
+pub(super) async fn follow(table: Replica<Table>, overview: Arc<Overview>) {
     let (host, mut seen, mut aligned) = (&table.host, None, None);
+    let is_refused = &overview.has_refused_voters;
     while table.ready().await.is_ok() {
         let now = Some((table.read_local(VoterList::recorded), host.views().current().voters));
         // The caller of a change has one interval for it.
         if now == seen && now != aligned {
             match align(&table).await {
-                Ok(()) => aligned.clone_from(&now),
-                Err(why) => debug!("the ring does not have the voters of the log yet: {why}"),
+                Ok(()) => {
+                    aligned.clone_from(&now);
+                    is_refused.store(false, Ordering::Relaxed);
+                }
+                Err(why) if is_refused.swap(true, Ordering::Relaxed) => debug!("no change: {why}"),
+                Err(why) => warn!("the last change of the voters is not in use: {why}"),
             }
         }
         seen = now;
@@ -71,6 +81,34 @@ async fn record(table: &Replica<Table>, list: &VoterList) -> Result<(), Error> {
     if is_in_force { Ok(()) } else { Err(Error::Unavailable(Wait::Change)) }
 }
 
+/// Withdraws the addition of voter `id` if the ring lacks it. Returns whether it did.
+async fn withdraw(table: &Replica<Table>, id: u32) -> Result<bool, Error> {
+    let in_use = table.host.configuration().await?;
+    let (Some(running), Some(mut list)) =
+        (in_use.embedded(), table.read_local(VoterList::recorded))
+    else {
+        return Ok(false);
+    };
+    let is_addition = list.voters.remove(&id).is_some() && list.voters == running.voters;
+    if !is_addition || list.version <= running.version {
+        return Ok(false);
+    }
+    record(table, &VoterList { version: list.version + 1, ..list }).await?;
+    // Every voter repeats this step.
+    let _ = align(table).await;
+    Ok(true)
+}
+
+/// Records a change that concerns voter `id`, and passes it to the ring.
+async fn change(table: &Replica<Table>, list: &VoterList, id: u32) -> Result<(), Error> {
+    record(table, list).await?;
+    match align(table).await {
+        Ok(()) => Ok(()),
+        Err(why @ Error::Invalid(_)) if withdraw(table, id).await == Ok(true) => Err(why),
+        Err(_) => Err(Error::OutcomeUnknown),
+    }
+}
+
 impl Node {
     /// Adds a voter to the running cluster, as an entry of its log. Start the new node afterwards:
     /// it counts when it has caught up. The next change waits for up to 5 seconds until that node
@@ -81,9 +119,9 @@ impl Node {
     ///
     /// # Errors
     /// [`Error::Unavailable`] without a majority or during another change. [`Error::Invalid`] if
-    /// too few voters run, or the cluster has daemons as members. [`Error::OutcomeUnknown`] if the
-    /// change may still take effect; the call can be repeated. The error that has stopped an open
-    /// map or machine.
+    /// too few voters run, a voter cannot use the address, or the cluster has daemons as members.
+    /// [`Error::OutcomeUnknown`] if the change may still take effect; the call can be repeated. The
+    /// error that has stopped an open map or machine.
     pub async fn add_voter(&self, id: u32, host: &str) -> Result<(), Error> {
         self.set_voter(id, Some(host)).await
     }
@@ -115,7 +153,12 @@ impl Node {
         // A mistake in the arguments needs no majority.
         configuration::with_voter(&host.configuration().await?, id, name)?;
         table.read(|_| ()).await?;
-        align(&table).await.map_err(|_| Error::Unavailable(Wait::Change))?;
+        if align(&table).await.is_err() {
+            if name.is_none() && withdraw(&table, id).await? {
+                return self.check_has_no_vote(id, name).await;
+            }
+            return Err(Error::Unavailable(Wait::Change));
+        }
         let in_use = host.configuration().await?;
         let Some(Proposal { configuration, before }) =
             configuration::with_voter(&in_use, id, name)?
@@ -125,15 +168,15 @@ impl Node {
         self.wait_for_seats(&before, id).await?;
         if name.is_some() {
             self.check_running(before.len())?;
+            host.try_configuration(configuration.clone()).await?;
         } else {
             self.prepare_removal(id, &in_use, before.len()).await?;
         }
-        let change = self.detach(async move {
+        let result = self.detach(async move {
             let _changing = changing;
-            record(&table, &VoterList::of(&configuration)).await?;
-            align(&table).await.map_err(|_| Error::OutcomeUnknown)
+            change(&table, &VoterList::of(&configuration), id).await
         });
-        change.await.unwrap_or(Err(Error::OutcomeUnknown))?;
+        result.await.unwrap_or(Err(Error::OutcomeUnknown))?;
         if name.is_none() {
             self.wait_until_unseated(id).await;
         }

@@ -7,7 +7,8 @@ use tokio::time::{sleep, timeout};
 use super::returns::{grow, lead};
 use super::{open, recover, restart, value};
 use crate::testing::{Cluster, Simulation};
-use crate::{Error, Wait};
+use crate::voter_list::VoterList;
+use crate::{Condition, Error, Wait};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -81,6 +82,38 @@ fn a_change_takes_effect_only_after_a_majority_has_written_to_its_disks() {
         cluster.set_disk_full(2, false);
         cluster.start(2).await.ready().await.unwrap();
         node.remove_voter(3).await.unwrap();
+    });
+}
+
+#[test]
+fn an_addition_that_a_node_refuses_is_withdrawn_also_after_its_caller_has_failed() {
+    Simulation::new(3).durable().run(async |cluster| {
+        let node = cluster.node(1);
+        sleep(3 * SECOND).await;
+        cluster.refuse_host(2, "typo");
+        let result = node.add_voter(4, "typo").await;
+        assert!(matches!(&result, Err(Error::Invalid(why)) if why.contains("typo is unusable")));
+        sleep(3 * SECOND).await;
+        assert_eq!((voters(cluster, 3).await, node.status().problems), (vec![1, 2, 3], vec![]));
+        // A caller fails after its record.
+        let table = node.leases().table();
+        let mut list = table.read_local(VoterList::recorded).unwrap();
+        list.version += 1;
+        list.voters.insert(4, "typo".to_owned());
+        table.submit(table.read_local(|it| it.add_record(&list.record(), 1))).await.unwrap();
+        for seconds in [4, 1, 1, 1] {
+            sleep(seconds * SECOND).await;
+            for id in 1..=3 {
+                let problems = cluster.node(id).status().problems;
+                assert!(matches!(&problems[..], [it] if it.condition == Condition::RefusedVoters));
+            }
+        }
+        // The remedy in the message.
+        node.remove_voter(4).await.unwrap();
+        sleep(3 * SECOND).await;
+        assert_eq!(node.status().problems, []);
+        node.add_voter(4, "node4").await.unwrap();
+        assert_eq!(voters(cluster, 1).await, [1, 2, 3, 4]);
     });
 }
 

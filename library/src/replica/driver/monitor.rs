@@ -2,6 +2,7 @@
 //! with each write, so they are sampled.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tracing::warn;
@@ -111,6 +112,9 @@ impl<M: Machine> Driver<M> {
                     all.insert(voter.id, Condition::Missing);
                 }
             }
+        }
+        if self.shared.hooks.is_some() && overview.has_refused_voters.load(Ordering::Relaxed) {
+            all.insert(own, Condition::RefusedVoters);
         }
         all.extend(
             status.waiting.filter(|_| !is_new).map(|reason| (own, Condition::Waiting(reason))),

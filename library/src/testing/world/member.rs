@@ -13,7 +13,7 @@ use daemon::settings::{Overrides, Settings, settings};
 use daemon::stack::command::{
     Command, GroupCommand, ManageCommand, RequestId, SessionId, ViewParts, Wanted,
 };
-use daemon::stack::effect::{Effect, FileJob, Notice, Refusal, Reply};
+use daemon::stack::effect::{Effect, FileJob, NotReloaded, Notice, Refusal, Reply};
 use daemon::stack::{self, Adapter, Inbound, LinkedStack, StoredConfiguration};
 use daemon::{group_notice, refusal_for_program};
 use tokio::sync::{mpsc, oneshot};
@@ -27,7 +27,7 @@ use crate::replication::wire::Claim;
 use crate::testing::process::Process;
 use crate::view::Publisher;
 use crate::voter_list::VoterList;
-use crate::{Error, Member, View};
+use crate::{Error, Member, View, Wait};
 
 /// The session for views and for changes of the configuration.
 const OWN: SessionId = SessionId(0);
@@ -87,6 +87,8 @@ pub(in crate::testing) struct Running {
     pub(super) views: Arc<Publisher>,
     /// Whether a bit changes in the next large group message that is delivered here.
     pub(in crate::testing) garbles: bool,
+    /// A text that this node refuses in a list of voters, as if it had a wrong name server.
+    pub(in crate::testing) refused_host: Option<String>,
     /// The stored ring sequence.
     pub(super) ring: RingSeq,
     pub(super) deadline: Option<Duration>,
@@ -112,6 +114,7 @@ impl Running {
             process,
             views,
             garbles: false,
+            refused_host: None,
             ring: config.last,
             deadline: None,
             stack: LinkedStack::new(config, instant(now)),
@@ -277,6 +280,9 @@ impl Running {
             self.views.publish(View::new(&table, &self.members.0, self.members.1));
         } else if let Reply::Reload(result) = reply {
             let result = result.map(drop).map_err(|why| {
+                if matches!(why, NotReloaded::Busy { .. } | NotReloaded::Interrupted) {
+                    return Error::Unavailable(Wait::Change);
+                }
                 Error::Invalid(refusal_for_program(&why).map_or(why.to_string(), str::to_owned))
             });
             self.proposal.take().map(|(_, caller)| caller.send(result));
@@ -315,7 +321,13 @@ impl Running {
 
     fn on_file_job(&mut self, job: FileJob) {
         let (id, now) = (self.adapter.me.get(), self.now);
-        let check = |text: &[u8]| evaluate(id, text).map(|new| Box::new(new.reconfiguration(0)));
+        let refused = self.refused_host.clone();
+        let check = |text: &[u8]| match &refused {
+            Some(host) if String::from_utf8_lossy(text).contains(host) => {
+                Err(format!("{host} is unusable"))
+            }
+            _ => evaluate(id, text).map(|new| Box::new(new.reconfiguration(0))),
+        };
         match job {
             FileJob::Fetch(request) => {
                 let text = self.proposal.as_ref().map(|(text, _)| text.clone().into_bytes());
