@@ -69,9 +69,9 @@ pub enum Wait {
     FirstStart,
     /// Too few of the reachable replicas have kept their state. Writes may be missing in it.
     #[error(
-        "too few voters have kept their state: start the others. If they are gone for good, stop \
-         all nodes, and recover from a state_dir or a backup. Without state_dir, restart all. \
-         For a retired map, call forget"
+        "too few voters have kept their state: start the others, and open the name on all. If \
+         they are gone for good, stop all nodes, and recover from a state_dir or a backup. \
+         Without state_dir, restart all. For a retired name, call forget"
     )]
     StateLost,
     /// This replica has another [cluster id](crate::ClusterId) or first start than other voters.

@@ -78,6 +78,7 @@ fn run(command: Command) -> Result<(), Failure> {
                 clusterd::verify(&source).map_err(|why| format!("{why}\n{hint}"))?;
             }
             print_contents(&clusterd::recover(&cluster, &source, &dir)?)?;
+            print("That was the source. The new cluster has another id.")?;
             print("Start this node as this user, and the other voters with empty directories.")
         }
         Command::AddVoter { node, id, host } => ask(node, Request::AddVoter { id, host })?.result(),
@@ -171,6 +172,10 @@ fn members(all: Vec<Participant>, json: bool) -> Result<(), Failure> {
 fn backup(mut input: impl io::Read, path: &Path) -> Result<(), Failure> {
     if path.symlink_metadata().is_ok_and(|it| !it.is_file()) {
         return Err(format!("{} is no regular file", path.display()).into());
+    }
+    if path.exists() && path.with_file_name("replicas.redb").exists() {
+        let refusal = |_| format!("{} is in a state_dir, and is no backup", path.display());
+        clusterd::verify(path).map_err(refusal)?;
     }
     let staged = os::file::with_suffix(path, &format!(".new-{}", std::process::id()));
     let mut contents = None;

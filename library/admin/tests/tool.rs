@@ -148,6 +148,7 @@ async fn a_backup_is_verified_and_restored_and_a_failure_keeps_the_last_one() {
     for name in ["saved", "one/admin.sock"] {
         assert_eq!(dir.join(name).metadata().unwrap().permissions().mode() & 0o777, 0o600);
     }
+    refuses(dir, "backup one one/replicas.redb", "is no backup").await;
     drop(stock);
     refuses(dir, "backup one saved", "is not open").await;
     refuses(dir, "backup one one --without stock", "no regular file").await;

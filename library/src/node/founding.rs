@@ -17,9 +17,13 @@ fn exists(id: ClusterId) -> Error {
 
 impl Node {
     /// The code for [`Node::found_with`], while this voter has no cluster.
-    pub(super) fn founding_code(&self) -> Result<&str, Error> {
+    pub(crate) fn founding_code(&self) -> Result<&str, Error> {
         self.check_is_voter()?;
         self.cluster_id().map_or(Ok(()), |id| Err(exists(id)))?;
+        // Another voter has a state.
+        if self.status().waiting == Some(Wait::StateLost) {
+            return Err(Error::Unavailable(Wait::StateLost));
+        }
         let random = self.0.registry.host.random()?;
         Ok(self.0.founding_code.get_or_init(|| format!("{:012x}", random >> 16)))
     }

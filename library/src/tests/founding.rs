@@ -24,6 +24,17 @@ async fn expect_wait(cluster: &Cluster, id: u32, map: &Numbers) {
 }
 
 #[test]
+fn an_empty_voter_beside_a_survivor_offers_no_code() {
+    Simulation::new(2).durable().run(async |cluster| {
+        cluster.node(1).ready().await.unwrap();
+        cluster.wipe(2);
+        let node = cluster.start(2).await;
+        sleep(3 * SECOND).await;
+        assert_eq!(node.founding_code(), Err(Error::Unavailable(Wait::StateLost)));
+    });
+}
+
+#[test]
 fn the_tool_founds_one_cluster_and_leaves_no_permission() {
     Simulation::new(2).durable().run(async |cluster| {
         (1..=2).for_each(|id| cluster.wipe(id));
