@@ -4,8 +4,8 @@
 //! - `etcd [SECONDS] [ROW…]` measures writes, reads and pauses, beside etcd. The rows are `write`,
 //!   `read`, `writers`, `large`, `follower`, `sequencer`, `distance` and `snapshot`, or
 //!   all. If `HIQLITE_NODE` names the program of `tests/hiqlite`, the first three include hiqlite.
-//! - `scale [ROW…]` measures the library alone. The rows are `one`, `prefixes`, `watches`, `guests`,
-//!   `keys` and `maps`, or all.
+//! - `scale [ROW…]` measures the library alone. The rows are `one`, `prefixes`, `watches`,
+//!   `guests`, `keys` and `maps`, or all.
 //! - `faults [SECONDS]` kills and stops processes, and checks the history for linearizability.
 //! - `steady [SECONDS]` checks that the leader stays on a loaded machine.
 

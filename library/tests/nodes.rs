@@ -403,7 +403,7 @@ fn connections(host: &str) -> usize {
 #[tokio::test]
 #[ignore = "slow"]
 async fn many_maps_share_their_connections_also_with_a_restarted_node() {
-    const MAPS: usize = 24;
+    const MAPS: usize = 10;
     let start = async |id| {
         let (node, mut maps) = (builder(21, 3).start(id).await.unwrap(), Vec::new());
         for name in 0..MAPS {

@@ -49,6 +49,13 @@ const BATCH: usize = 64 << 10;
 /// The other segments do not wait for room. A peer that leaves this many bytes unread is cut off.
 const MAX_OUTPUT: usize = 1 << 20;
 
+#[derive(Clone, Copy)]
+struct Header {
+    kind: u8,
+    number: u32,
+    size: usize,
+}
+
 #[derive(Debug)]
 pub(super) struct Trunk {
     state: Mutex<State>,
@@ -113,7 +120,7 @@ impl Trunk {
     pub(super) fn open(self: &Arc<Self>, id: &[u8]) -> Option<Channel> {
         let mut state = lock(&self.state);
         let number = state.last_number.checked_add(1).filter(|_| state.failure.is_none())?;
-        self.push(&mut state, (OPEN, number, id.len()), id);
+        self.push(&mut state, Header { kind: OPEN, number, size: id.len() }, id);
         Some(self.add(&mut state, number))
     }
 
@@ -127,13 +134,13 @@ impl Trunk {
         Channel { sender, payloads, rest: Bytes::new(), read: 0 }
     }
 
-    fn push(&self, state: &mut State, (kind, number, size): (u8, u32, usize), payload: &[u8]) {
+    fn push(&self, state: &mut State, header: Header, payload: &[u8]) {
         if state.output.is_empty() {
             self.has_output.notify_one();
         }
-        state.output.put_u8(kind);
-        state.output.put_u32(number);
-        state.output.put_u32(size.try_into().unwrap_or(u32::MAX));
+        state.output.put_u8(header.kind);
+        state.output.put_u32(header.number);
+        state.output.put_u32(header.size.try_into().unwrap_or(u32::MAX));
         state.output.put_slice(payload);
     }
 
@@ -200,7 +207,7 @@ impl Trunk {
             if kind == OPEN {
                 self.on_open(number, accept(&payload))?;
             } else {
-                self.on_segment((kind, number, size), payload.into())?;
+                self.on_segment(Header { kind, number, size }, payload.into())?;
             }
         }
     }
@@ -215,7 +222,7 @@ impl Trunk {
             return Err(invalid("a channel is repeated, or the peer does not read"));
         }
         let Some(place) = place else {
-            self.push(&mut state, (CLOSE, number, 0), &[]);
+            self.push(&mut state, Header { kind: CLOSE, number, size: 0 }, &[]);
             return Ok(());
         };
         let channel = self.add(&mut state, number);
@@ -225,7 +232,8 @@ impl Trunk {
         Ok(())
     }
 
-    fn on_segment(&self, (kind, number, size): (u8, u32, usize), payload: Bytes) -> io::Result<()> {
+    fn on_segment(&self, header: Header, payload: Bytes) -> io::Result<()> {
+        let Header { kind, number, size } = header;
         let channels = &mut lock(&self.state).channels;
         // This end may have closed the channel.
         let Some(slot) = channels.get_mut(&number) else { return Ok(()) };
@@ -269,7 +277,7 @@ impl Channel {
         let mut state = lock(&trunk.state);
         if let Some(slot) = state.channels.get_mut(number) {
             slot.window += read;
-            trunk.push(&mut state, (CREDIT, *number, read), &[]);
+            trunk.push(&mut state, Header { kind: CREDIT, number: *number, size: read }, &[]);
         }
     }
 }
@@ -298,7 +306,7 @@ impl Drop for Channel {
         let Sender { trunk, number, .. } = &self.sender;
         let mut state = lock(&trunk.state);
         if state.channels.remove(number).is_some() {
-            trunk.push(&mut state, (CLOSE, *number, 0), &[]);
+            trunk.push(&mut state, Header { kind: CLOSE, number: *number, size: 0 }, &[]);
         }
         if state.channels.is_empty() {
             trunk.is_unused.notify_one();
@@ -325,7 +333,8 @@ impl Sender {
             }
             let mut state = lock(&trunk.state);
             state.reserved += cost;
-            trunk.push(&mut state, (DATA, *number, payload.len()), payload);
+            let header = Header { kind: DATA, number: *number, size: payload.len() };
+            trunk.push(&mut state, header, payload);
         }
         Ok(())
     }
