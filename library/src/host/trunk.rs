@@ -177,6 +177,8 @@ impl Trunk {
         let mut buffer = Vec::new();
         loop {
             self.has_output.notified().await;
+            // The replicas that are ready add their frames first.
+            tokio::task::yield_now().await;
             let reserved = {
                 let mut state = lock(&self.state);
                 std::mem::swap(&mut state.output, &mut buffer);

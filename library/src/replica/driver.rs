@@ -89,6 +89,8 @@ pub(super) struct Driver<M: Machine> {
     monitor: Monitor,
     /// The last claim that the lease table has passed to its host.
     claim: Option<Claim>,
+    /// The last one that the node has. With many replicas, a comparison there takes long.
+    summary: Option<Summary>,
     witness_changes: Option<watch::Receiver<()>>,
     witness_risks: Risks,
     /// The last time at which the replica was ready or catching up, or else its start.
@@ -143,6 +145,7 @@ impl<M: Machine> Driver<M> {
             logged: None,
             monitor: Monitor::default(),
             claim: None,
+            summary: None,
             witness_changes: place.witness.as_ref().map(|it| it.session.subscribe()),
             witness_risks: Risks::default(),
             worked_at: host.now(),
@@ -520,7 +523,9 @@ impl<M: Machine> Driver<M> {
             is_alone: core.consensus().is_alone(),
             unseated: core.consensus().unseated().to_vec(),
         };
-        place.overview.publish(&place.group, summary);
+        if self.summary.as_ref() != Some(&summary) {
+            place.overview.publish(&place.group, self.summary.insert(summary).clone());
+        }
     }
 }
 

@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use prost::{DecodeError, Message};
+use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 
 use super::JournalEntry;
@@ -82,8 +83,19 @@ impl Writer {
                 return;
             }
             let outcome = write(round.entries);
-            round.callers.into_iter().for_each(|caller| drop(caller.send(outcome.clone())));
+            reply(round.callers, outcome);
         }
+    }
+}
+
+/// A task wakes several callers. From this thread, each would cost a system call, and the runtime
+/// would run each one to its end, with a packet for its acknowledgement alone.
+fn reply(callers: Vec<oneshot::Sender<Outcome>>, outcome: Outcome) {
+    let runtime = Handle::try_current().ok().filter(|_| callers.len() > 1);
+    let wake = move || callers.into_iter().for_each(|caller| drop(caller.send(outcome.clone())));
+    match runtime {
+        Some(runtime) => drop(runtime.spawn(async { wake() })),
+        None => wake(),
     }
 }
 
@@ -125,6 +137,14 @@ mod tests {
         assert!(JournalEntry::decode(&record[..]).is_err());
         assert_eq!(decode(record.clone().into()).unwrap().iter().map(|it| it.from).sum::<u64>(), 9);
         assert!(queue.push(entry(5)).1.is_some());
+    }
+
+    #[tokio::test]
+    async fn each_caller_of_a_round_gets_its_result_inside_a_runtime() {
+        let queue = Arc::<Queue>::default();
+        let ((first, writer), (second, _)) = (queue.push(entry(1)), queue.push(entry(2)));
+        tokio::task::spawn_blocking(|| writer.unwrap().run(|_| Ok(())));
+        assert_eq!([first.await, second.await], [Ok(Ok(())), Ok(Ok(()))]);
     }
 
     #[test]
