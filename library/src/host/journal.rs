@@ -90,7 +90,7 @@ impl Journal {
     /// Records that the database is about to change to `next`. Leaves no room until the restart.
     pub(super) fn announce(&mut self, next: u64) -> io::Result<()> {
         (self.announced, self.end) = (next, self.capacity);
-        self.write(0, &next.to_le_bytes(), SECTOR)
+        self.write(0, &next.to_le_bytes(), BLOCK)
     }
 
     /// Takes the generation of the database after a checkpoint that has failed, and may still have

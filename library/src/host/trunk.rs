@@ -11,7 +11,7 @@
 //! | 4 | size of the payload; for [`CREDIT`], the bytes that the receiver has read |
 //!
 //! Each channel has a window, as in HTTP/2, so a replica that does not read blocks no other one.
-//! Senders take turns after each segment, so a large frame does not delay the pings of another map.
+//! Senders take turns after each segment, so a ping waits for the socket, and for no whole frame.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;

@@ -3,7 +3,7 @@
 //! A change is a [record](crate::voter_list) in the log. The ring follows the record, and the seats
 //! of each replica follow the ring.
 //!
-//! **A record that the ring refuses disables nothing.** The caller first tries the list on its own
+//! **A record that the ring refuses disables nothing.** The caller first tries an addition on its own
 //! node. If another node refuses an addition, the caller withdraws it. If the caller has failed,
 //! the status reports the record, and the removal of that voter withdraws it.
 
@@ -153,8 +153,8 @@ impl Node {
         // A mistake in the arguments needs no majority.
         configuration::with_voter(&host.configuration().await?, id, name)?;
         table.read(|_| ()).await?;
-        if align(&table).await.is_err() {
-            if name.is_none() && withdraw(&table, id).await? {
+        if let Err(why) = align(&table).await {
+            if name.is_none() && matches!(why, Error::Invalid(_)) && withdraw(&table, id).await? {
                 return self.check_has_no_vote(id, name).await;
             }
             return Err(Error::Unavailable(Wait::Change));

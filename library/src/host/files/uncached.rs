@@ -11,9 +11,9 @@ use redb::{BackendError, StorageBackend};
 use rustix::fs::OFlags;
 
 /// The offset, the size and the address of a direct write are multiples of this, bytes.
-pub(in crate::host) const ALIGNMENT: usize = 4096;
+const ALIGNMENT: usize = 4096;
 
-/// A file whose aligned writes bypass the page cache, if its file system can do that.
+/// A file whose writes bypass the page cache, until its file system refuses one.
 #[derive(Debug)]
 pub(super) struct Uncached {
     cached: File,
@@ -30,13 +30,15 @@ impl Uncached {
         Self { cached, direct, is_refused: AtomicBool::new(false) }
     }
 
+    fn direct(&self) -> Option<&File> {
+        self.direct.as_ref().filter(|_| !self.is_refused.load(Ordering::Relaxed))
+    }
+
     fn write_at(&self, offset: u64, data: &[u8]) -> io::Result<()> {
-        let numbers = [usize::try_from(offset).unwrap_or(1), data.len(), data.as_ptr().addr()];
-        let is_possible = numbers.iter().all(|it| it.is_multiple_of(ALIGNMENT))
-            && !self.is_refused.load(Ordering::Relaxed);
-        if let Some(direct) = self.direct.as_ref().filter(|_| is_possible) {
+        if let Some(direct) = self.direct() {
+            let refusals = [ErrorKind::InvalidInput, ErrorKind::Unsupported];
             match direct.write_all_at(data, offset) {
-                Err(why) if why.kind() == ErrorKind::InvalidInput => {
+                Err(why) if refusals.contains(&why.kind()) => {
                     self.is_refused.store(true, Ordering::Relaxed);
                 }
                 result => return result,
@@ -59,9 +61,9 @@ impl StorageBackend for Uncached {
         Ok(self.cached.set_len(size)?)
     }
 
-    /// Covers the writes through both descriptors, because it concerns the file.
+    /// Uses the descriptor of the last write.
     fn sync_data(&self) -> Result<(), BackendError> {
-        Ok(self.cached.sync_data()?)
+        Ok(self.direct().unwrap_or(&self.cached).sync_data()?)
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
@@ -83,11 +85,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn direct_and_cached_writes_replace_each_other() {
+    fn a_refused_direct_write_is_repeated_through_the_cache() {
         let (temporary, mut buffer) = (tempfile::tempdir().unwrap(), Vec::new());
         let file = StateDir(temporary.path().to_owned()).open_uncached("it").unwrap();
         let mut expected = vec![0; 2 * ALIGNMENT];
-        for (byte, size) in [(1, 2 * ALIGNMENT), (2, 512), (3, ALIGNMENT), (4, 7)] {
+        for (byte, size) in [(1, 2 * ALIGNMENT), (2, ALIGNMENT), (3, 7), (4, ALIGNMENT)] {
             let data = aligned(&mut buffer, size);
             assert!(
                 data.as_ptr().addr().is_multiple_of(ALIGNMENT) && data.iter().all(|it| *it == 0)
