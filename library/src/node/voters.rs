@@ -3,9 +3,9 @@
 //! A change is a [record](crate::voter_list) in the log. The ring follows the record, and the seats
 //! of each replica follow the ring.
 //!
-//! **A record that the ring refuses disables nothing.** The caller first tries an addition on its own
-//! node. If another node refuses an addition, the caller withdraws it. If the caller has failed,
-//! the status reports the record, and the removal of that voter withdraws it.
+//! **A record that the ring refuses disables nothing.** The caller first tries an addition on its
+//! own node, and withdraws it if another node refuses it. If the caller has failed, the status
+//! reports the record, and the removal of that voter withdraws it.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
