@@ -19,6 +19,7 @@
 //! | `set relays` | nodes probe their paths and relay packets for each other |
 //! | `set expected 5 - 9` | expected votes in the files of the nodes; `-` for the sum |
 //! | `set rules wait tie lowest window 500ms downscale` | rules that CMAN lacks; also `tie 3,1` |
+//! | `set corosync "auto_tie_breaker: 1"` | count by a `corosync.conf` with this line in `quorum` |
 //! | `set operated`, `set device-timeout 500ms` | votes change during the run; device timeout |
 //! | `set sync-timeout 2s` | time for a device to judge a membership |
 //! | `expected 1 4`, `votes 1 3 2` | node 1 sets expected votes, or votes of node 3 |

@@ -8,7 +8,7 @@ use simulator::campaign::run;
 use simulator::plan::Plan;
 use simulator::plan::draw::restarts::restarted;
 use simulator::plan::draw::votes::{
-    beyond, configured, misconfigured, mismatched, operated, witnessed,
+    beyond, configured, misconfigured, mismatched, operated, tied, witnessed,
 };
 use simulator::script::replay;
 use simulator::trace::Detail;
@@ -64,6 +64,12 @@ fn additional_quorum_rules_never_allow_two_quorate_partitions() {
 
 #[test]
 #[ignore = "slow"]
+fn the_tie_breaker_of_pcs_never_allows_two_quorate_partitions() {
+    check(tied);
+}
+
+#[test]
+#[ignore = "slow"]
 fn no_restart_makes_two_partitions_quorate() {
     check(restarted);
 }
@@ -109,6 +115,27 @@ fn a_split_during_a_return_leaves_one_quorate_partition() {
         }
     }
     assert!(failures.is_empty(), "{}", failures.join("\n"));
+}
+
+/// The role of the tie-breaker returns with node 1. The network splits at each moment of that.
+#[test]
+#[ignore = "slow"]
+fn a_split_during_a_return_leaves_one_quorate_partition_with_the_tie_breaker_of_pcs() {
+    let rule = r#"set corosync "auto_tie_breaker: 1"; run 1s"#;
+    let (two, four) = (format!("nodes 1 2; {rule}"), format!("nodes 1 2 3 4; {rule}"));
+    let returns = [
+        (format!("{two}; leave 1; run 1s; start 1"), "1"),
+        (format!("{two}; crash 2; run 3s; start 2"), "1"),
+        (format!("{four}; crash 1; run 3s; start 1"), "1 3"),
+        (format!("{four}; crash 1; run 3s; crash 4; run 3s; start 1; start 4"), "1 4"),
+        (format!("{four}; crash 1; run 3s; crash 4; run 3s; start 1"), "1 3"),
+    ];
+    for (before, side) in returns {
+        for delay in 20..100 {
+            let steps = format!("{before}; run {delay}ms; split {side}; run 3s");
+            play(&steps).unwrap_or_else(|why| panic!("{why}"));
+        }
+    }
 }
 
 /// Node 3 seems to stay with the first two, but goes with the nodes that they have lost before.

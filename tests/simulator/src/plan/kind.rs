@@ -36,6 +36,8 @@ pub enum Kind {
     Configured,
     /// Voting rules that CMAN does not have.
     Beyond,
+    /// The tie-breaker of a `corosync.conf`.
+    Tied,
     /// Nodes restart apart from the others, which count differently than the files.
     Restarted,
     /// A witness (quorum device) decides between partitions.
@@ -46,7 +48,7 @@ pub enum Kind {
 
 impl Kind {
     /// All kinds, with their names on the command line.
-    pub const ALL: [(&str, Self); 17] = [
+    pub const ALL: [(&str, Self); 18] = [
         ("usual", Self::Usual),
         ("deaf", Self::Deaf),
         ("disks", Self::Disks),
@@ -61,6 +63,7 @@ impl Kind {
         ("operated", Self::Operated),
         ("configured", Self::Configured),
         ("beyond", Self::Beyond),
+        ("tied", Self::Tied),
         ("restarted", Self::Restarted),
         ("witnessed", Self::Witnessed),
         ("misconfigured", Self::Misconfigured),
@@ -88,6 +91,7 @@ impl Kind {
             Self::Operated => votes::operated(seed),
             Self::Configured => votes::configured(seed),
             Self::Beyond => votes::beyond(seed),
+            Self::Tied => votes::tied(seed),
             Self::Restarted => restarts::restarted(seed),
             Self::Witnessed => votes::witnessed(seed),
             Self::Misconfigured => votes::misconfigured(seed),

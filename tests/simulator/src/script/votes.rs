@@ -26,6 +26,10 @@ pub(super) fn prepare(voting: &mut Voting, words: &[&str]) -> Result<bool, Strin
             voting.counting = Counting::Dynamic;
             rules(&mut voting.rules, words)?;
         }
+        ["corosync", line] => {
+            voting.counting = Counting::Dynamic;
+            voting.corosync = Some((*line).to_owned());
+        }
         ["operated"] => voting.counting = Counting::Operated,
         ["device-timeout", span] => voting.device_timeout = Some(time(span)?),
         ["sync-timeout", span] => voting.sync_timeout = Some(time(span)?),

@@ -161,6 +161,20 @@ pub fn beyond(seed: u64) -> Plan {
     plan
 }
 
+/// An even number of nodes with the `auto_tie_breaker` that `pcs` adds for `sbd` without a disk.
+#[must_use]
+pub fn tied(seed: u64) -> Plan {
+    let mut worlds = (0_u64..).map(|turn| remembering(seed ^ (turn << 40)));
+    let plan = worlds.find(|plan| plan.machines.len().is_multiple_of(2)).expect("half of them");
+    let mut plan = Plan { seed, two_node: false, ..plan };
+    for machine in &mut plan.machines {
+        machine.votes = Votes::ONE;
+    }
+    let corosync = Some("auto_tie_breaker: 1".to_owned());
+    plan.voting = Voting { counting: Counting::Dynamic, corosync, ..Voting::default() };
+    plan
+}
+
 /// A file that allows two quorate partitions in CMAN or Corosync. Each node has one vote.
 #[must_use]
 pub fn misconfigured(seed: u64) -> Plan {
