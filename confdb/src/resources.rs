@@ -14,6 +14,7 @@ mod databases;
 pub mod debian;
 mod enterprise;
 mod groups;
+pub mod handover;
 mod network;
 mod servers;
 mod storage;

@@ -31,7 +31,7 @@ use confdb::replica::{
     Digest, Edition, Event, Message, Outcome, Output, ProposalOptions, Rejection, ReplicaState,
     Ticket, VersionStatus,
 };
-use totem::{Guarantee, NodeId, NodeSet, Plant, RingId, RingSeq, planted};
+use totem::{Features, Guarantee, NodeId, NodeSet, Plant, RingId, RingSeq, planted};
 
 use self::arbiter::Arbitration;
 use self::files::{FILES, Files};
@@ -391,7 +391,8 @@ impl Database {
     // -- output of the replica ------------------------------------------------------------------
 
     /// Carries out the output of the replica, up to the next action that only the stack can do.
-    pub(crate) fn step(&mut self, outbox: &mut Outbox) -> Option<StackAction> {
+    /// `features` are those that all nodes of the ring have.
+    pub(crate) fn step(&mut self, features: Features, outbox: &mut Outbox) -> Option<StackAction> {
         self.step_files(outbox);
         while let Some(output) = self.replica.poll() {
             match output {
@@ -400,7 +401,10 @@ impl Database {
                     self.send(REPLICA, guarantee, &message.encode(), outbox);
                 }
                 Output::Check { ticket, edition, text } => {
-                    self.check(ticket, edition.version, text, outbox);
+                    match self.check(ticket, edition.version, text, features) {
+                        Ok(job) => outbox.push(Effect::File(job)),
+                        Err(reason) => self.replica.on_checked(ticket, Err(reason)),
+                    }
                 }
                 Output::Discard(ticket) => {
                     self.staged.take_if(|(staged, _)| *staged == ticket);
@@ -431,16 +435,24 @@ impl Database {
         }
     }
 
-    fn check(&mut self, ticket: Ticket, version: u64, text: Arc<[u8]>, outbox: &mut Outbox) {
-        let in_use = self.replica.proposal_options(ticket).is_none();
+    /// The job that checks a text further, unless this node rejects it.
+    fn check(
+        &self,
+        ticket: Ticket,
+        version: u64,
+        text: Arc<[u8]>,
+        features: Features,
+    ) -> Result<FileJob, Rejection> {
+        let options = self.replica.proposal_options(ticket);
+        let in_use = options.is_none();
         // The shell starts this node again if the cluster has another name or id for it.
-        let running = Some(self.me).filter(|_| !in_use);
-        match review::read(self.replica.text(), &text, running) {
-            Ok(()) => {
-                outbox.push(Effect::File(FileJob::Stage { ticket, version, text, in_use }));
-            }
-            Err(reason) => self.replica.on_checked(ticket, Err(reason)),
+        review::read(self.replica.text(), &text, Some(self.me).filter(|_| !in_use))?;
+        // No tool checks a version from LDAP. The last release lacks both this feature and claims.
+        let is_mixed = !features.contains(Features::FAULTS);
+        if self.copied && is_mixed && options.is_some_and(|it| !it.forced) {
+            review::handover(self.replica.text(), &text)?;
         }
+        Ok(FileJob::Stage { ticket, version, text, in_use })
     }
 
     fn ended(&mut self, outcome: Outcome, outbox: &mut Outbox) {

@@ -194,7 +194,8 @@ impl Stack {
 
     /// Carries out the output of the configuration replica, at this position in the total order.
     pub(super) fn follow(&mut self, now: Instant) {
-        while let Some(step) = self.members.database.step(&mut self.outbox) {
+        let features = self.ring.common_features();
+        while let Some(step) = self.members.database.step(features, &mut self.outbox) {
             match step {
                 StackAction::Switch(new) => {
                     let staying = self.adopt(now, &new).staying;

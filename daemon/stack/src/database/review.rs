@@ -9,6 +9,7 @@ use core::num::NonZeroU32;
 use confdb::cluster::ring::Key;
 use confdb::load::corosync::is_corosync;
 use confdb::replica::Rejection;
+use confdb::resources::handover;
 use confdb::{Configuration, diff};
 use totem::NodeId;
 
@@ -47,4 +48,17 @@ pub(super) fn check(
     let ids = nodes.into_iter().filter_map(|node| NonZeroU32::new(node.get()));
     let problems = diff::restart_needed(current, next, ids);
     if problems.is_empty() { Ok(()) } else { Err(Rejection::Unusable(errors(&problems))) }
+}
+
+/// Rejects a text that may pass a resource to another service. An `rgmanager` of the last release
+/// would start that service without waiting for the stop of the other one.
+pub(super) fn handover(current: &[u8], next: &[u8]) -> Result<(), Rejection> {
+    let tree = |text| confdb::load::parse(RUNNING, text).tree;
+    let Some((giver, taker)) = handover::possible(&tree(current), &tree(next)) else {
+        return Ok(());
+    };
+    Err(Rejection::Unusable(format!(
+        "{taker} could start before {giver} has stopped: an older rgmanager does not wait for \
+         that. Upgrade all nodes first"
+    )))
 }

@@ -184,6 +184,38 @@ fn a_ring_change_while_the_file_is_read_interrupts_the_reload() {
     assert_eq!(why, NotReloaded::Interrupted);
 }
 
+#[test]
+fn a_rename_in_the_directory_waits_for_the_last_upgrade() {
+    let text = |version: u32, service: &str| {
+        let nodes = "<clusternodes><clusternode name=\"a\" nodeid=\"1\"/></clusternodes>";
+        let rm = format!("<rm><service name=\"{service}\"/></rm>");
+        format!("<cluster name=\"c\" config_version=\"{version}\">{nodes}{rm}</cluster>")
+    };
+    let is_staged = |service: &str, features: Features, force: bool| {
+        let text_in_use = text(5, "www").into_bytes().into();
+        let held = StoredConfiguration { text: text_in_use, copied: true, ..Default::default() };
+        let (mut database, mut outbox) = (database_with(held), Outbox::default());
+        database.on_ended(true, ring(8));
+        database.set_quorate(true, false);
+        database.replica.on_states([(1, database.replica.state())].into());
+        let request = RequestId { session: SessionId(3), number: 1 };
+        database.reload(request, Wanted { force, ..Wanted::default() }, &mut outbox);
+        let fetched = Ok(("ldap".to_owned(), text(6, service).into_bytes()));
+        database.fetched(request, fetched, &mut outbox);
+        database.step(features, &mut outbox);
+        while let Some(sent) = outbox.next_message(totem::Lane::Sync) {
+            database.on_message(node(1), sent.message.slice(2..)).expect("its own message");
+            database.step(features, &mut outbox);
+        }
+        std::iter::from_fn(|| outbox.poll())
+            .any(|it| matches!(it, Effect::File(FileJob::Stage { .. })))
+    };
+    assert!(!is_staged("web", Features::NEGOTIATION, false));
+    assert!(is_staged("web", Features::NEGOTIATION, true));
+    assert!(is_staged("www", Features::NEGOTIATION, false));
+    assert!(is_staged("web", Features::ALL, false));
+}
+
 proptest! {
     #[test]
     fn arbitrary_bytes_never_panic(bytes: Vec<u8>, kind in 0..4_u8) {

@@ -48,7 +48,7 @@ fn unchanged() -> Effect {
 /// The effects of the next step, without those for the log.
 fn effects(database: &mut Database) -> Vec<Effect> {
     let mut outbox = Outbox::default();
-    assert_eq!(database.step(&mut outbox), None);
+    assert_eq!(database.step(Features::ALL, &mut outbox), None);
     std::iter::from_fn(|| outbox.poll()).filter(|it| !matches!(it, Effect::Report(_))).collect()
 }
 
