@@ -33,7 +33,8 @@ impl Manager {
             ControlRequest::Do { .. } if self.standing() != Standing::Acting => {
                 refuse(Code::Quorum)
             }
-            ControlRequest::Do { wish: Operation::Clear, .. }
+            // A manager of the last release knows no `Clear`, and stores no freeze.
+            ControlRequest::Do { wish: Operation::Clear | Operation::Freeze, .. }
                 if !self.state.shared.has_claims() =>
             {
                 refuse(Code::Again)

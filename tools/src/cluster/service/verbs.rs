@@ -71,6 +71,10 @@ pub(in crate::cluster) fn plan(
         let what = "a clone has one instance for each node, and none of them moves";
         return Err(problem(what, gate::show_command(&name)).into());
     }
+    if verb == Verb::Freeze && !view.services.has_claims() {
+        let what = "an older rgmanager would forget the freeze when all managers end";
+        return Err(problem(what, "upgrade all nodes first".to_owned()).into());
+    }
     let operation = verb.operation(target.map(|node| node.id));
     let is_clone = !view.services.services().contains_key(&name);
     let doubts = Doubts::new(view);

@@ -149,6 +149,10 @@ fn replicas_stay_equal_while_managers_are_upgraded_and_one_of_the_last_release_j
             // Only after the third step do all managers have the new rules.
             let rules = if step == 2 { [5, 4] } else { [4, 3] };
             assert_eq!([&services["rules"], &domain["rules"]], rules);
+            if step > 0 {
+                let ran = lab.run(1, "clusvcadm -Z s1 && clusvcadm -U s1");
+                assert_eq!(ran.code == Some(0), step == 2, "0.5 stores no freeze: {ran:?}");
+            }
         }
     });
     all_run(&lab, &rack, 1);
