@@ -15,6 +15,7 @@ pub mod debian;
 mod enterprise;
 mod groups;
 pub mod handover;
+pub mod identity;
 mod network;
 mod servers;
 mod storage;
@@ -217,7 +218,7 @@ pub fn exclusive(kind: &str, get: impl Fn(&str) -> Option<String>) -> Option<Str
         return Some(format!("{group}/{}", text("lv_name")));
     }
     let device = Some(text("device")).filter(|_| kind == "fs")?;
-    let is_disk = device.starts_with("/dev/") || device.contains('=');
+    let is_disk = device.starts_with("/dev/") || identity::tag(&device).is_some();
     let reads = text("options").split(',').any(|option| option.trim() == "ro");
     let is_shared = ["gfs", "gfs2", "ocfs2"].contains(&text("fstype").as_str());
     (is_disk && !reads && !is_shared).then_some(device)

@@ -8,6 +8,7 @@ use super::clones;
 use super::reader::Reader;
 use crate::error::Fault;
 use crate::hazard::Hazard;
+use crate::resources::identity::exclusive_names;
 use crate::resources::{self, primary};
 use crate::tree::{Handle, Tree};
 
@@ -88,7 +89,7 @@ fn shared(
     reader.warning(Some(object), None, Fault::new(what).expected(expected));
 }
 
-/// Warns if two services contain the same address or disk.
+/// Reports two services that contain the same address, disk, volume group or guest.
 fn exclusive(
     reader: &mut Reader<'_>,
     service: Handle,
@@ -99,11 +100,9 @@ fn exclusive(
     // A reference to an address may omit the prefix length, and then does not match the name.
     let named = |name: &str| text(tree, object, "ref").filter(|_| name == "address");
     let value = |name: &str| text(tree, from, name).or_else(|| named(name));
-    let Some(used) = resources::exclusive(tree.name(object), value) else { return };
-    let first = *known.entry(used.clone()).or_insert(service);
-    if first == service {
-        return;
-    }
+    let names = exclusive_names(tree.name(object), value).into_iter();
+    let mut users = names.map(|name| (*known.entry(name.clone()).or_insert(service), name));
+    let Some((first, used)) = users.find(|(first, _)| *first != service) else { return };
     let other = text(tree, first, "name").unwrap_or_default();
     let what = format!(
         "{used} is part of service {other} already: two nodes would use it at the same time"
@@ -251,16 +250,19 @@ mod tests {
             )
         };
         let [one, other] = ["10.0.0.1/24", "10.0.0.1"].map(|it| format!("<ip address=\"{it}\"/>"));
-        assert_warned(&two(&one, &other), &warning("ip", "10.0.0.1"));
+        assert_warned(&two(&one, &other), &warning("ip", "the address 10.0.0.1"));
+        let agent = "<ocf name=\"x\" type=\"heartbeat:IPaddr2\" ip=\"10.0.0.1\"/>";
+        assert_warned(&two(&one, agent), &warning("ocf", "the address 10.0.0.1"));
         let disk = |name: &str, more: &str| {
             format!("<fs name=\"{name}\" device=\"/dev/vdb1\" mountpoint=\"/srv/{name}\" {more}/>")
         };
-        assert_warned(&two(&disk("x", ""), &disk("y", "")), &warning("fs", "/dev/vdb1"));
+        assert_warned(&two(&disk("x", ""), &disk("y", "")), &warning("fs", "the disk /dev/vdb1"));
         let volume = |name: &str, part: &str| {
             format!("<lvm name=\"{name}\" vg_name=\"v\" lv_name=\"{part}\"/>")
         };
-        assert_warned(&two(&volume("x", "a"), &volume("y", "a")), &warning("lvm", "v/a"));
-        assert_eq!(problems(&two(&volume("x", "a"), &volume("y", "b"))), (true, vec![]));
+        for other in [&volume("y", "a"), &volume("y", "b"), "<lvm name=\"y\" vg_name=\"v\"/>"] {
+            assert_warned(&two(&volume("x", "a"), other), &warning("lvm", "the volume group v"));
+        }
         for more in ["options=\"noatime,ro\"", "fstype=\"gfs2\""] {
             assert_eq!(problems(&two(&disk("x", more), &disk("y", more))), (true, vec![]));
         }

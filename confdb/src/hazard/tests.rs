@@ -64,7 +64,7 @@ fn settings_that_allow_two_owners_or_two_quorums_are_unsafe() {
         (&format!("<rm><clone name='c'>{ip}</clone></rm>"), Hazard::ClonedResource("c".to_owned())),
         (
             &format!("<rm><service name='a'>{ip}</service><service name='b'>{ip}</service></rm>"),
-            Hazard::SharedResource("10.0.0.1".to_owned()),
+            Hazard::SharedResource("the address 10.0.0.1".to_owned()),
         ),
     ] {
         let found = added(&safe, &cluster(&[ONE, TWO], sections));

@@ -6,8 +6,9 @@ use super::exclusive;
 const SHARED_FILE_SYSTEMS: [&str; 8] =
     ["gfs", "gfs2", "ocfs2", "nfs", "nfs4", "cifs", "ceph", "glusterfs"];
 
-/// Agents whose address or disk only one node may use.
-const SINGLE_NODE_AGENTS: [&str; 5] = ["IPaddr", "IPaddr2", "IPv6addr", "LVM", "LVM-activate"];
+/// Agents whose address, disk or guest only one node may use.
+const SINGLE_NODE_AGENTS: [&str; 6] =
+    ["IPaddr", "IPaddr2", "IPv6addr", "LVM", "LVM-activate", "VirtualDomain"];
 
 /// Promotable agents that find their primary through Pacemaker: in its node attributes, or in its
 /// notifications.

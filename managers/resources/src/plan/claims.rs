@@ -6,14 +6,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
-use confdb::resources::clones::is_single_node;
-use confdb::resources::{exclusive, server};
+use confdb::resources::identity::{DISK, disk, exclusive_names};
+use confdb::resources::server;
 use serde::{Deserialize, Serialize};
 
 use super::{Resource, Service};
 use crate::backend::ResourceBackend;
-
-const DISK: &str = "the disk ";
 
 /// The identity of a resource, as text for operators. Every user can read it.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
@@ -46,7 +44,8 @@ impl Service {
         for resource in self.root.all().into_iter().filter(|it| it.is_claimed()) {
             claims.extend(resource.shared_names().map(Claim::Shared));
             if !self.is_clone() {
-                claims.extend(resource.exclusive_names().into_iter().map(Claim::Exclusive));
+                let names = exclusive_names(&resource.kind, |name| resource.value(name));
+                claims.extend(names.into_iter().map(Claim::Exclusive));
             }
         }
         claims
@@ -69,49 +68,8 @@ impl Resource {
 
     fn shared_names(&self) -> impl Iterator<Item = String> {
         let server = server(&self.kind, |name| self.value(name));
-        let group = self.value("vg_name").map(|group| format!("the volume group {group}"));
         let agent = self.agent().map(|agent| format!("the agent {agent}"));
-        [Some(self.id()), server, group, agent].into_iter().flatten()
-    }
-
-    fn exclusive_names(&self) -> Vec<String> {
-        let get = |name: &str| self.value(name);
-        let guest = |file| format!("the virtual machine of {file}");
-        let address = |address: Option<String>| {
-            Some(format!("the address {}", exclusive("ip", |_| address.clone())?))
-        };
-        let volume = |group, volume| {
-            let path = format!("{}/{}", get(group)?, get(volume).unwrap_or_default());
-            Some(format!("the volume {}", path.trim_end_matches('/')))
-        };
-        let name = match self.agent().unwrap_or(&self.kind) {
-            "vm" => {
-                let name = format!("the virtual machine {}", self.name);
-                return get("xmlfile").map(guest).into_iter().chain([name]).collect();
-            }
-            "VirtualDomain" => get("config").map(guest),
-            _ if self.is_shared() || !is_single_node(&self.kind, get) => None,
-            "ip" => address(get("address")),
-            "IPaddr" | "IPaddr2" => address(get("ip")),
-            "IPv6addr" => address(get("ipv6addr")),
-            "lvm" => volume("vg_name", "lv_name"),
-            "LVM" => volume("volgrpname", "lvname"),
-            "LVM-activate" if self.attributes.get("activation_mode") == Some("shared") => None,
-            "LVM-activate" => volume("vgname", "lvname"),
-            "drbd" => get("resource").map(|name| format!("the DRBD resource {name}")),
-            _ => get("device").map(|device| disk(&device)),
-        };
-        Vec::from_iter(name)
-    }
-}
-
-fn disk(device: &str) -> String {
-    match device.split_once('=') {
-        Some((tag, uuid)) if tag.eq_ignore_ascii_case("uuid") => {
-            format!("{DISK}UUID={}", uuid.to_ascii_lowercase())
-        }
-        Some((tag, label)) => format!("{DISK}{}={label}", tag.to_ascii_uppercase()),
-        None => format!("{DISK}{device}"),
+        [Some(self.id()), server, agent].into_iter().flatten()
     }
 }
 
@@ -157,6 +115,8 @@ mod tests {
         for (one, other) in [
             ("ip address='FD00:0::1/64'", "ocf type='heartbeat:IPaddr2' ip='fd00::1'"),
             ("fs name='a' device='uuid=AB'", "ocf type='Filesystem' device='UUID=ab'"),
+            ("fs name='a' device='LABEL=data'", "ocf type='Filesystem' device='-L data'"),
+            ("lvm name='a' vg_name='g'", "lvm name='b' vg_name='g' lv_name='v'"),
             (
                 "lvm name='a' vg_name='g' lv_name='v'",
                 "ocf type='LVM-activate' vgname='g' lvname='v'",
