@@ -166,6 +166,9 @@ pub const AGENTS: &[(&str, Off, &str)] = &[
     ("fenced_watchdog", Watchdog, ""),
 ];
 
+/// Programs that succeed at anything. Administrators name them to get past the fencing of CMAN.
+const PLACEHOLDERS: [&str; 2] = ["true", "echo"];
+
 /// Arguments that change the meaning. The agents only test their presence, so `0` counts as well.
 pub const OPTIONS: &[(&str, Off)] = &[("missing_as_off", NotSeen), ("network_fencing", NoAccess)];
 
@@ -173,7 +176,8 @@ pub const OPTIONS: &[(&str, Off)] = &[("missing_as_off", NotSeen), ("network_fen
 #[must_use]
 pub fn of_agent(agent: &str) -> Option<Off> {
     let name = agent.rsplit('/').next().unwrap_or(agent).trim();
-    AGENTS.iter().find(|(known, ..)| *known == name).map(|(_, off, _)| *off)
+    let known = AGENTS.iter().find(|(known, ..)| *known == name).map(|(_, off, _)| *off);
+    known.or(PLACEHOLDERS.contains(&name).then_some(Simulated))
 }
 
 /// Whether the agent talks to a BMC. That of a virtual machine is emulated by one hypervisor, so

@@ -73,7 +73,7 @@ pub enum Cause {
     SharedPort(String),
     /// The node with this name has the same device, which has no ports.
     SharedDevice(String),
-    /// The agent is `fence_dummy`.
+    /// The agent is `fence_dummy`, or a placeholder such as `true`.
     Simulated,
     /// The node is a virtual machine, and the agent relies on its watchdog.
     PausedGuest,

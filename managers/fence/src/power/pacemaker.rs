@@ -150,7 +150,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         for (name, is_watched) in [("fence_own", true), ("fence_virsh", false)] {
             let agent = dir.path().join(name);
-            std::os::unix::fs::symlink("/bin/true", &agent).unwrap();
+            std::fs::copy("/bin/true", &agent).unwrap();
             let text = format!(
                 "<cluster><clusternodes><clusternode name='a' nodeid='1'><fence><method name='m'>\
                  <device name='d'/></method></fence></clusternode></clusternodes><fencedevices>\

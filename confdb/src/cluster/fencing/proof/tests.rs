@@ -8,6 +8,7 @@ const DEVICES: &str = "<fencedevice name='strip' agent='fence_apc' ipaddr='10.0.
                        <fencedevice name='other' agent='fence_apc' ip='10.0.0.8'/>\
                        <fencedevice name='bmc' agent='fence_ipmilan' ip='10.0.0.1'/>\
                        <fencedevice name='dummy' agent='/usr/sbin/fence_dummy'/>\
+                       <fencedevice name='none' agent='/bin/true'/>\
                        <fencedevice name='disk' agent='fence_sbd' devices='/dev/sdb'/>";
 
 /// Nodes a and b. `|` separates the methods of a node, and `+` the devices of a method.
@@ -61,6 +62,7 @@ fn a_shared_port_gives_no_proof_for_either_node() {
 #[test]
 fn a_simulated_device_counts_only_in_a_test() {
     assert_eq!(cause("'dummy'", "'bmc'", false), Some(Cause::Simulated));
+    assert_eq!(cause("'none'", "'bmc'", false), Some(Cause::Simulated));
     assert_eq!(cause("'dummy' test_only='0'", "'bmc'", false), Some(Cause::Simulated));
     assert_eq!(cause("'dummy' test_only='1'", "'bmc'", false), None);
     assert_eq!(cause("'dummy'+'strip' port='1'", "'bmc'", false), None);
