@@ -71,7 +71,9 @@ impl Checks {
         // A member that is fenced on request is no victim.
         let mut attempts = domain.nodes().values().filter_map(|node| node.work);
         let is_fencing = attempts.any(|work| domain.members().any(|id| id == work.by));
-        if self.busy.is_some() || is_fencing || domain.victims().next().is_some() {
+        // After a failed round, a victim can wait for hours, and other ports can become wrong.
+        let mut victims = domain.nodes().values().filter_map(|node| node.victim.as_ref());
+        if self.busy.is_some() || is_fencing || victims.any(|it| it.attempt == 0) {
             return Err(NEVER);
         }
         let mut next = NEVER;

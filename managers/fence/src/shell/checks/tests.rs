@@ -1,7 +1,7 @@
 use std::time::Duration;
 
 use super::{CHECK_INTERVAL, Checks, RECHECK_INTERVAL};
-use crate::domain::{Call, Command, Domain, FenceAttempt, Host, Report, Seen};
+use crate::domain::{Call, Command, Domain, FenceAttempt, Host, Report, RoundResult, Seen};
 
 const NEVER: Result<u32, Duration> = Err(Duration::MAX);
 
@@ -49,6 +49,13 @@ fn no_checks_run_during_a_fencing() {
     let report = Report { generation: 1, nodes: (1..=3).map(seen).collect(), ..Report::default() };
     domain.on_command(1, Command::Report(report));
     assert_eq!(Checks::default().next(&domain, 1, Duration::ZERO), NEVER);
+
+    let shooting =
+        FenceAttempt { victim: 3, incarnation: domain.nodes()[&3].incarnation, attempt: 0 };
+    domain.on_command(1, Command::Begin(Call { shooting, number: 0, gives: true }));
+    let verdict = RoundResult { stopped: false, method: "bmc".into(), words: "no reply".into() };
+    domain.on_command(1, Command::End { shooting, verdict, at: 0, millis: 0 });
+    assert_eq!(Checks::default().next(&domain, 1, Duration::ZERO), Ok(2), "between two rounds");
 }
 
 #[test]
