@@ -22,7 +22,7 @@ const MAX_MISSED: u32 = 3;
 #[derive(Debug)]
 pub(in crate::shell) struct Follower {
     following: LdapWatch,
-    /// Why this node uses its local copy of the configuration, if it does.
+    /// Why this node has only its local copy of the configuration, if the directory fails.
     copy: Option<String>,
     /// The last message that was logged.
     logged: Option<String>,
@@ -98,11 +98,15 @@ impl Follower {
     }
 
     /// Records a query without a configuration as its result, and returns the message to log if it
-    /// is new. `reached` is true if a server answered. The running configuration stays in force.
+    /// is new. `reached` is true if a server answered. The running configuration stays in force,
+    /// and counts as a copy once the failure is certain, so that the status warns.
     pub(in crate::shell) fn failed(&mut self, why: &str, reached: bool) -> Option<Line> {
         self.failing = true;
         self.missed = if reached { 0 } else { self.missed.saturating_add(1) };
         let why = why.replace('\n', "; ");
+        if reached || !self.is_readable() {
+            self.copy = Some(why.clone());
+        }
         self.log_once(Level::WARN, format!("the directory gives no configuration: {why}"))
     }
 

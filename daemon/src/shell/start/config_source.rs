@@ -97,10 +97,8 @@ fn choose(answer: Result<Vec<u8>, FetchError>, file: &ConfigFile) -> Result<Foun
             Ok(from_copy(copy, why))
         }
         (Ok(text), _) => Ok(Found { source: SOURCE.to_owned(), text, copy: None, fresh: true }),
-        (Err(FetchError::Unusable(why)), _) => Err(StartError::Directory(why)),
-        (Err(FetchError::Wrong(why) | FetchError::No(why)), Some((_, copy))) => {
-            Ok(from_copy(copy, why.replace('\n', "; ")))
-        }
+        (Err(why), Some((_, copy))) => Ok(from_copy(copy, why.to_string().replace('\n', "; "))),
+        (Err(FetchError::Unusable(why)), None) => Err(StartError::Directory(why)),
         (Err(FetchError::Wrong(why) | FetchError::No(why)), None) => {
             let none = format!("there is no copy to start from, {path}");
             Err(StartError::Directory(format!("{why}\n{none}")))

@@ -123,13 +123,17 @@ fn a_node_without_access_to_the_directory_hands_over_and_retries() {
         follower.failed("a: refused", false);
     }
     assert_eq!((follower.is_readable(), follower.asks(false)), (true, false));
+    assert_eq!(follower.copy(), None, "a server may be restarting");
     follower.failed("a: no votes", true);
     follower.failed("a: refused", false);
     assert!(follower.is_readable(), "a server answered with an invalid configuration");
+    assert_eq!(follower.copy(), Some("a: no votes"));
     for _ in 1..MAX_MISSED {
         follower.failed("a: refused", false);
     }
     assert_eq!((follower.is_readable(), follower.asks(false)), (false, true));
+    assert_eq!(follower.copy(), Some("a: refused"));
     follower.found(edition(5), edition(5), false);
+    assert_eq!(follower.copy(), None);
     assert_eq!((follower.is_readable(), follower.asks(false)), (true, false));
 }

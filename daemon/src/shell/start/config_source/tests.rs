@@ -54,6 +54,12 @@ fn all_errors_are_reported_without_an_answer_and_a_copy() {
         let why = chosen(silent(), copy).expect_err("no configuration");
         assert!(why.starts_with("one: refused\ntwo: silent\nthere is no copy"), "{why}");
     }
-    let unusable = Err(FetchError::Unusable("no base".to_owned()));
-    assert_eq!(chosen(unusable, Some(&text(5))), Err("no base".to_owned()));
+}
+
+#[test]
+fn a_node_with_unusable_settings_starts_only_from_its_copy() {
+    let unusable = || Err(FetchError::Unusable("no password file".to_owned()));
+    assert_eq!(chosen(unusable(), None), Err("no password file".to_owned()));
+    let origin = chosen(unusable(), Some(&text(5))).expect("it has a copy");
+    assert_eq!((origin.text, origin.copy.as_deref()), (text(5), Some("no password file")));
 }
