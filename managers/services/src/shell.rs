@@ -110,6 +110,8 @@ pub struct Manager {
     changes: Outbox<ChangeReport>,
     events: EventLog,
     chores: JoinSet<Chore>,
+    /// Ends when a missing agent may have been installed.
+    installation: JoinSet<()>,
     /// Whether a chore is writing the records of the primaries.
     is_storing: bool,
     vetoes: watch::Receiver<Vetoes>,
@@ -168,6 +170,8 @@ enum Chore {
     /// Whether the cluster daemon has restarted in time after a crash.
     Returned(bool),
     Stored(std::io::Result<Records>),
+    /// An agent was installed or changed.
+    Installed,
 }
 
 /// Events of `rgmanager` itself.
@@ -254,6 +258,7 @@ impl Manager {
             leaving: false,
             version: 0,
             chores: JoinSet::new(),
+            installation: JoinSet::new(),
             proofs: Vec::new(),
             changed: Instant::now(),
             knows_domain: false,
@@ -364,6 +369,7 @@ impl Manager {
                 biased;
                 news = self.jobs.next() => Own::Job(news),
                 Some(Ok(chore)) = self.chores.join_next() => Own::Chore(chore),
+                Some(_) = self.installation.join_next() => Own::Chore(Chore::Installed),
                 update = self.register.next() => Own::Register(Box::new(update)),
                 Ok(()) = self.fences.changed() => Own::Changed,
                 Ok(()) = self.vetoes.changed() => Own::Changed,
@@ -426,6 +432,7 @@ impl Manager {
             }
             Chore::Returned(_) => self.give_up_waiting(),
             Chore::Stored(result) => self.on_stored(result),
+            Chore::Installed => self.read(),
         }
     }
 
@@ -481,6 +488,10 @@ impl Manager {
             .receive(self.began.elapsed(), Input::Configured(Box::new(settings.policies)));
         self.jobs.defer_changes(self.node_agent.deferred_changes());
         self.jobs.configure(settings.services);
+        self.installation = JoinSet::new();
+        if let Some((types, tree)) = settings.lacks_agent.map(|it| *it) {
+            self.installation.spawn(types.await_change(tree, resources::Folders::default()));
+        }
         self.step(Input::Nothing);
     }
 

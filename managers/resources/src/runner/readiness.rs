@@ -56,6 +56,7 @@ impl Runner {
     }
 }
 
-fn follows_another(service: &Service) -> bool {
-    service.policy.with.is_some() || service.policy.depend.is_some()
+/// Whether another service starts on the same node first.
+const fn follows_another(service: &Service) -> bool {
+    service.policy.with.is_some()
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use agents::Metadata;
 use confdb::tree::{Handle, Tree};
@@ -17,6 +18,9 @@ const AGENT_MARKER: &[u8] = b"meta-data";
 
 /// Maximum size of a program that is searched for the text, in bytes.
 const MAX_PROGRAM_SIZE: u64 = 16 << 20;
+
+/// Interval at which a missing agent is looked for.
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Directories with agents.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -69,6 +73,15 @@ impl Types {
             self.queried.insert(program, changed);
         }
         faults
+    }
+
+    /// Returns when an agent was installed or changed since the last call of [`Types::learn`].
+    pub async fn await_change(mut self, configuration: Tree, folders: Folders) {
+        let before = self.queried.clone();
+        while self.queried == before {
+            tokio::time::sleep(POLL_INTERVAL).await;
+            self.learn(&configuration, &folders).await;
+        }
     }
 
     /// Modification time of a program, unless it is already recorded.

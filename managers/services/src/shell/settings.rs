@@ -10,6 +10,7 @@ use confdb::cluster::modes::Modes;
 use confdb::tree::{Handle, Tree};
 use fence::plan::Plan as FencePlan;
 use fence::tools::HostPaths;
+use resources::backend::ResourceBackend;
 use resources::{Folders, Plan, Service, Types};
 
 use crate::clones::ClonePolicy;
@@ -53,6 +54,8 @@ pub(super) struct Settings {
     /// Probable mistakes in the configuration.
     pub(super) warnings: Vec<String>,
     pub(super) has_witness: bool,
+    /// The known agents and the configuration, if a resource has no agent.
+    pub(super) lacks_agent: Option<Box<(Types, Tree)>>,
 }
 
 impl Settings {
@@ -67,7 +70,10 @@ impl Settings {
         let policies = ClusterPolicy { version: text.version, contest: text.contest, ..policies };
         let services = definitions(&plan, &policies, text.me);
         let has_witness = confdb::witness::of(&tree).is_some();
-        Self { text: text.text, policies, services, warnings, has_witness }
+        let mut resources = plan.services.iter().flat_map(|it| it.root.all());
+        let is_missing = resources.any(|it| matches!(it.means, ResourceBackend::Missing(_)));
+        let lacks_agent = is_missing.then(|| Box::new((types, tree)));
+        Self { text: text.text, policies, services, warnings, has_witness, lacks_agent }
     }
 }
 

@@ -63,6 +63,20 @@ fn with_edited_site(
     test(&site);
 }
 
+#[test]
+#[ignore = "root"]
+fn an_agent_that_is_installed_after_the_start_of_the_managers_is_used() {
+    let rename = |conf: String| conf.replace("test:db", "test:late");
+    with_edited_site(true, rename, |site| {
+        site.rack.on(&[0, 1, 2]);
+        let until =
+            |text| format!("until cluster status --full | grep '{text}'; do sleep .2; done");
+        site.ok(0, &until("late is not installed"));
+        site.ok(0, &format!("cd {}/agents/test && cp -a db .new && mv .new late", site.dir));
+        site.ok(0, "until clustat | grep 'service:db .*started'; do sleep .2; done");
+    });
+}
+
 impl Site<'_> {
     #[track_caller]
     pub(in crate::live) fn ok(&self, host: usize, line: &str) -> String {
