@@ -120,6 +120,8 @@ impl Session<'_, '_, '_> {
             findings.extend(is_checked.then(|| without_witness(&voters)).flatten());
             steps.push(voters.await_record());
         }
+        // The nodes need these to change the key when another tool drops one of them.
+        steps.push(self.exchange_keys(&draft.cluster.remote, &node_names(&conf), &conf).into());
         let result = format!("the new key of {} is in {file}", list(&members));
         let recovery = "the cluster keeps running; to complete the change: cluster key rotate";
         let plan = Plan {

@@ -333,6 +333,19 @@ fn a_host_without_a_known_key_counts_as_the_old_one_with_a_warning() {
     assert!(removed.contains("lock the old one out: cluster key revoke"), "{removed}");
 }
 
+/// Without a log-in of their own, the nodes cannot change the key when another tool drops a node.
+#[test]
+#[ignore = "root"]
+fn a_new_key_file_comes_with_the_ssh_keys_of_the_nodes() {
+    let _alone = lab::alone();
+    let site = Site::new(2);
+    site.authorize(1, &[2]);
+    site.ok(1, "cluster setup web node1 node2 --ssh 'ssh -q'");
+    assert!(!site.has_shell(2, 1));
+    site.ok(1, "cluster key rotate");
+    assert!(site.has_shell(2, 1));
+}
+
 #[test]
 #[ignore = "root"]
 fn remove_locks_the_old_host_out_if_it_has_erased_another_machine() {
