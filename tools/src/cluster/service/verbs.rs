@@ -60,21 +60,11 @@ pub(in crate::cluster) fn plan(
     force: bool,
 ) -> Checked<Plan> {
     let (name, view) = (live::service_name(facts, name)?, live::services(facts)?);
-    let problem = |what: &str, remedy: String| Finding::problem([facts.here()], what, remedy);
-    if !view.acting {
-        let remedy = "cluster status shows what is missing".to_owned();
-        return Err(problem("the cluster has no quorum here", remedy).into());
+    if let Some((what, remedy)) = obstacle(view, &name, verb) {
+        return Err(Finding::problem([facts.here()], what, remedy).into());
     }
     let target = if let Verb::Move(node) = verb { node } else { None };
     let target = target.map(|node| live::node(facts, Some(node))).transpose()?;
-    if matches!(verb, Verb::Move(_)) && name.starts_with("clone:") {
-        let what = "a clone has one instance for each node, and none of them moves";
-        return Err(problem(what, gate::show_command(&name)).into());
-    }
-    if verb == Verb::Freeze && !view.services.has_claims() {
-        let what = "an older rgmanager would forget the freeze when all managers end";
-        return Err(problem(what, "upgrade all nodes first".to_owned()).into());
-    }
     let operation = verb.operation(target.map(|node| node.id));
     let is_clone = !view.services.services().contains_key(&name);
     let doubts = Doubts::new(view);
@@ -126,6 +116,22 @@ pub(in crate::cluster) fn plan(
         recovery: confirmation.filter(|_| verb == Verb::Disable).unwrap_or(plan.recovery),
         ..plan
     })
+}
+
+/// Why the verb is impossible in any state of the service, and the remedy.
+fn obstacle(view: &ServiceView, name: &str, verb: Verb<'_>) -> Option<(&'static str, String)> {
+    if !view.acting {
+        let remedy = "cluster status shows what is missing".to_owned();
+        Some(("the cluster has no quorum here", remedy))
+    } else if matches!(verb, Verb::Move(_)) && name.starts_with("clone:") {
+        let what = "a clone has one instance for each node, and none of them moves";
+        Some((what, gate::show_command(name)))
+    } else if verb == Verb::Freeze && !view.services.has_claims() {
+        let what = "an older rgmanager would forget the freeze when all managers end";
+        Some((what, "upgrade all nodes first".to_owned()))
+    } else {
+        None
+    }
 }
 
 /// Forgets the failures of a service, or of all instances of a clone.
@@ -209,9 +215,19 @@ fn make_lasting(
         Source::File(_, text) => {
             change.mode.element(&confdb::load::parse("", &text).tree).is_some()
         }
-        Source::Directory if on => {
+        Source::Directory => {
             match cluster.text_in_use().map(|(version, text)| change.edit(version, &text)) {
                 Some(Ok(editor)) if !editor.is_changed() => return Ok(None),
+                // Such a service may be meant to start only by hand.
+                Some(Ok(_)) | None if !on => {
+                    let what = format!("{name} stays off after a restart of all nodes");
+                    plan.findings.push(Finding::warning(
+                        [facts.here()],
+                        what,
+                        change.in_directory(),
+                    ));
+                    return Ok(None);
+                }
                 Some(Ok(_)) | None => {
                     let what =
                         format!("{name} is stopped, but starts after a restart of all nodes");
@@ -220,7 +236,7 @@ fn make_lasting(
                 Some(Err(_)) => false,
             }
         }
-        Source::Directory | Source::Corosync => false,
+        Source::Corosync => false,
     };
     if has_element {
         plan.steps.extend(change.plan(cluster, facts.here())?);

@@ -302,6 +302,9 @@ fn disable_with_ldap_stops_the_service_and_fails_until_the_directory_has_the_cha
     // The command for a file makes the change that the remedy describes.
     assert_eq!(model.command(Typed::Service(name, Verb::Disable), 9).0.status, 0);
     assert_eq!(disable().status, 0);
+    let facts = model.facts().unwrap();
+    let enable = verbs::plan(&InDirectory(&model), &facts, name, Verb::Enable, false).unwrap();
+    assert!(enable.findings.iter().any(|it| it.what.contains("stays off after a restart")));
 }
 
 #[test]
