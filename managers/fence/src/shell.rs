@@ -91,9 +91,11 @@ pub struct Fenced {
     /// Time of the next check of fence devices.
     check_at: Duration,
     /// Warnings that the cluster's tools show; `None` before they are first published.
-    shown: Option<[String; 2]>,
+    shown: Option<[Option<String>; 2]>,
     /// Capabilities declared by the agents of the configuration.
     known: Agents,
+    /// The task that asks the agents for these.
+    agent_query: tokio::task::JoinSet<()>,
     /// Clients that wait until this node has joined.
     joining: Vec<oneshot::Sender<Answer>>,
     /// This node was in the domain before a crash of the cluster daemon, and will join again.
@@ -233,6 +235,7 @@ impl Fenced {
             check_at: Duration::MAX,
             shown: None,
             known: Agents::default(),
+            agent_query: tokio::task::JoinSet::new(),
             joining: Vec::new(),
             rejoins: false,
             overrides,

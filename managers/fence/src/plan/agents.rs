@@ -43,6 +43,11 @@ impl FromIterator<(String, Metadata)> for Agents {
 }
 
 impl Agents {
+    /// Adds the results of a later query. An agent that did not answer it keeps its metadata.
+    pub fn update(&mut self, later: Self) {
+        self.0.extend(later.0);
+    }
+
     #[must_use]
     pub fn get(&self, agent: &str) -> Option<&Metadata> {
         self.0.get(agent)

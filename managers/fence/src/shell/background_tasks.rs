@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use client::{Error, map};
-use tokio::task::AbortHandle;
+use tokio::task::{AbortHandle, JoinSet};
 
 use super::agent_metadata;
 use super::journal::Target;
@@ -18,6 +18,10 @@ use crate::tools::check::{self, NodeCheck};
 
 /// Key under which the cluster's tools find warnings for the operator.
 const KEY: &str = "fenced.warning";
+
+/// Limits of the time between two queries of an agent that has printed no metadata.
+const MIN_QUERY_BACKOFF: Duration = Duration::from_secs(5);
+const MAX_QUERY_BACKOFF: Duration = Duration::from_secs(3600);
 
 /// Prefix of the keys that report a fenced node to the cluster daemon.
 const FENCED: &str = "runtime.fenced.";
@@ -52,7 +56,7 @@ pub(super) enum Finished {
         /// Output of the agent.
         words: String,
     },
-    /// Capabilities declared by the agents of the configuration.
+    /// Capabilities declared by agents of the configuration.
     Learned(Agents),
     /// Result of unfencing this node.
     Unfenced(Result<(), UnfenceError>),
@@ -76,7 +80,12 @@ impl Fenced {
                 self.step(Input::Answered { shooting, worked, words });
             }
             Finished::Learned(agents) => {
-                self.known = agents;
+                let before = self.known.clone();
+                self.known.update(agents);
+                let used = agent_metadata::used(&self.settings.plan.nodes);
+                if used.iter().any(|it| before.doubtful_off(it) != self.known.doubtful_off(it)) {
+                    self.checks.reset();
+                }
                 if let Some(part) = &mut self.part {
                     part.node_agent.set_agents(self.known.clone());
                 }
@@ -111,13 +120,19 @@ impl Fenced {
         action: Option<String>,
     ) {
         self.checks.abort_check();
-        let (journal, known) = (self.journal.clone(), self.known.clone());
+        let (journal, mut known) = (self.journal.clone(), self.known.clone());
+        let finished = self.finished.0.clone();
         let task = self.spawn(async move {
-            // A daemon that has just started may not have the timeout of the agent yet.
-            let known = match known.get(&device.agent) {
-                Some(_) => known,
-                None => agent_metadata::ask([device.agent.clone()].into()).await,
-            };
+            if known.get(&device.agent).is_none() {
+                let assumed = known.doubtful_off(&device.agent);
+                known = agent_metadata::ask([device.agent.clone()].into()).await;
+                // The result is dropped if the daemon has ended.
+                drop(finished.send(Finished::Learned(known.clone())));
+                if known.doubtful_off(&device.agent) != assumed {
+                    let words = "its metadata arrived late, so the next round judges it".to_owned();
+                    return Finished::Answered { shooting, worked: false, words };
+                }
+            }
             let called = call::call(&device, action.as_deref(), &known).await;
             journal.answered("fence", &target, &device, &called);
             Finished::Answered { shooting, worked: called.worked(), words: called.reason() }
@@ -125,11 +140,23 @@ impl Fenced {
         self.agents.insert(shooting, task);
     }
 
-    /// Queries the capabilities of the fence agents.
-    pub(super) fn query_agents(&self) {
-        let plan = self.settings.plan.clone();
-        self.spawn(async move {
-            Finished::Learned(agent_metadata::ask(agent_metadata::used(&plan.nodes)).await)
+    /// Queries the capabilities of the fence agents, and repeats that with a backoff for those that
+    /// do not answer: only its metadata show that a wrapper gives no proof.
+    pub(super) fn query_agents(&mut self) {
+        let mut unknown = agent_metadata::used(&self.settings.plan.nodes);
+        let finished = self.finished.0.clone();
+        self.agent_query = JoinSet::new();
+        self.agent_query.spawn(async move {
+            let mut backoff = MIN_QUERY_BACKOFF;
+            loop {
+                let learned = agent_metadata::ask(unknown.clone()).await;
+                unknown.retain(|agent| learned.get(agent).is_none());
+                if finished.send(Finished::Learned(learned)).is_err() || unknown.is_empty() {
+                    return;
+                }
+                tokio::time::sleep(backoff).await;
+                backoff = MAX_QUERY_BACKOFF.min(backoff * 2);
+            }
         });
     }
 

@@ -62,6 +62,23 @@ fn a_remaining_member_does_not_count_as_fenced() {
 
 #[test]
 #[ignore = "root"]
+fn a_wrapper_whose_metadata_arrive_late_gives_no_proof() {
+    let lab = Lab::new(&Setup::new(&conf(), 4));
+    let rack = Rack::new(&lab);
+    let agent = start(&lab, &rack);
+    let _ = until(&lab, 0, "the first check", |domain| domain.nodes()[&3].ports.is_some());
+    let metadata = "<resource-agent name='fence_brocade'/>";
+    fs::write(&agent, format!("#!/bin/sh\n[ \"$2\" != metadata ] || echo \"{metadata}\"\n"))
+        .expect("the test owns it");
+    let _ = rack.crash(2);
+    let (domain, _) = until(&lab, 0, "two rounds", |domain| {
+        domain.history().len() > 1 || domain.nodes()[&3].is_safe()
+    });
+    assert!(!domain.nodes()[&3].is_safe(), "{:?}", domain.history());
+}
+
+#[test]
+#[ignore = "root"]
 fn the_id_of_a_lost_node_passes_to_another_host_only_after_a_proof() {
     let text = conf().replace("agent=\"fence_miswired\"", "agent=\"fence_lab\" fails=\"1\"");
     let lab = Lab::new(&Setup::new(&text, 4));
