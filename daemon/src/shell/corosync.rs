@@ -29,9 +29,9 @@ use super::reload::{OnDisk, ReloadError};
 use super::start::evaluate::Evaluation;
 use super::{OWN, Shell};
 use crate::options::Options;
-use crate::settings::Settings;
+use crate::settings::{KeySource, Settings};
 use crate::stack::command::{Command, Leave, MapCommand, RequestId, VoteCommand};
-use crate::stack::effect::{Found, KeyRefused, NotReloaded, Refusal, Reply};
+use crate::stack::effect::{Found, KeyRefused, NodeState, NotReloaded, Refusal, Reply};
 use crate::stack::map::Which;
 use crate::stack::reconfigure::{Reconfiguration, Shown};
 
@@ -218,7 +218,8 @@ impl Shell {
         self.corosync.read_for_reload = new.map(|new| (text, new));
     }
 
-    /// Accepts packets with the key of a proposed `corosync.conf`.
+    /// Accepts packets with the key of a proposed `corosync.conf`, or with the new content of the
+    /// key file of a `cluster.conf`. The members switch only if all of them have read the same key.
     pub(super) fn accept_key(
         &mut self,
         ticket: Ticket,
@@ -226,8 +227,16 @@ impl Shell {
     ) -> Result<Box<Evaluation>, ReloadError> {
         let is_proposed = self.sources.reload.text(ticket).is_some_and(|text| !text.in_use);
         let current = self.held_keys().current().clone();
-        let is_known = self.corosync.can_use_key(&new.settings);
-        if new.details.is_some() && is_proposed && is_known && new.keys.current != current {
+        let is_known = if new.details.is_some() {
+            self.corosync.can_use_key(&new.settings)
+        } else {
+            let is_changing = new.keys.next.is_some() || self.held_keys().next().is_some();
+            let is_file = matches!(new.settings.key, KeySource::File(_));
+            // An absent node may have kept the old key.
+            let is_complete = self.stack.nodes().iter().all(|it| it.state == NodeState::Member);
+            is_file && is_complete && !is_changing && !new.has_revoked_file
+        };
+        if is_proposed && is_known && new.keys.current != current {
             self.set_next_key(Some(new.keys.current.clone())).map_err(ReloadError::NewKey)?;
             self.corosync.new_key = Some(ticket);
         }

@@ -193,7 +193,12 @@ fn unused_files(name: &str, value: &str) -> List {
     }
     if let Some(path) = value.strip_prefix("keyfile ") {
         let why = "it is missing or has another key, so the node would not join after a restart";
-        let remedy = format!("copy {} from another member to {}", quote(path), quote(name));
+        let remedy = format!(
+            "copy {} from another member to {}; or, if all members have a new key there, raise \
+             config_version and run: cman_tool version -r",
+            quote(path),
+            quote(name)
+        );
         let texts = ["reported a key file that is not in use", why, &remedy];
         return vec![found(Code::FileUnused, name, texts)];
     }

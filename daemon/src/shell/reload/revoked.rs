@@ -1,7 +1,7 @@
 //! Recognizes the key files that `cluster` has revoked, because a former host may have them.
 //!
-//! A running node takes a new key only as the next one. So each member refuses a proposal that
-//! announces a revoked key, whatever tool it comes from.
+//! A running node takes a new key only from a proposal. So each member refuses one that brings a
+//! revoked key, whatever tool it comes from.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -11,6 +11,7 @@ use ring::digest::{SHA256, digest};
 use serde_json::Value;
 
 use super::{ReloadError, Worker};
+use crate::settings::KeySource;
 use crate::shell::start::evaluate::Evaluation;
 
 /// The fingerprints in the access list of a configuration.
@@ -24,7 +25,7 @@ const KEY_BYTES: usize = 128;
 const FINGERPRINT_BYTES: usize = 8;
 
 impl Worker {
-    /// Like [`Worker::check`]. For a proposal, it also finds out whether its next key is revoked.
+    /// Like [`Worker::check`]. For a proposal, it also finds out whether its keys are revoked.
     pub(super) fn check_next_key(
         &self,
         text: Arc<[u8]>,
@@ -35,6 +36,10 @@ impl Worker {
             let mut evaluation = check()?;
             let next = evaluation.settings.next_key.clone().filter(|_| is_proposed);
             evaluation.revoked_key = next.filter(|it| is_revoked(it, &in_use, Path::new(APPLIED)));
+            if let KeySource::File(file) = &evaluation.settings.key {
+                evaluation.has_revoked_file =
+                    is_proposed && is_revoked(file, &in_use, Path::new(APPLIED));
+            }
             Ok(evaluation)
         }
     }

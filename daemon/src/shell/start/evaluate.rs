@@ -66,6 +66,8 @@ pub(crate) struct Evaluation {
     pub(in crate::shell) has_newer_file: bool,
     /// The file of the next key, if this is a proposal and that key is revoked.
     pub(in crate::shell) revoked_key: Option<PathBuf>,
+    /// Whether this is a proposal, and its key file has a revoked key.
+    pub(in crate::shell) has_revoked_file: bool,
 }
 
 /// Evaluates a text for this host, with the names and key files that it refers to. A running node
@@ -150,6 +152,7 @@ pub(super) fn for_node(
         postponed: Vec::new(),
         has_newer_file: false,
         revoked_key: None,
+        has_revoked_file: false,
     })
 }
 

@@ -52,6 +52,19 @@ fn ring(lab: &Lab) -> u64 {
 
 #[test]
 #[ignore = "root"]
+fn a_key_file_that_was_replaced_on_all_nodes_applies_with_the_next_version() {
+    let mut lab = start(2);
+    succeed(&lab, "key rotate");
+    fs::write(etc(&lab, 0).join("key"), [7; 128]).unwrap();
+    shell(&lab, &format!("{}; cman_tool version -r 2>&1 | grep key", next_version("")));
+    fs::write(etc(&lab, 1).join("key"), [7; 128]).unwrap();
+    shell(&lab, "cman_tool version -r");
+    restart(&mut lab, 1);
+    lab.agree(&[0, 1]);
+}
+
+#[test]
+#[ignore = "root"]
 fn the_key_is_created_and_changed_whatever_step_is_interrupted() {
     let mut lab = start(2);
     let before = ring(&lab);
