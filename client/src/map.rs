@@ -31,7 +31,8 @@ pub const SERVICES: &str = "runtime.config.services";
 pub const UNUSED: &str = "runtime.config.unused";
 
 /// Key in which `fenced` lists the lost nodes that have no proof of their stop, each as a line with
-/// its id, a space and its name. No version may give such an id to another name.
+/// its id, a space and its name. No other host may get such an id. The key is absent unless
+/// `fenced` is in the domain, and has quorum.
 pub const UNPROVEN: &str = "fenced.unproven";
 
 /// A map of the daemon.

@@ -8,7 +8,7 @@
 pub(crate) mod addresses;
 mod links;
 #[cfg(target_os = "linux")]
-mod map_keys;
+pub(crate) mod map_keys;
 #[cfg(target_os = "linux")]
 mod objects;
 pub mod voting;

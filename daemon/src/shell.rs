@@ -315,7 +315,10 @@ impl Shell {
                 }
                 self.command(now, request, command);
             }
-            Incoming::Gone(session) => self.stack.remove_session(now, session),
+            Incoming::Gone(session) => {
+                self.faults.unproven.on_disconnected(session);
+                self.stack.remove_session(now, session);
+            }
             Incoming::ReopenLogs(request) => {
                 self.logging.iter().for_each(Logging::reopen);
                 self.sources.ipc.reply(request, &Reply::Done);

@@ -516,8 +516,15 @@ fn refused_by_stack(refusal: &Refusal) -> reply::What {
         }
         Refusal::Unproven(node) => {
             let text = format!(
-                "the old host of node {node} is lost and may still run. Make sure that it is off, \
-                 and run: cluster fence confirm {node}"
+                "the old host of node {node} is lost and may still run. Make sure that it is off \
+                 and that fenced runs here, and run: cluster fence confirm {node}"
+            );
+            refused(Reason::Invalid, text)
+        }
+        Refusal::MayBeQuorate(node) => {
+            let text = format!(
+                "this node has no quorum, so the old host of node {node} may still be in a quorate \
+                 partition. If it is gone, first run: cluster accept-loss"
             );
             refused(Reason::Invalid, text)
         }

@@ -168,13 +168,8 @@ impl Keys {
     /// Counts the elements for `fenced` and `rgmanager`. Every user may read the numbers, and only
     /// root may read the configuration.
     fn managers(&mut self, tree: &Tree) {
-        let count = |section: &str, names: &[&str]| {
-            let elements = sections(tree, section).flat_map(|it| tree.children(it));
-            let count = elements.filter(|it| names.contains(&tree.name(**it))).count();
-            Value::U32(u32::try_from(count).unwrap_or(u32::MAX))
-        };
-        self.add(FENCE_DEVICES, count("fencedevices", &["fencedevice"]));
-        self.add(SERVICES, count("rm", &confdb::resources::TOP_LEVEL));
+        self.add(FENCE_DEVICES, Value::U32(count(tree, "fencedevices", &["fencedevice"])));
+        self.add(SERVICES, Value::U32(service_count(tree)));
     }
 
     fn ring(&mut self, cluster: &Cluster, settings: &Settings) {
@@ -272,6 +267,18 @@ impl Keys {
             self.millis("quorum.last_man_standing_window", window);
         }
     }
+}
+
+/// The number of services, clones and virtual machines.
+pub(crate) fn service_count(tree: &Tree) -> u32 {
+    count(tree, "rm", &confdb::resources::TOP_LEVEL)
+}
+
+/// The number of elements with these names in a section.
+fn count(tree: &Tree, section: &str, names: &[&str]) -> u32 {
+    let elements = sections(tree, section).flat_map(|it| tree.children(it));
+    let count = elements.filter(|it| names.contains(&tree.name(**it))).count();
+    u32::try_from(count).unwrap_or(u32::MAX)
 }
 
 /// Elements with this name directly below the root element.

@@ -255,11 +255,12 @@ impl Shell {
 
     /// Passes a request to the stack, unless it concerns a key of the map that has an effect.
     pub(super) fn command(&mut self, now: Instant, request: RequestId, mut command: Command) {
-        self.faults.unproven.on_command(&command);
+        self.faults.unproven.on_command(request.session, &command);
         if let Command::AdmitHost(node) = command
-            && self.faults.unproven.contains(node)
+            && let Some(refusal) =
+                self.faults.unproven.refusal(node, &self.stack.nodes(), self.stack.is_quorate())
         {
-            return self.sources.ipc.reply(request, &Reply::Refused(Refusal::Unproven(node)));
+            return self.sources.ipc.reply(request, &Reply::Refused(refusal));
         }
         if matches!(command, Command::Leave(Leave { remove: true, .. }))
             && self.recorder.as_ref().is_some_and(Recorder::is_unwritable)

@@ -15,6 +15,8 @@ use tracing::warn;
 use super::Shell;
 use super::lookup::own_name::OwnName;
 use super::reload::{Done, ReloadError};
+use super::unproven::Unproven;
+use crate::settings::map_keys::service_count;
 
 /// Interval between two collections, for the faults that cause no event. It needs no timer, because
 /// the ring wakes the loop.
@@ -40,8 +42,7 @@ pub(super) struct Faults {
     pub(super) due: Instant,
     /// Why the configuration in use is not in its file.
     pub(super) unstored: Option<String>,
-    /// The lost nodes that `fenced` reports.
-    pub(super) unproven: super::unproven::Unproven,
+    pub(super) unproven: Unproven,
     /// The version in use at the last collection, and its unsafe settings.
     edition: Option<Edition>,
     hazards: Vec<Fault>,
@@ -62,7 +63,7 @@ impl Faults {
             started: now,
             due: now,
             unstored: None,
-            unproven: super::unproven::Unproven::NONE,
+            unproven: Unproven::default(),
             edition: None,
             hazards: Vec::new(),
             needs_files: false,
@@ -75,7 +76,10 @@ impl Faults {
 
     /// Makes a correction of the modes due if a job has found or written new files.
     pub(super) const fn protect_after(&mut self, now: Instant, done: &Done) {
-        if matches!(done, Done::Fetched(_, Ok(_)) | Done::Activated(_, Ok(()))) {
+        if matches!(
+            done,
+            Done::Fetched(_, Ok(_)) | Done::Activated(_, Ok(())) | Done::Matched(Ok(_))
+        ) {
             self.protect_at = Some(now);
         }
     }
@@ -110,6 +114,7 @@ impl Faults {
         let read = confdb::load::configuration("", text).ok();
         let hazards = read.iter().flat_map(confdb::Configuration::hazards);
         self.hazards = hazards.take(MAX_HAZARDS).map(fault).collect();
+        self.unproven.has_services = read.as_ref().is_some_and(|it| service_count(&it.tree) > 0);
         self.has_links = read.as_ref().is_some_and(|it| !it.cluster.links.is_empty());
         self.needs_files = read.is_some_and(|read| {
             let node = read.cluster.nodes.iter().find(|it| it.id.get() == me);

@@ -91,8 +91,9 @@ impl Shell {
     }
 
     /// Why this node refuses another configuration, unless it is forced.
-    fn objection(&self, new: &Evaluation) -> Option<String> {
-        self.separation(new).or_else(|| self.faults.unproven.objection(&new.settings.nodes))
+    fn objection(&mut self, new: &Evaluation) -> Option<String> {
+        let unproven = self.faults.unproven.objection(&self.stack.nodes(), &new.settings.nodes);
+        self.separation(new).or(unproven)
     }
 
     /// Why this node would lose the connection to members with another configuration.

@@ -214,6 +214,8 @@ pub enum Refusal {
     NoRecord,
     /// The node is lost, and its old host is not proven to have stopped.
     Unproven(NodeId),
+    /// Without quorum, the old host of this node may be part of a quorate partition.
+    MayBeQuorate(NodeId),
     /// The vote counter rejected the request.
     Votes(quorum::Refused),
     /// Invalid request for a quorum device.

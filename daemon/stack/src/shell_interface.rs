@@ -16,7 +16,7 @@ use super::api::links::LinkTraffic;
 use super::command::{Command, NodeEntry, RequestId, SessionId, Wanted};
 use super::connections::Connections;
 use super::database::arbiter::Arbiter;
-use super::effect::LinkReport;
+use super::effect::{LinkReport, Node};
 use super::reconfigure::{Reconfiguration, Reconfigured};
 use super::wire::HEADER;
 
@@ -154,6 +154,12 @@ impl Stack {
     #[must_use]
     pub fn is_member(&self) -> bool {
         self.members.nodes.is_admitted(self.members.nodes.me()) && self.members.sync.is_done()
+    }
+
+    /// The node table, by ascending id.
+    #[must_use]
+    pub fn nodes(&self) -> Vec<Node> {
+        self.members.rows()
     }
 
     /// Whether this node is a member of a quorate cluster.

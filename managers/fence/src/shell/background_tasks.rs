@@ -274,20 +274,23 @@ impl Fenced {
     pub(super) async fn show(&mut self) {
         let domain = self.part.as_ref().map(|part| &part.state.shared);
         let warnings = domain.map(|domain| domain.warnings().join("\n")).unwrap_or_default();
-        let nodes = domain.into_iter().flat_map(|domain| domain.nodes());
-        let lost = nodes.filter(|(_, node)| node.victim.is_some());
-        let lost = Vec::from_iter(lost.map(|(id, node)| format!("{id} {}", node.name)));
-        let texts = [lost.join("\n"), warnings];
+        let lost = |domain: &Domain| {
+            let lost = domain.nodes().iter().filter(|(_, node)| node.victim.is_some());
+            Vec::from_iter(lost.map(|(id, node)| format!("{id} {}", node.name))).join("\n")
+        };
+        // An empty list is a statement, which needs a domain that has judged the absent nodes.
+        let acts = self.part.as_ref().is_some_and(super::Part::acts);
+        let lost = domain.filter(|it| acts && it.generation() > 0).map(|it| lost(it));
+        let texts = [lost, Some(warnings).filter(|it| !it.is_empty())];
         let before = self.shown.replace(texts.clone());
         for (at, (key, text)) in [map::UNPROVEN, KEY].into_iter().zip(texts).enumerate() {
             if before.as_ref().and_then(|it| it.get(at)) == Some(&text) {
                 continue;
             }
             let set = move |daemon: &mut client::Connection| -> Result<(), Error> {
-                if text.is_empty() {
-                    daemon.map_delete(map::Map::Keys, key)
-                } else {
-                    daemon.map_set(map::Map::Keys, key, map::Value::text(&text))
+                match text {
+                    Some(text) => daemon.map_set(map::Map::Keys, key, map::Value::text(&text)),
+                    None => daemon.map_delete(map::Map::Keys, key),
                 }
             };
             // An error means that the key is absent already, or that the daemon has ended.

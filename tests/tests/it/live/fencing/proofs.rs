@@ -102,6 +102,43 @@ fn the_id_of_a_lost_node_passes_to_another_host_only_after_a_proof() {
     }
 }
 
+#[test]
+#[ignore = "root"]
+fn a_lost_node_that_was_dropped_is_added_again_only_after_a_proof() {
+    let text = conf().replace("agent=\"fence_miswired\"", "agent=\"fence_lab\" fails=\"1\"");
+    let lab = Lab::new(&Setup::new(&text, 4));
+    let rack = Rack::new(&lab);
+    let _ = start(&lab, &rack);
+    let _ = rack.crash(2);
+    let _ = until(&lab, 0, "a failed round", |domain| !domain.history().is_empty());
+    let ran = lab.run(0, "ccs_tool delnode iscsi3 && cman_tool version -r");
+    assert_eq!(ran.code, Some(0), "{ran:?}");
+    let refused = lab.run(0, "ccs_tool addnode -n 3 iscsi3 && cman_tool version -r");
+    assert!(refused.stderr.contains("run: cluster fence confirm iscsi3"), "{refused:?}");
+    let ran = lab.run(0, "cluster fence confirm iscsi3 && until cman_tool version -r; do :; done");
+    assert_eq!(ran.code, Some(0), "{ran:?}");
+}
+
+#[test]
+#[ignore = "root"]
+fn no_host_is_admitted_without_evidence_about_the_old_one() {
+    let service = "<rm><service name=\"www\"/></rm></cluster>";
+    let mut lab = Lab::new(&Setup::new(&conf().replace("</cluster>", service), 3));
+    lab.start_all();
+    lab.await_key(&[0, 1, 2]);
+    lab.kill(2);
+    lab.agree(&[0, 1]);
+    let refused = lab.run(0, "cluster key admit iscsi3 2>&1");
+    assert!(refused.stdout.contains("run: cluster fence confirm 3"), "no fenced: {refused:?}");
+
+    lab.terminate(1);
+    lab.shows(&[0], "the loss of quorum", |status| !status.quorum.quorate);
+    let refused = lab.run(0, "cluster key admit iscsi2 2>&1");
+    assert!(refused.stdout.contains("run: cluster accept-loss"), "no quorum: {refused:?}");
+    let ran = lab.run(0, "cluster accept-loss --force --ssh false; cluster key admit iscsi2");
+    assert_eq!(ran.code, Some(0), "it has left cleanly: {ran:?}");
+}
+
 /// The last node has no quorum, and no other node is left to agree to its leaving.
 #[test]
 #[ignore = "root"]

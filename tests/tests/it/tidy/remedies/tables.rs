@@ -47,6 +47,14 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
         ],
     ),
     (
+        "a_key_file_that_was_replaced_on_all_nodes_applies_with_the_next_version",
+        &[("health/src/faults.rs", "if all members have a new key there")],
+    ),
+    (
+        "no_host_is_admitted_without_evidence_about_the_old_one",
+        &[("ipc/translate.rs", "cluster accept-loss")],
+    ),
+    (
         "another_machine_replaces_a_lost_node_only_after_a_proof",
         &[("access/lock_out.rs", "cluster fence confirm")],
     ),
