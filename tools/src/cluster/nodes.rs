@@ -128,7 +128,7 @@ impl Session<'_, '_, '_> {
         let mut replaced: Vec<String> = others.map(|it| it.name.clone()).collect();
         // A node that was removed can get its id again.
         plan.findings
-            .extend(replaced.iter().filter_map(|it| lock_out::unproven(remote, &here, it)));
+            .extend(hosts.iter().filter_map(|it| lock_out::objection(remote, &here, it, &it.name)));
         replaced.retain(|node| lock_out::has_predecessor(conf, node, self.guest.is_none()));
         for node in &replaced {
             plan.findings.extend(probe::inherited(remote, &here, node, node));

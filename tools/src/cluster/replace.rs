@@ -60,10 +60,10 @@ impl ReplaceOptions {
         // A lost witness can be changed only when all nodes are members, so its failure must not
         // prevent the join. The lock-out then fails when it waits for the record.
         let failure = store::prove_join(remote, here, hosts)?;
+        if let Some(problem) = lock_out::objection(remote, here, new, &self.node) {
+            return Err(problem.into());
+        }
         if new.name != self.node || !lock_out::is_same_host(remote, here, new) {
-            if let Some(problem) = lock_out::unproven(remote, here, &self.node) {
-                return Err(problem.into());
-            }
             lock_out::record(&mut steps, here, &self.node, BTreeSet::new())?;
             if let Some(Finding { nodes, what, .. }) = failure {
                 let node = &self.node;

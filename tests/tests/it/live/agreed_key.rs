@@ -293,14 +293,20 @@ fn a_pair_with_unrelated_keys_has_one_quorum_at_most_and_names_the_remedy() {
         assert_eq!(lab.connect(host).unwrap().status().unwrap().quorum.quorate, host == 0);
     }
 
-    // The remedy also works on the side without a quorum.
+    // The side without a quorum needs a consent.
     lab.terminate(0);
     assert!(lab.ended(0).success());
     lab.start(0, &[]);
     await_status(&lab, 0, "iscsi2 has an unrelated key");
     assert!(!lab.connect(0).unwrap().status().unwrap().quorum.quorate);
-    let ran = cluster(&lab, "replace iscsi2", u32::MAX);
-    assert_eq!(ran.code, Some(0), "{ran:?}");
+    let refused = cluster(&lab, "replace iscsi2", u32::MAX);
+    assert!(refused.code == Some(3) && refused.stdout.contains("accept-loss"), "{refused:?}");
+    lab.terminate(1);
+    assert!(lab.ended(1).success());
+    for line in ["accept-loss --force", "replace iscsi2"] {
+        let ran = cluster(&lab, line, u32::MAX);
+        assert_eq!(ran.code, Some(0), "{line}: {ran:?}");
+    }
     common_key(&lab, &[0, 1]);
 }
 

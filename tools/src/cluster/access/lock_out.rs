@@ -151,9 +151,32 @@ pub(in crate::cluster) fn is_same_host(remote: &Remote, here: &Host, host: &Host
     Identity::of(remote, here, host) != Identity::Other
 }
 
-/// The objection to another machine with the name of a node, unless the old one is known to run
-/// nothing. Its start would count as the proof that the old one has stopped.
-pub(in crate::cluster) fn unproven(remote: &Remote, here: &Host, node: &str) -> Option<Finding> {
+/// The objection to `host` in the place of `node`, unless it is proven to be the old host, or that
+/// one is known to run nothing. Its start would count as the proof that the old one has stopped.
+pub(in crate::cluster) fn objection(
+    remote: &Remote,
+    here: &Host,
+    host: &Host,
+    node: &str,
+) -> Option<Finding> {
+    if here.members().iter().any(|member| member == node) {
+        return None;
+    }
+    let identity =
+        if host.name == node { Identity::of(remote, here, host) } else { Identity::Other };
+    // An agreed key goes only to a host that the daemon admits as a new one.
+    let is_new = identity != Identity::Same || here.has_agreed_key();
+    if is_new && !here.is_quorate() {
+        let what = "this node has no quorum, so the old host may be in a quorate partition";
+        let remedy = "run this on a quorate member; or stop all other nodes, and first run: \
+                      cluster accept-loss";
+        return Some(Finding::problem([node], what, remedy));
+    }
+    (identity != Identity::Same).then(|| unproven(remote, here, node, identity)).flatten()
+}
+
+/// The objection of a quorate member, which follows from the state of its `fenced`.
+fn unproven(remote: &Remote, here: &Host, node: &str, identity: Identity) -> Option<Finding> {
     let facts = match RealCluster::new(remote.clone()).facts() {
         Ok(facts) => facts,
         Err(why) => return Some(why),
@@ -176,7 +199,8 @@ pub(in crate::cluster) fn unproven(remote: &Remote, here: &Host, node: &str) -> 
         || record.is_some_and(|it| it.is_safe() && !it.member);
     let known = facts.picture.nodes.iter().find(|it| is_meant(&it.name));
     let has_left = known.is_some_and(|it| it.departure == Some(Departure::Left));
-    let needs_proof = facts.required.rgmanager || facts.required.fenced && !has_left;
+    let is_other = identity == Identity::Other;
+    let needs_proof = facts.required.rgmanager || facts.required.fenced && is_other && !has_left;
     let was_dropped =
         || here.conf().is_none_or(|it| AccessList::of(&it).dropped.contains_key(node));
     let is_absent = known.map_or_else(was_dropped, |it| !is_there(it));

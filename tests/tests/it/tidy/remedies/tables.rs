@@ -37,7 +37,11 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
     ),
     (
         "a_pair_with_unrelated_keys_has_one_quorum_at_most_and_names_the_remedy",
-        &[("health/src/access.rs", "cluster replace"), ("report/keys.rs", "cluster replace")],
+        &[
+            ("health/src/access.rs", "cluster replace"),
+            ("report/keys.rs", "cluster replace"),
+            ("access/lock_out.rs", "cluster accept-loss"),
+        ],
     ),
     (
         "the_id_of_a_lost_node_passes_to_another_host_only_after_a_proof",
