@@ -117,11 +117,10 @@ fn replaces(new: &Record, old: &Record) -> bool {
 }
 
 /// Whether a consent has given up the hosts of `old` without knowing its era, which another consent
-/// had begun. Only clocks show that, so an era that has ended never outdates one that runs.
+/// had begun. Only clocks show that, so two eras at rest wait for a consent.
 fn outdates(new: &Record, old: &Record, reports: &Reports) -> bool {
-    let runs = |record: &Record| reports.values().any(|it| it.current_in == Some(record.era.id));
     old.era.origin == new.era.origin
-        && (runs(new) || !runs(old))
+        && reports.values().any(|it| it.current_in == Some(new.era.id))
         && !old.era.ancestors.contains_key(&new.era.id)
         && new.era.consented_at.is_some_and(|at| old.changed_at < at)
         && !bug!(ConsentNamesNoAncestor)
