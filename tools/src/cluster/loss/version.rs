@@ -22,17 +22,27 @@ const MIN_STEP: u32 = 1000;
 /// A clock beyond this would leave too few of the 2³¹ versions.
 const MAX_TIME: u32 = 2_100_000_000;
 
-/// The version after a consent at the Unix time `now`: the present time in the shortest notation
-/// that exceeds `version`. A lost host stays below it if it counts its changes, uses the Unix time
-/// or a date such as 2027010801, or has had a consent and less than one change a second since.
+/// Versions from these on look like a Unix time, and like a date such as 2027010801.
+const MIN_UNIX_TIME: u32 = 1_000_000_000;
+const MIN_DATE: u32 = 2_000_000_000;
+
+/// The version after a consent at the Unix time `now`: the present time in the notation of
+/// `version`. A lost host stays below it if it counts its changes, uses the Unix time or a date, or
+/// has had a consent and less than one change a second since.
 fn raised(version: u32, now: i64) -> u32 {
-    // Another time zone may have the next day.
-    let tomorrow = jiff::Timestamp::from_second(now.saturating_add(86_400)).ok();
-    let date = tomorrow.and_then(|it| it.strftime("%Y%m%d99").to_string().parse().ok());
-    let times = [now.saturating_sub(EPOCH), now].into_iter().chain(date);
-    let times = times.filter_map(|it| u32::try_from(it).ok());
-    let time = times.filter(|it| (version.saturating_add(1)..MAX_TIME).contains(it)).min();
-    time.unwrap_or(0).max(version.saturating_add(MIN_STEP))
+    let time = match version {
+        ..MIN_UNIX_TIME => Some(now.saturating_sub(EPOCH)),
+        MIN_UNIX_TIME..MIN_DATE => Some(now),
+        // Another time zone may have the next day.
+        MIN_DATE.. => jiff::Timestamp::from_second(now.saturating_add(86_400))
+            .ok()
+            .and_then(|it| it.strftime("%Y%m%d99").to_string().parse().ok()),
+    };
+    let time = time.and_then(|it| u32::try_from(it).ok());
+    let time = time.filter(|it| (MIN_STEP..MAX_TIME).contains(it)).unwrap_or(0);
+    // A repeated consent must not get ahead of the clock, or it would outrank a later one.
+    let is_repeated = time > 0 && version < MIN_DATE && time.abs_diff(version) < MIN_STEP;
+    time.max(version.saturating_add(if is_repeated { 1 } else { MIN_STEP }))
 }
 
 /// The steps that raise the version. An LDAP directory has only one history, and needs none.
@@ -66,6 +76,8 @@ mod tests {
     fn a_later_consent_outranks_an_earlier_one_and_its_changes() {
         let (day, now) = (86_400, EPOCH + 30_000_000);
         assert!(raised(1, now + day) > raised(900, now) + 10_000);
+        let repeated = (0..3).fold(5, |version, _| raised(version, now));
+        assert!(raised(5, now + 10) > repeated, "{repeated}");
         assert_eq!(raised(2_026_010_101, now), 2_026_121_599, "a date as the version");
         assert_eq!(i64::from(raised(1_700_000_000, now)), now, "the Unix time as the version");
         for now in [0, EPOCH, now, i64::MAX] {
