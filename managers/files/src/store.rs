@@ -332,16 +332,12 @@ impl Store {
     /// A new file that a further group includes counts too: that group may have installed it.
     pub(crate) fn is_leftover(&self, edit: &Entry) -> bool {
         let (base, groups) = (self.base(), &self.options.groups);
-        let is_shared = || {
-            let local = self.scope.local(&edit.path);
-            groups.iter().filter(|it| it.includes(&local)).nth(1).is_some()
-        };
         let mark = self.state.leftovers.get(&edit.path);
         mark.is_some_and(|it| (it.kind, &it.content) == (edit.kind, &edit.content))
             || groups.len() > 1
                 && base.number > 0
                 && base.manifest.get(&edit.path).is_none()
-                && is_shared()
+                && aside::is_shared(groups, &self.scope.local(&edit.path))
     }
 
     /// Whether the installed version has neither this common path nor a directory above it.

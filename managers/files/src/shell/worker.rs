@@ -280,15 +280,16 @@ impl Worker {
         for Settings { name, rules, backups, options, roles } in groups {
             let directory = self.directory.join("groups").join(&name);
             if let Some(member) = self.members.get_mut(&name) {
+                let former = (!may_lag).then(|| member.store.coverage());
                 member.store.configure(rules, backups, options);
                 member.set_roles(roles);
-                if let Err(why) = member.store.note_rules(may_lag, &held) {
+                if let Err(why) = member.store.note_rules(former.as_ref(), &held) {
                     damaged.insert(name, why.to_string());
                     continue;
                 }
             } else {
                 let opened = Store::open(&directory, rules, backups, options);
-                match opened.and_then(|mut store| store.note_rules(true, &held).map(|()| store)) {
+                match opened.and_then(|mut store| store.note_rules(None, &held).map(|()| store)) {
                     Ok(store) => drop(
                         self.members.insert(name.clone(), Member::new(store, roles, &directory)),
                     ),

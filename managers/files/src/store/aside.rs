@@ -18,6 +18,8 @@ use crate::disk;
 use crate::entry::Entry;
 use crate::history::History;
 use crate::place::{optional, split};
+use crate::rules::Rules;
+use crate::scan::Scope;
 
 /// Directory in the state of a group, with one directory for each state that was set aside.
 const ASIDE: &str = "set-aside";
@@ -73,6 +75,24 @@ impl HeldBack {
             (marks, is_complete)
         })
     }
+}
+
+/// The rules of a group, and those of all groups of this host.
+pub(crate) struct Coverage {
+    scope: Arc<Scope>,
+    groups: Arc<[Rules]>,
+}
+
+impl Coverage {
+    /// Whether this group includes a local path, and no other one does.
+    fn has(&self, path: &[u8]) -> bool {
+        self.scope.includes(path) && !is_shared(&self.groups, path)
+    }
+}
+
+/// Whether two groups include a local path.
+pub(super) fn is_shared(groups: &[Rules], path: &[u8]) -> bool {
+    groups.iter().filter(|it| it.includes(path)).nth(1).is_some()
 }
 
 /// Creates the directory for a state of the group in `directory`.
@@ -134,15 +154,25 @@ impl Store {
         Ok(())
     }
 
-    /// Stores the present rules. If they have changed, the files that the group gains stay
-    /// leftovers if any group has held them back. All of them become leftovers if this node
-    /// `may_lag`, or the group was not configured: another group may have removed them on the other
-    /// nodes.
+    /// The files whose changes this group has seen so far.
+    pub(crate) fn coverage(&self) -> Coverage {
+        Coverage { scope: Arc::clone(&self.scope), groups: Arc::clone(&self.options.groups) }
+    }
+
+    /// Stores the present rules of all groups. After a change, an additional file is an edit only
+    /// if the `former` rules gave it to this group alone, or if it is in a new tree and no group
+    /// has held it back. The others become leftovers, because the cluster may have removed them.
+    /// `former` is `None` if this node may have missed versions or rules.
     ///
     /// # Errors
     /// The leftovers cannot be stored.
-    pub(crate) fn note_rules(&mut self, may_lag: bool, held: &HeldBack) -> io::Result<()> {
-        let rules = runtime::digest::of(&format!("{:?}", self.scope.rules)).to_string();
+    pub(crate) fn note_rules(
+        &mut self,
+        former: Option<&Coverage>,
+        held: &HeldBack,
+    ) -> io::Result<()> {
+        let rules = format!("{:?}", (&self.scope.rules, &self.options.groups));
+        let rules = runtime::digest::of(&rules).to_string();
         let path = self.directory.join(RULES);
         // A file that cannot be read may say that the group was not configured.
         let stored = optional(fs::read_to_string(&path)).unwrap_or(Some(String::new()));
@@ -152,14 +182,18 @@ impl Store {
         let has_past = self.base().number > 0 && stored.is_some();
         let was_unused = has_past && stored.as_ref().is_some_and(String::is_empty);
         let (marks, is_complete) = held.marks();
-        let takes_all = was_unused || has_past && (may_lag || !is_complete);
-        if takes_all || !marks.is_empty() {
+        let takes_all = was_unused || has_past && (former.is_none() || !is_complete);
+        if has_past || !marks.is_empty() {
             self.rescan();
             let mut found = self.user_edits();
+            let is_gained = |it: &Entry| {
+                let was_own = former.is_some_and(|former| former.has(&self.scope.local(&it.path)));
+                has_past && !was_own && !self.is_in_new_tree(&it.path)
+            };
             found.retain(|it| {
                 !it.is_missing()
                     && (was_unused || self.base().manifest.get(&it.path).is_none())
-                    && (takes_all || marks.contains(&mark(it)))
+                    && (takes_all || is_gained(it) || marks.contains(&mark(it)))
             });
             let leftovers = found.into_iter().map(Arc::unwrap_or_clone).collect();
             self.state.set_foreign(Vec::new(), leftovers)?;

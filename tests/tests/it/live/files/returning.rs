@@ -404,6 +404,30 @@ mod long {
         hosts.ok(2, &format!("cluster-files push {}", hosts.path(2, "inner/new")));
         assert_eq!(hosts.contents("inner/new"), ["2\n"; 3]);
         assert_eq!(hosts.contents("inner/old")[..2], [""; 2]);
+
+        hosts.reconfigure(2, "<exclude ", "<exclude path=\"%root%/etc/inner\"/><exclude ");
+        hosts.write(2, "inner/a", "3\n");
+        hosts.until(2, "cluster-files push --group inner", |_| {
+            hosts.contents("inner/a")[0] == "3\n"
+        });
+        assert_eq!(hosts.contents("inner/old")[..2], [""; 2], "after the end of the overlap");
+    }
+
+    #[test]
+    #[ignore = "root"]
+    fn a_file_that_was_excluded_when_its_host_joined_is_no_edit_later() {
+        const EXCLUDE: &str = "<exclude path=\"stray\"/>";
+        let mut hosts = Hosts::start_with(|it| it.replace("<run ", &format!("{EXCLUDE}<run ")));
+        hosts.push_first();
+        hosts.wipe(2);
+        hosts.write(2, "stray", "past\n");
+        hosts.restart(2);
+        hosts.converge();
+        hosts.reconfigure(2, EXCLUDE, "");
+        hosts.until(2, "cluster-files push -n", |ran| ran.stdout.contains("stray, which is a"));
+        hosts.write(2, "edit", "2\n");
+        hosts.ok(2, "cluster-files push");
+        assert_eq!(hosts.contents("stray"), ["", "", "past\n"]);
     }
 
     #[test]
