@@ -279,7 +279,7 @@ fn a_node_starts_from_its_copy_if_the_directory_fails() {
         let joined = lab.run(0, &format!("{variables} cman_tool join"));
         assert!(joined.code == Some(1) && joined.stderr.contains(why), "{variables}: {joined:?}");
     }
-    // An invalid setting on this host is an error, and the copy is not used.
+    // An invalid setting on this host is an error while it has no copy.
     let nonsense = lab.run(0, "COROSYNC_LDAP_URL=http://x clusterd");
     assert_eq!(nonsense.code, Some(8), "{nonsense:?}");
     assert!(nonsense.stderr.starts_with("clusterd: server \"http://x\": expected"), "{nonsense:?}");
