@@ -164,7 +164,7 @@ pub(in crate::cluster) fn objection(
     }
     let identity =
         if host.name == node { Identity::of(remote, here, host) } else { Identity::Other };
-    // An agreed key goes only to a host that the daemon admits as a new one.
+    // The daemon gives an agreed key only to a host that it admits as a new one.
     let is_new = identity != Identity::Same || here.has_agreed_key();
     if is_new && !here.is_quorate() {
         let what = "this node has no quorum, so the old host may be in a quorate partition";
