@@ -168,8 +168,8 @@ pub(in crate::cluster) fn objection(
     let is_new = identity != Identity::Same || here.has_agreed_key();
     if is_new && !here.is_quorate() {
         let what = "this node has no quorum, so the old host may be in a quorate partition";
-        let remedy = "run this on a quorate member; or stop all other nodes, and first run: \
-                      cluster accept-loss";
+        let remedy = "run this on a quorate member. If it is the old host, copy the files that it \
+                      lacks by hand; otherwise stop all other nodes, and run: cluster accept-loss";
         return Some(Finding::problem([node], what, remedy));
     }
     (identity != Identity::Same).then(|| unproven(remote, here, node, identity)).flatten()
