@@ -131,6 +131,8 @@ pub(crate) trait Storage: Send + Sync {
     fn stage(&self, snapshot: Snapshot) -> Task<'static, Result<Snapshot, Error>>;
     /// Completes when the changes would survive a power failure.
     fn write(&self, write: Write) -> Task<'static, Result<(), Error>>;
+    /// Keeps commands for the operator. Completes when they would survive a power failure.
+    fn set_aside(&self, commands: Vec<Bytes>) -> Task<'static, Result<(), Error>>;
 }
 
 /// Membership in a process group. It ends when either side drops its channels.

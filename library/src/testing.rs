@@ -152,6 +152,13 @@ impl Simulation {
 #[derive(Clone, Debug)]
 pub struct DiskCopy(Disk);
 
+#[cfg(test)]
+impl DiskCopy {
+    pub(crate) fn discarded(&self) -> &[bytes::Bytes] {
+        &self.0.discarded
+    }
+}
+
 /// A running simulation. Methods that need a running node panic for other ids.
 pub struct Cluster {
     shared: Arc<Shared>,

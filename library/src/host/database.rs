@@ -21,6 +21,7 @@
 //! redb has a checksum for each page, and the rows of a group have their own. Release 0.4 had
 //! another type of key in `journal`, so it refuses these files and cannot overlook their records.
 
+mod discarded;
 mod freeing;
 pub(super) mod offline;
 mod recovery;

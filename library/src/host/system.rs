@@ -504,6 +504,13 @@ impl Storage for Tables {
         }))
     }
 
+    fn set_aside(&self, commands: Vec<Bytes>) -> Task<'static, Result<(), Error>> {
+        let Self { database, group, .. } = self.clone();
+        Box::pin(blocking(move || {
+            database.upgrade().ok_or(Error::Stopped)?.keep_discarded(&group, &commands)
+        }))
+    }
+
     fn write(&self, write: Write) -> Task<'static, Result<(), Error>> {
         let Self { database, queue, group } = self.clone();
         // The database is released before each reply, so that it is closed when its node has left.

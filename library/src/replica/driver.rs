@@ -79,6 +79,8 @@ pub(super) struct Driver<M: Machine> {
     storage: Option<Arc<Retrying>>,
     background: Background<M>,
     write: Option<Task<'static, Result<(), Error>>>,
+    /// The commands that the next write sets aside first.
+    discarded: Vec<Bytes>,
     /// The part of a state transfer that is on its way, and its donor.
     collection: Option<Task<'static, (u32, io::Result<Bytes>)>>,
     /// Whether the last part could not be deposited.
@@ -138,6 +140,7 @@ impl<M: Machine> Driver<M> {
             outside: None,
             storage,
             write: None,
+            discarded: Vec::new(),
             collection: None,
             cannot_deposit: false,
             published: Position::default(),
@@ -405,7 +408,12 @@ impl<M: Machine> Driver<M> {
             }
             Output::Write(write) => {
                 self.written_at = host.now();
-                self.write = self.storage.as_ref().map(|storage| storage.write(*write));
+                let discarded = std::mem::take(&mut self.discarded);
+                self.write = self.storage.as_ref().map(|storage| storage.write(*write, discarded));
+            }
+            Output::Discard(commands) => {
+                self.log_discarded(commands.len());
+                self.discarded.extend(commands);
             }
             Output::Job(job) => self.background.start(*job),
             Output::Stage(snapshot) => self.background.stage(*snapshot),

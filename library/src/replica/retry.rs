@@ -6,6 +6,7 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use bytes::Bytes;
 use tokio::time::sleep_until;
 use witness::watch;
 
@@ -45,10 +46,18 @@ impl Retrying {
         self.storage.load()
     }
 
-    pub(super) fn write(self: &Arc<Self>, mut write: Write) -> Task<'static, Result<(), Error>> {
+    /// Sets the `discarded` commands aside, and then makes the changes.
+    pub(super) fn write(
+        self: &Arc<Self>,
+        mut write: Write,
+        discarded: Vec<Bytes>,
+    ) -> Task<'static, Result<(), Error>> {
         let this = Arc::clone(self);
         Box::pin(async move {
             let Self { storage, write_failure, .. } = &*this;
+            if !discarded.is_empty() {
+                this.repeat(write_failure, || storage.set_aside(discarded.clone())).await?;
+            }
             if let Some(snapshot) = write.snapshot.take() {
                 let staged = this.repeat(write_failure, || storage.stage(snapshot.clone()));
                 write.snapshot = Some(staged.await?);

@@ -9,13 +9,15 @@
 //! | after an epoch without their entries | they stop if they have applied one, and keep their state |
 //!
 //! Only the replica of the caller is sure to see a commit, and it stores that late. So a replica
-//! cannot tell whether the last commands of other processes were acknowledged, and logs a warning
-//! if the cluster lacks them.
+//! cannot tell whether the last commands of other processes were acknowledged. If the cluster lacks
+//! them, it sets them aside before it erases them.
 //!
 //! A donor whose log lacks the applied position of a replica sends a snapshot. That lists the ends
 //! of the last epochs, so the replica can tell a log that was shortened from one that differs.
 
 use std::collections::{BTreeMap, VecDeque};
+
+use bytes::Bytes;
 
 use super::Notice;
 use super::epoch::Epoch;
@@ -26,6 +28,8 @@ use super::wire::{Ack, Position, Snapshot};
 pub(super) struct Evidence {
     acks: BTreeMap<u32, Ack>,
     has_forgotten: bool,
+    /// Commands that must be set aside before the next write.
+    discarded: Vec<Bytes>,
     notices: VecDeque<Notice>,
 }
 
@@ -45,8 +49,12 @@ impl Evidence {
         }
     }
 
-    pub(super) fn note_discarded(&mut self) {
-        self.notices.push_back(Notice::Discarded);
+    pub(super) fn discard(&mut self, commands: Vec<Bytes>) {
+        self.discarded.extend(commands);
+    }
+
+    pub(super) fn take_discarded(&mut self) -> Option<Vec<Bytes>> {
+        (!self.discarded.is_empty()).then(|| std::mem::take(&mut self.discarded))
     }
 
     pub(super) fn next_notice(&mut self) -> Option<Notice> {

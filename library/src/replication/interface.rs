@@ -102,6 +102,8 @@ pub(crate) enum Output<R> {
     Collect(u32, Ticket),
     /// Store these changes, and pass [`Input::Written`].
     Write(Box<Write>),
+    /// Set these commands aside before the next write erases them. The cluster lacks them.
+    Discard(Vec<Bytes>),
     /// Run this job, and pass [`Input::Finished`].
     Job(Box<Job>),
     /// Write this snapshot ahead, and pass [`Input::Staged`].
@@ -129,8 +131,6 @@ pub(crate) enum Notice {
     BeganEmpty,
     /// This node has seen an acknowledgement of entries that the disk of this replica lacks.
     Forgotten(u32),
-    /// The cluster lacks commands of other processes that this replica had stored.
-    Discarded,
 }
 
 impl<S: State> Core<S> {
@@ -192,7 +192,8 @@ impl<S: State> Core<S> {
     /// Returns the next output. A job and a write come first, because they take longest.
     pub(crate) fn poll(&mut self) -> Option<Output<S::Reply>> {
         let job = self.applier.next_job(self.consensus.now()).map(|it| Output::Job(Box::new(it)));
-        job.or_else(|| self.next_write().map(|write| Output::Write(Box::new(write))))
+        job.or_else(|| self.consensus.store_mut().take_discarded().map(Output::Discard))
+            .or_else(|| self.next_write().map(|write| Output::Write(Box::new(write))))
             .or_else(|| self.outputs.pop_front())
             .or_else(|| self.consensus.store_mut().next_notice().map(Output::Notice))
     }

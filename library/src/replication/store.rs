@@ -8,6 +8,8 @@
 
 use std::collections::BTreeMap;
 
+use bytes::Bytes;
+
 use super::Notice;
 use super::epoch::Epoch;
 use super::erasure::Evidence;
@@ -231,19 +233,23 @@ impl Store {
 
     /// Removes the entries after `index`, which the log of the epoch lacks.
     pub(super) fn erase_after(&mut self, index: u64) {
-        if self.last_foreign_command(index).is_some() {
-            self.evidence.note_discarded();
-        }
+        self.evidence.discard(self.foreign_commands(index, |_| true));
         self.log.truncate(index);
     }
 
-    /// The last command after `index` whose caller may have had a reply from another process.
-    fn last_foreign_command(&self, index: u64) -> Option<Position> {
-        let is_foreign = |it: &Request| it.command.is_some() && !self.is_own(it);
-        let last = self.is_durable().then(|| self.log.last().index)?;
-        let mut entries = (index + 1..=last).rev().map_while(|it| Some((it, self.log.get(it)?)));
-        let (index, entry) = entries.find(|(_, it)| it.request.as_ref().is_some_and(is_foreign))?;
-        Some(Position { epoch: entry.epoch, index })
+    /// The lost commands after `index` whose callers may have had a reply from another process.
+    fn foreign_commands(&self, index: u64, is_lost: impl Fn(Position) -> bool) -> Vec<Bytes> {
+        let last = if self.is_durable() { self.log.last().index } else { 0 };
+        let command = |index| {
+            let Entry { epoch, request, .. } = self.log.get(index)?;
+            let request = request.as_ref().filter(|it| !self.is_own(it))?;
+            request.command.clone().filter(|_| is_lost(Position { epoch: *epoch, index }))
+        };
+        (index + 1..=last).filter_map(command).collect()
+    }
+
+    pub(super) fn take_discarded(&mut self) -> Option<Vec<Bytes>> {
+        self.evidence.take_discarded()
     }
 
     /// Fails unless a snapshot may replace the log, and the state at `applied`.
@@ -256,9 +262,8 @@ impl Store {
         if self.is_durable() && applied.index > 0 && is_lost(applied) {
             return Err(Error::RolledBack);
         }
-        if self.last_foreign_command(applied.index).is_some_and(is_lost) {
-            self.evidence.note_discarded();
-        }
+        let may_be_lost = |entry| snapshot.covers(entry) != Some(true);
+        self.evidence.discard(self.foreign_commands(applied.index, may_be_lost));
         Ok(())
     }
 

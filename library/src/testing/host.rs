@@ -211,6 +211,15 @@ impl Storage for Disk {
         Box::pin(std::future::ready(Ok(snapshot)))
     }
 
+    fn set_aside(&self, commands: Vec<Bytes>) -> Task<'static, Result<(), Error>> {
+        let host = self.host.clone();
+        Box::pin(async move {
+            host.check()?;
+            host.shared.peek().write(host.id)?.discarded.extend(commands);
+            Ok(())
+        })
+    }
+
     /// The data reaches the disk at some time during the write. One write in twenty is slow.
     fn write(&self, write: Write) -> Task<'static, Result<(), Error>> {
         let Self { host, group } = self.clone();

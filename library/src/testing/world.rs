@@ -73,6 +73,8 @@ impl Shared {
 pub(super) struct Disk {
     pub(super) replicas: BTreeMap<String, Stored>,
     pub(super) is_damaged: bool,
+    /// The commands that were set aside, because the cluster lacked them.
+    pub(super) discarded: Vec<Bytes>,
     /// Whether an operator is about to found a cluster with this disk.
     pub(super) is_founder: bool,
     /// The content of `witness.json`.

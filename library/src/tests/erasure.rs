@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use tokio::time::sleep;
 
 use super::{open_all, recover, restart, value};
@@ -114,7 +115,7 @@ fn only_a_node_with_an_old_copy_logs_that_it_lacks_acknowledged_writes() {
 }
 
 #[test]
-fn a_node_logs_that_it_discards_a_write_whose_commit_it_has_not_stored() {
+fn a_node_sets_aside_a_write_whose_commit_it_has_not_stored() {
     let log = crate::captured::warnings(|| {
         Simulation::new(2).witness().run(async |cluster| {
             let [a, _b] = [restart(cluster, 1).await, restart(cluster, 2).await];
@@ -127,7 +128,12 @@ fn a_node_logs_that_it_discards_a_write_whose_commit_it_has_not_stored() {
             let a = restart(cluster, 1).await;
             assert_eq!(value(&a, 1).await, Some(10));
             assert_eq!(value(&restart(cluster, 2).await, 1).await, Some(10));
+            sleep(SECOND).await;
+            let disk = cluster.copy_disk(2);
+            let shown = |it: &Bytes| rmpv::decode::read_value(&mut &it[..]).unwrap().to_string();
+            let kept = Vec::from_iter(disk.discarded().iter().map(shown));
+            assert!(kept.iter().any(|it| it.contains("[1, 11")), "{kept:?}");
         });
     });
-    assert!(log.contains("discarding the last writes"), "{log}");
+    assert!(log.contains("moving them to replicas.discarded"), "{log}");
 }

@@ -26,13 +26,16 @@ impl<M: Machine> Driver<M> {
                 "the state_dir lacks writes that this node has acknowledged to node {node}: it is \
                  an old copy, or the disk ignores fsync. Fetching them from the others"
             ),
-            Notice::Discarded => warn!(
-                group,
-                "discarding the last writes that this node has stored, which the cluster lacks. \
-                 They were never acknowledged, unless another voter has started from an old copy \
-                 of its state_dir"
-            ),
         }
+    }
+
+    pub(super) fn log_discarded(&self, count: usize) {
+        warn!(
+            group = self.place.group,
+            "the cluster lacks the last {count} writes that this node has stored: moving them to \
+             replicas.discarded in its state_dir. They were never acknowledged, unless another \
+             voter has started from an old copy of its state_dir"
+        );
     }
 
     pub(super) fn log(&mut self, old: &Status, new: &Status) {

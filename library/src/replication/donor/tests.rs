@@ -19,6 +19,7 @@ fn reply(donor: &mut Replica, fetch: Fetch) -> Option<(Body, bool)> {
         | Output::Notice(_)
         | Output::Write(_)
         | Output::Job(_)
+        | Output::Discard(_)
         | Output::Stage(_) => panic!("no reply"),
     };
     Some((Envelope::decode(content).unwrap().body.unwrap(), is_direct))

@@ -517,7 +517,11 @@ impl Model {
                 Output::Direct(action) => actions.push(action),
                 Output::Deposit(part) => core.take(Input::Deposited(part.content)),
                 Output::Collect(..) => unreachable!("all parts travel on the ring"),
-                Output::Write(_) | Output::Job(_) | Output::Stage(_) | Output::Notice(_) => {}
+                Output::Write(_)
+                | Output::Discard(_)
+                | Output::Job(_)
+                | Output::Stage(_)
+                | Output::Notice(_) => {}
                 Output::Done(_, Outcome::Applied(Some(Some(token)))) => {
                     grant = request.take().map(|start| (token, start));
                 }

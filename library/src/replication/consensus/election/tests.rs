@@ -277,8 +277,7 @@ fn a_running_replica_reports_that_it_discards_the_command_of_another_one() {
         let peers = [1, 3].map(without_it);
         replica.start_epoch_of(&peers);
         assert_eq!(replica.consensus.log().last().epoch, replica.consensus.promised());
-        let notice = replica.consensus.store_mut().next_notice();
-        assert_eq!(matches!(notice, Some(Notice::Discarded)), !is_own);
+        assert_eq!(replica.consensus.store_mut().take_discarded().is_some(), !is_own);
     }
 }
 
