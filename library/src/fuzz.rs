@@ -6,7 +6,9 @@ use crate::backup::Backup;
 use crate::checksum::{self, Parts};
 use crate::configuration::Configuration;
 use crate::guest::wire::{Calls, Hello, Update};
-pub use crate::host::fuzz::{open_frame, read_journal, seal_frame, voters, write_journal};
+pub use crate::host::fuzz::{
+    open_frame, read_journal, read_trunk, seal_frame, voters, write_journal,
+};
 use crate::replication::wire::{Claim, Envelope, Frame, Snapshot};
 
 /// Decodes a message, and encodes it again.

@@ -1,13 +1,15 @@
-//! Entry points for the fuzz targets of the journal, the list of voters and encrypted frames.
+//! Entry points for the fuzz targets of the journal, the list of voters and the connections.
 
 use std::io;
 use std::path::Path;
 
 use bytes::Bytes;
+use tokio::io::AsyncReadExt;
 
 use super::files::{Directory, StateDir};
 use super::journal::{self, Journal, NO_GENERATION};
 use super::sealed::Direction;
+use super::trunk::Trunk;
 use super::voters::Content;
 
 const GENERATION: u64 = 5;
@@ -47,4 +49,20 @@ pub fn seal_frame(frame: &[u8]) -> io::Result<Vec<u8>> {
 /// Decrypts a result of `seal_frame`.
 pub async fn open_frame(mut stream: &[u8]) -> io::Result<Bytes> {
     direction()?.read(&mut stream, 64 << 10, None).await
+}
+
+/// Passes bytes to the accepting end of a shared connection. Returns the content of each channel.
+pub async fn read_trunk(bytes: &[u8]) -> Vec<Vec<u8>> {
+    let (sender, mut channels) = tokio::sync::mpsc::channel(8);
+    let accept = move |id: &[u8]| sender.clone().try_reserve_owned().ok().filter(|_| id == b"id");
+    let stream = tokio::io::join(bytes, tokio::io::sink());
+    Trunk::new().run(std::future::ready(Ok(stream)), accept).await;
+    let mut contents = Vec::new();
+    while let Some(mut channel) = channels.recv().await {
+        let mut content = Vec::new();
+        // Each channel ends with an error, because the connection has ended.
+        let _ = channel.read_to_end(&mut content).await;
+        contents.push(content);
+    }
+    contents
 }

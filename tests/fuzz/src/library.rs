@@ -11,6 +11,7 @@ use crate::{Seeds, Target, directory_with, texts};
 pub(crate) const TARGETS: &[Target] = &[
     Target { name: "library-messages", run: messages, seeds: || protobuf_seeds(&MESSAGES) },
     Target { name: "library-frames", run: frames, seeds: frames_seeds },
+    Target { name: "library-trunk", run: trunk, seeds: trunk_seeds },
     Target { name: "library-journal", run: journal, seeds: journal_seeds },
     Target { name: "library-backup", run: backup, seeds: backup_seeds },
     Target { name: "library-voters", run: voters, seeds: voters_seeds },
@@ -43,6 +44,21 @@ fn frames(data: &[u8]) -> bool {
 
 fn frames_seeds() -> Seeds {
     vec![fuzz::seal_frame(b"frame").expect("it is short")]
+}
+
+fn trunk(data: &[u8]) -> bool {
+    let size: usize = block_on(fuzz::read_trunk(data)).iter().map(Vec::len).sum();
+    assert!(size <= data.len(), "the channels have more than the connection");
+    size > 0
+}
+
+/// Opens a channel, sends data, and closes it.
+fn trunk_seeds() -> Seeds {
+    let segment = |kind: u8, payload: &[u8]| {
+        let size = u8::try_from(payload.len()).expect("it is short");
+        [&[kind, 0, 0, 0, 1, 0, 0, 0, size], payload].concat()
+    };
+    vec![[segment(1, b"id"), segment(2, b"data"), segment(3, b""), segment(4, b"")].concat()]
 }
 
 fn journal(data: &[u8]) -> bool {
