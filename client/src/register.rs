@@ -111,6 +111,8 @@ pub struct View {
     pub claim: Option<Claim>,
     /// Whether a list at the witness decides ties.
     pub has_list: bool,
+    /// The last version of the configuration of this history, if another one has replaced it.
+    pub replaced_version: Option<u64>,
 }
 
 /// A request to the witness. `quorum::register::Claim::apply` decides it.

@@ -81,6 +81,7 @@ impl From<proto::RegisterView> for View {
             proofs: it.proofs.iter().map(|proof| (proof.node, proof.id)).collect(),
             claim: it.claim.map(Claim::from),
             has_list: it.has_list,
+            replaced_version: it.replaced_version,
         }
     }
 }

@@ -245,6 +245,7 @@ impl Register {
     }
 
     fn follow(&mut self, members: &Members) {
+        self.node.set_version(members.nodes.cluster().config_version);
         let verdict = *members.voting.quorum().verdict();
         let basis = Some((members.revision(), verdict, members.agreed_leave().is_some()));
         // Between the exchange and the admission, the members are those of no ring.

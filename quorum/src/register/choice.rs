@@ -8,7 +8,7 @@ use core::cmp::Reverse;
 
 use super::Nodes;
 use super::message::{Inputs, Report};
-use super::record::{Era, Record, Set};
+use super::record::{Era, Fork, Record, Set};
 
 /// Maximum number of ancestors of an era. An older one needs a consent if it returns.
 const MAX_ANCESTORS: usize = 64;
@@ -64,6 +64,24 @@ impl Histories {
     pub(super) fn only(&self) -> Option<&Arc<Record>> {
         let [head] = self.heads.as_slice() else { return None };
         (!self.doubted.contains(&head.era.id)).then_some(head)
+    }
+
+    /// The meeting of this era with another history, now or as one of its nodes has stored it.
+    pub(super) fn fork(&self, own: &Era, reports: &Reports) -> Fork {
+        let is_rival = |era: &Era| {
+            let is_head = self.heads.iter().any(|it| it.era.id == era.id);
+            is_head && era.id != own.id && era.origin == own.origin
+        };
+        let (ours, mut rivals) =
+            (holders(reports, |it| it.id == own.id), holders(reports, is_rival));
+        let version = |nodes: &Nodes| nodes.iter().map(|it| reports[it].version).max();
+        let mut replaced_version = version(&ours).filter(|it| Some(*it) < version(&rivals));
+        let stored = ours.iter().map(|it| &reports[it].disk.fork);
+        for fork in stored.filter(|it| !it.rivals.is_empty()) {
+            rivals.extend(&fork.rivals);
+            replaced_version = fork.replaced_version.or(replaced_version);
+        }
+        Fork { rivals, replaced_version }
     }
 
     /// The record that a consent on this node keeps: that of its own history, if it has one.

@@ -14,7 +14,7 @@ use bytes::Bytes;
 
 use super::list::{Answer, Purpose};
 use super::message::{Body, Founding, Inputs, Message, Report, Stance, Swap};
-use super::record::{Disk, Entry, Era, MAX_RECORD, Member, Record, Set, Stamp};
+use super::record::{Disk, Entry, Era, Fork, MAX_RECORD, Member, Record, Set, Stamp};
 use super::round::TERM_SHIFT;
 
 /// Maximum length of an encoded message or disk, bytes.
@@ -151,11 +151,12 @@ structs! {
     Set { voters, list }
     Member { copy, watchdog, term, number }
     Record { era, term, number, changed_at, sets, members, names, entries }
-    Disk { copy, promised, era, has_trace, record }
+    Fork { rivals, replaced_version }
+    Disk { copy, promised, era, has_trace, record, fork }
     Inputs { is_member, is_quorate, is_leaving, has_witness, needs_most, configured, voting, names }
     Founding { has_consent, at }
     Stance { inputs, watchdog, founding, has_trace }
-    Report { stance, disk, current_in, spare }
+    Report { stance, disk, current_in, spare, version }
     Swap { key, expected, value }
     Message { round, body }
 }

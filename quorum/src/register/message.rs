@@ -87,6 +87,8 @@ pub(super) struct Report {
     pub(super) current_in: Option<u64>,
     /// A random id for a new copy, or for a new era.
     pub(super) spare: u64,
+    /// The last version of the configuration that it has used without another history.
+    pub(super) version: u64,
 }
 
 /// A message to all nodes of the ring.

@@ -10,8 +10,8 @@ use alloc::vec::Vec;
 use super::list::{Answer, Claim};
 use super::log::Log;
 use super::message::{Body, Failure, Founding, Inputs, Message, Outcome, Report, Stance, Swap};
-use super::record::{Disk, Record, Stamp};
-use super::round::{Round, refusal};
+use super::record::{Disk, Fork, Record, Stamp};
+use super::round::{Round, Stage, refusal};
 use super::view::Why;
 use super::{Nodes, derive};
 
@@ -128,6 +128,8 @@ pub struct Node {
     /// The last record whose commit this node has seen.
     pub(super) committed: Option<Arc<Record>>,
     pub(super) ring: Ring,
+    /// See [`Report::version`].
+    version: Option<u64>,
     replies: VecDeque<(u64, Outcome)>,
 }
 
@@ -146,6 +148,7 @@ impl Node {
             current_in: None,
             committed: None,
             ring: Ring::default(),
+            version: None,
             replies: VecDeque::new(),
         }
     }
@@ -208,7 +211,12 @@ impl Node {
         let gives_up = |old: &Record| record.is_none_or(|new| old.is_given_up_by(new));
         let sets_aside = synced.record().is_some_and(gives_up) || self.replaces_damage;
         let era = newest.or(side.histories.only()).map_or(synced.era, |it| it.era.id);
-        let disk = Disk { copy, promised: side.term, era, record: record.cloned(), ..*synced };
+        let is_kept =
+            |it: &&Arc<Record>| side.kept_by(self.me).is_some_and(|kept| kept.era == it.era);
+        let is_open = newest.is_none() && record.filter(is_kept).is_some();
+        let fork = if is_open { side.fork_of(self.me) } else { Fork::default() };
+        let disk =
+            Disk { copy, promised: side.term, era, record: record.cloned(), fork, ..*synced };
         self.current_in.take_if(|_| copy != synced.copy);
         (*writing, self.replaces_damage) = (Some(disk.clone()), false);
         Some(Write { disk, sets_aside })
@@ -251,6 +259,18 @@ impl Node {
     /// Replaces the state of the cluster. Returns whether it has changed.
     pub fn set_inputs(&mut self, inputs: Inputs) -> bool {
         core::mem::replace(&mut self.stance.inputs, inputs) != self.stance.inputs
+    }
+
+    /// Notes the version of the configuration in use. It is ignored while it may be that of another
+    /// history.
+    pub fn set_version(&mut self, version: u64) {
+        let is_alone = |round: &Round| {
+            round.side.copies.contains_key(&self.me)
+                && !matches!(round.stage, Stage::Blocked(Why::Diverged))
+        };
+        if self.version.is_none() || self.ring.round.as_ref().is_some_and(is_alone) {
+            self.version = Some(version);
+        }
     }
 
     /// Handles a message that was sent on the present ring, also by this node.
@@ -334,7 +354,8 @@ impl Node {
             return Some(Body::Absent { is_damaged: self.is_damaged() });
         };
         let spare = derive([self.seed, disk.promised]);
-        let report = Box::new(Report { stance, disk, current_in: self.current_in, spare });
+        let (current_in, version) = (self.current_in, self.version.unwrap_or_default());
+        let report = Box::new(Report { stance, disk, current_in, spare, version });
         Some(Body::Report { report })
     }
 

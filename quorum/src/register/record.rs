@@ -102,6 +102,15 @@ pub struct Record {
     pub(super) names: Names,
 }
 
+/// The meeting with another history of the cluster. Neither one continues until a consent.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
+pub(super) struct Fork {
+    /// The nodes that had the other history. Empty if there was no meeting.
+    pub(super) rivals: Nodes,
+    /// The last version of the configuration of this history, if the other one has replaced it.
+    pub(super) replaced_version: Option<u64>,
+}
+
 /// All that one node stores.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 pub struct Disk {
@@ -114,6 +123,7 @@ pub struct Disk {
     /// The node has had a record that it could not read.
     pub(super) has_trace: bool,
     pub(super) record: Option<Arc<Record>>,
+    pub(super) fork: Fork,
 }
 
 impl Set {

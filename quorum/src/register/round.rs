@@ -9,7 +9,7 @@ use super::contest::Contest;
 use super::list::Purpose;
 use super::log::Log;
 use super::message::{Body, Failure, Inputs, Outcome, Report};
-use super::record::{Era, Record, Set};
+use super::record::{Era, Fork, Record, Set};
 use super::view::Why;
 use super::{Copies, Nodes, derive};
 
@@ -88,6 +88,12 @@ impl Side {
         self.histories.kept_by(node, &self.reports)
     }
 
+    /// The meeting of the history that a consent on this node would keep with another one.
+    pub(super) fn fork_of(&self, node: u32) -> Fork {
+        let kept = self.kept_by(node);
+        kept.map(|it| self.histories.fork(&it.era, &self.reports)).unwrap_or_default()
+    }
+
     /// Names the loss that a consent on this node would accept.
     pub(super) fn seen_by(&self, node: u32) -> u64 {
         self.name_loss(node, self.copies.values().copied())
@@ -127,7 +133,10 @@ impl Side {
         let mark = self.copies.values().next().map_or(0, |it| it & u64::from(u32::MAX));
         self.term = ((highest.unwrap_or(0) + 1) << TERM_SHIFT) | mark;
         let all_have_one = self.reports.values().all(|it| it.disk.record.is_some());
+        let has_forked =
+            |it: &Record| !self.histories.fork(&it.era, &self.reports).rivals.is_empty();
         match (self.histories.only(), self.histories.heads.len()) {
+            (Some(record), _) if has_forked(record) => Stage::Blocked(Why::Diverged),
             (Some(record), _) => Stage::Contest(Contest::new(Arc::clone(record), self)),
             (None, 0) => self.found(),
             (None, 1) if all_have_one => Stage::Blocked(Why::Voters),

@@ -58,6 +58,8 @@ pub struct View {
     pub proofs: BTreeMap<u32, Option<u64>>,
     /// The present request of this node to the witness.
     pub claim: Option<Claim>,
+    /// The last version of the configuration of this history, if another one has replaced it.
+    pub replaced_version: Option<u64>,
 }
 
 impl Node {
@@ -115,6 +117,9 @@ impl Node {
                 let is_other = |id| side.histories.heads.iter().any(|it| it.era.id == id);
                 let mut others =
                     holders(&side.reports, |it| Some(it.id) != kept && is_other(it.id));
+                let fork = side.fork_of(self.me);
+                view.replaced_version = fork.replaced_version;
+                others.extend(fork.rivals);
                 if others.is_empty() {
                     others = side.copies.keys().copied().collect();
                     others = &others - &holders(&side.reports, |_| true);

@@ -330,8 +330,8 @@ fn a_second_consent_gives_up_the_era_of_the_first_one_without_having_seen_it() {
     assert_eq!(cluster.log(2).0, [1]);
 }
 
-#[test]
-fn a_side_that_has_continued_after_a_false_consent_needs_another_one() {
+/// A pair whose first node has continued after a false consent on the second one.
+fn diverged() -> Cluster {
     let mut cluster = Cluster::founded(TWO);
     cluster.isolate(1);
     cluster.await_why(2, Why::Proof);
@@ -344,9 +344,30 @@ fn a_side_that_has_continued_after_a_false_consent_needs_another_one() {
     cluster.world.network.cuts.clear();
     cluster.start(2);
     cluster.await_why(1, Why::Diverged);
+    cluster
+}
+
+#[test]
+fn a_side_that_has_continued_after_a_false_consent_needs_another_one() {
+    let mut cluster = diverged();
     cluster.consent(1).expect("quorate");
     cluster.await_current(&[1, 2]);
     assert_eq!(cluster.log(2).0, [1]);
+}
+
+#[test]
+fn a_history_that_has_met_another_one_does_not_continue_when_that_is_gone() {
+    for (survivor, lost) in [(1, 2), (2, 1)] {
+        let mut cluster = diverged();
+        cluster.await_why(2, Why::Diverged);
+        cluster.kill(lost);
+        cluster.pass(Duration::from_secs(30));
+        cluster.await_why(survivor, Why::Diverged);
+        cluster.consent(survivor).expect("quorate");
+        cluster.await_current(&[survivor]);
+        cluster.start(lost);
+        cluster.await_current(&[1, 2]);
+    }
 }
 
 #[test]
