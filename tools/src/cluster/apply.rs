@@ -234,7 +234,7 @@ fn is_same(old: &Configuration, new: &Configuration) -> bool {
 }
 
 /// The names of the services in a tree, each with whether it starts by itself.
-fn autostarts(tree: &Tree) -> BTreeMap<String, bool> {
+pub(super) fn autostarts(tree: &Tree) -> BTreeMap<String, bool> {
     let entry = |it| {
         let id = format!("{}:{}", tree.name(it), value(tree, it, "name"));
         (id, parse_bool(&value(tree, it, AUTOSTART)) != Some(false))

@@ -20,7 +20,7 @@ use serde_json::json;
 
 use super::command::{Checked, Plan, Status};
 use super::draft::Draft;
-use super::edit::difference;
+use super::edit::{Editor, difference};
 use super::finding::Finding;
 use super::flags::EditOptions;
 use super::gate::config::{Words, check};
@@ -159,6 +159,25 @@ impl Session<'_, '_, '_> {
             Ok(plan.with_result(format!("{what} is restored")))
         })
     }
+}
+
+/// The changes from a version that this node has stored to the one in use, in one line.
+pub(super) fn changes_since(version: u64) -> Option<String> {
+    let all = stored(Environment::from_env().file(), &running().ok()?.text);
+    let old = all.iter().find(|it| u64::from(it.version()) == version)?;
+    let new = all.iter().find(|it| it.saved.is_none())?;
+    Some(summary(&between(&old.configuration, &new.configuration).changes))
+}
+
+/// The text in use, replaced by a version that this node has stored. The access list stays.
+pub(super) fn with_stored_version(version: u64, here: &str) -> Result<Editor, Finding> {
+    let running =
+        running().map_err(|why| Finding::problem([here], why.to_string(), "run this as root"))?;
+    let path = numbered(Environment::from_env().file(), &version.to_string());
+    let text = access::with_list_of(&running.text, &read_copy(&path, here)?);
+    let mut editor = Editor::new(running.version, &running.text)?;
+    editor.replace(&path.display().to_string(), &text, LIST)?;
+    Ok(editor)
 }
 
 fn read_copy(path: &Path, here: &str) -> Result<Vec<u8>, Finding> {

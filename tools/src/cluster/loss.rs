@@ -35,7 +35,7 @@ use super::host_report::ReportRequest;
 use super::outcome::Outcome;
 use super::remote::Remote;
 use super::witness::store;
-use super::{EXIT_PROBLEM, NAME, Session, collect, node_names};
+use super::{EXIT_PROBLEM, NAME, Session, collect, config, node_names};
 use crate::loader::Environment;
 
 /// Time for the register to notice the quorum, and to end its round.
@@ -71,6 +71,7 @@ struct Loss {
     picture: Picture,
     votes: Option<Override>,
     has_witness: bool,
+    is_corosync: bool,
     /// `None` if the register needs no consent, whatever the votes are.
     register: Option<View>,
     is_current: bool,
@@ -215,6 +216,7 @@ impl Loss {
             side: Side { here: here.to_owned(), absent: absent(&picture) },
             votes: Override::of(&picture, conf)?,
             has_witness: store::address(conf).is_some(),
+            is_corosync: conf.tree.original().is_some(),
             picture,
             is_current: view.as_ref().is_some_and(View::is_current),
             clones,
@@ -292,11 +294,25 @@ impl Loss {
         Ok(())
     }
 
-    /// The warning that two sides have taken the higher version of the configuration when they met.
+    /// The version of this history that the configuration of the other one has replaced.
+    fn replaced_version(&self) -> Option<u64> {
+        let is_own_file = !self.is_corosync && !Environment::from_env().uses_directory();
+        self.register.as_ref()?.replaced_version.filter(|_| is_own_file)
+    }
+
+    /// The frozen services, if two histories have met. Their managers have merged the freezes.
+    fn frozen(&self) -> Vec<String> {
+        let view = self.others().and_then(|_| managers().services().ok());
+        let all = view.iter().flat_map(|it| it.services.services());
+        all.filter(|(_, it)| it.frozen).map(|(name, _)| name.clone()).collect()
+    }
+
+    /// The warning that two sides have taken the same `corosync.conf` when they met.
     fn other_text(&self) -> Option<Finding> {
         let what = "the configuration in use may be that of the other history";
-        let remedy = "cluster config list shows the earlier versions of this node";
-        self.others().map(|_| Finding::warning([&self.side.here], what, remedy))
+        let remedy = "compare it with your own, and reload it if you change it";
+        let warning = || Finding::warning([&self.side.here], what, remedy);
+        (self.others().is_some() && self.is_corosync).then(warning)
     }
 
     fn name(&self, id: u32) -> String {
@@ -334,8 +350,9 @@ impl Loss {
             [host] => format!("all that only {host} has"),
             hosts => format!("all that only {} have", list(hosts)),
         };
-        let version = confdb::replica::version::shown(self.picture.status.config_version);
-        let origin = if self.others().is_some() { ", the higher one of both sides" } else { "" };
+        let (replaced, in_use) = (self.replaced_version(), self.picture.status.config_version);
+        let version = confdb::replica::version::shown(replaced.unwrap_or(in_use));
+        let origin = if replaced.is_some() { ", from before the histories met" } else { "" };
         let mut kept = vec![("configuration".to_owned(), format!("version {version}{origin}"))];
         kept.extend(self.files.iter().map(|it| {
             let version = format!("version {} of {}", it.version, it.node);
@@ -350,9 +367,15 @@ impl Loss {
         }));
         let any = |name| (format!("service {name}"), "no known copy".to_owned());
         kept.extend(self.unrecorded.iter().map(any));
+        let frozen = self.frozen().into_iter();
+        kept.extend(frozen.map(|name| (name, "frozen, by either history".to_owned())));
         let width = kept.iter().map(|(name, _)| name.len()).max().unwrap_or(0);
         let mut lines = vec![format!("This gives up {lost}. It keeps:")];
         lines.extend(kept.iter().map(|(name, what)| format!("  {name:<width$}  {what}")));
+        let undone = replaced.and_then(config::changes_since).filter(|it| !it.is_empty());
+        lines.extend(
+            undone.map(|it| format!("These changes of the configuration are undone: {it}.")),
+        );
         if let Some(Override::Expected(votes)) = self.votes {
             let witness = if self.has_witness { ", and no witness is asked" } else { "" };
             lines.push(format!("The expected votes become {votes}{witness}."));
@@ -402,12 +425,12 @@ impl Loss {
     /// The parts for the register, the clones and the files.
     fn into_parts(self) -> Vec<Part> {
         let (is_repair, mut parts) = (self.is_repair(), Vec::new());
+        let restore = self.replaced_version().map(|it| version::restore(&self.side, it));
         let may_lack_clones = !is_repair && self.unrecorded.is_empty();
         let Self { side, register, is_current, files, are_files_unknown, mut clones, .. } = self;
         let is_used = is_current || register.is_some();
-        let mut add = |subject: &str, work: Work| {
-            let step = side.call(format!("let {subject} continue"), work);
-            parts.push((subject.to_owned(), vec![step]));
+        let part = |subject: &str, work: Work| {
+            (subject.to_owned(), vec![side.call(format!("let {subject} continue"), work)])
         };
         if let Some(shown) = register {
             let work = move |daemon: &mut Connection| -> Result<(), String> {
@@ -418,19 +441,21 @@ impl Loss {
                 }
                 Ok(())
             };
-            add("the register", Box::new(work));
+            parts.push(part("the register", Box::new(work)));
         }
+        // The daemon may refuse the text, which must not keep the register waiting.
+        parts.extend(restore.map(|it| ("the earlier configuration".to_owned(), vec![it])));
         if is_repair || !is_used {
             return parts;
         }
         clones.retain(CloneLoss::has_swap);
         for clone in clones {
             let subject = format!("service {}", clone.name);
-            add(&subject, Box::new(move |daemon| accept_clone(daemon, &clone)));
+            parts.push(part(&subject, Box::new(move |daemon| accept_clone(daemon, &clone))));
         }
         // A missing cluster-files fails this part, and must not keep the clones waiting.
         if !files.is_empty() || are_files_unknown {
-            add("the groups of files", Box::new(move |_| accept_files(files)));
+            parts.push(part("the groups of files", Box::new(move |_| accept_files(files))));
         }
         parts
     }

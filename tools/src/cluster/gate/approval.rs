@@ -1,5 +1,5 @@
-//! The proof that a text has passed the gate. Only the gate can make one, and no version with a new
-//! or changed service, fence device or alert is activated without it.
+//! The proof that a text has passed the gate. No version with a new or changed service, fence
+//! device or alert is activated without it.
 //!
 //! Commands that only change nodes, keys or modes have checks of their own, and need none.
 
@@ -30,6 +30,11 @@ pub(in crate::cluster) struct Approval(BTreeSet<Element>);
 pub(in crate::cluster) struct Unapproved(String);
 
 impl Approval {
+    /// The approval of a text that the cluster has used, and lost without a command.
+    pub(in crate::cluster) fn of_replaced(tree: &Tree) -> Self {
+        Self::of(tree)
+    }
+
     pub(super) fn of(tree: &Tree) -> Self {
         let sections = SECTIONS.into_iter().flat_map(|path| find(tree, path));
         let objects = sections.flat_map(|section| descendants(tree, section));

@@ -1,13 +1,19 @@
 //! The part of a consent that keeps the configuration of this side. Among nodes that start together
-//! the highest version number wins, so the consent raises it above that of any absent host.
+//! the highest version number wins, so the consent raises it above that of any absent host. If that
+//! of another history has won already, the consent activates the text of this one again.
 
 use client::confdb::Edit;
 use confdb::Configuration;
 
-use super::Side;
+use super::{Side, connect};
+use crate::cluster::CONF;
+use crate::cluster::apply::autostarts;
 use crate::cluster::command::Step;
+use crate::cluster::config::with_stored_version;
 use crate::cluster::draft::written_file;
+use crate::cluster::edit::Editor;
 use crate::cluster::finding::Finding;
+use crate::cluster::gate::approval::Approval;
 use crate::cluster::host_report::Host;
 use crate::cluster::witness::corosync;
 use crate::loader::Environment;
@@ -41,8 +47,54 @@ fn raised(version: u32, now: i64) -> u32 {
     let time = time.and_then(|it| u32::try_from(it).ok());
     let time = time.filter(|it| (MIN_STEP..MAX_TIME).contains(it)).unwrap_or(0);
     // A repeated consent must not get ahead of the clock, or it would outrank a later one.
-    let is_repeated = time > 0 && version < MIN_DATE && time.abs_diff(version) < MIN_STEP;
+    let is_repeated = time > 0 && time.abs_diff(version) < MIN_STEP;
     time.max(version.saturating_add(if is_repeated { 1 } else { MIN_STEP }))
+}
+
+/// The step that brings back the text of this `version`, unless it is in use. A repeated consent
+/// would not, because the register forgets the version.
+pub(super) fn restore(side: &Side, version: u64) -> Step {
+    let here = side.here.clone();
+    Step::call(format!("restore version {version} of the configuration"), move || {
+        let failure = |why: String| {
+            let remedy = format!(
+                "the other history's text is still in use; on a node that has yours, correct that \
+                 and run: cluster config restore {version}"
+            );
+            Finding::problem([&here], why, remedy)
+        };
+        let editor = with_stored_version(version, &here).map_err(|why| failure(why.what))?;
+        if !editor.is_changed() {
+            return Ok(Vec::new());
+        }
+        let steps = follow_autostart(&here, &editor);
+        let approval = Approval::of_replaced(editor.tree());
+        let mut daemon = connect().map_err(|why| failure(why.to_string()))?;
+        let activated = editor.with_approval(approval).activate(&mut daemon);
+        activated.map_err(|why| failure(why.to_string()))?;
+        Ok(steps)
+    })
+}
+
+/// The steps that stop the services which only the restored text disables, and name the converse.
+fn follow_autostart(here: &str, editor: &Editor) -> Vec<Step> {
+    let given_up = autostarts(&confdb::load::parse(CONF, editor.original()).tree);
+    let step = |(id, starts): (String, bool)| {
+        let name = text::quote(&id);
+        if *given_up.get(&id)? == starts {
+            None
+        } else if starts {
+            let what = format!("{id} stays disabled, although the restored text starts it");
+            Some(Step::Warn(Finding::warning(
+                [here],
+                what,
+                format!("cluster service enable {name}"),
+            )))
+        } else {
+            Some(Step::run(&[here.to_owned()], &format!("cluster service disable {name}")))
+        }
+    };
+    autostarts(editor.tree()).into_iter().filter_map(step).collect()
 }
 
 /// The steps that raise the version. An LDAP directory has only one history, and needs none.
@@ -79,9 +131,10 @@ mod tests {
         let repeated = (0..3).fold(5, |version, _| raised(version, now));
         assert!(raised(5, now + 10) > repeated, "{repeated}");
         assert_eq!(raised(2_026_010_101, now), 2_026_121_599, "a date as the version");
+        assert!(raised(2_026_121_201, now + 2 * day) > raised(2_026_121_401, now) + 5, "two dates");
         assert_eq!(i64::from(raised(1_700_000_000, now)), now, "the Unix time as the version");
         for now in [0, EPOCH, now, i64::MAX] {
-            assert!(raised(2_026_010_101, now) >= 2_026_011_101, "{now}");
+            assert!(raised(2_026_010_101, now) > 2_026_010_199, "{now}");
             assert!((1007..i32::MAX.unsigned_abs()).contains(&raised(7, now)), "{now}");
         }
     }

@@ -341,16 +341,60 @@ mod long {
             site.off(1);
             site.on(0);
             push(site, 0, "kept");
+            let add = |host, on: &str, off: &str| {
+                let services =
+                    format!("<service name='{on}'/><service name='{off}' autostart='0'/>");
+                let editor = site.path("editor");
+                std::fs::write(&editor, format!("sed -i \"s,<rm>,&{services},\" \"$1\"")).unwrap();
+                site.until(
+                    host,
+                    &format!("EDITOR='sh {}' cluster config edit -f", editor.display()),
+                );
+            };
+            add(0, "a", "b");
+            site.off(0);
+            site.on(1);
+            until_primary(site, 1);
+            add(1, "b", "a");
+            site.until_complete();
+            site.until(0, "cluster service enable b");
+            site.until(0, "cluster accept-loss 2>&1 | grep 'cluster service disable db'");
+            assert_eq!(site.run(0, "cluster accept-loss --force").code, Some(3));
+            site.until(0, "cluster service disable db && cluster service freeze b");
+            site.until(
+                0,
+                "cluster accept-loss | grep 'service:b  *frozen' && cluster service unfreeze b",
+            );
+            let shown = follow(site, 0, "has another history than iscsi2", "Two histories meet");
+            assert!(shown.contains("version 2, from before the histories met"), "{shown}");
+            assert!(shown.contains("are undone: autostart"), "{shown}");
+            site.until(0, "cluster service show b | grep disabled");
+            site.until(0, "cluster service enable a && cluster service enable db");
+            until_primary(site, 0);
+        });
+    }
+
+    #[test]
+    #[ignore = "root"]
+    fn a_configuration_that_cannot_be_restored_is_named_and_delays_no_consent() {
+        with_site("unrestored", PAIR, |site| {
+            super::leave_second_host_behind(site, 0);
+            follow(site, 1, "no quorum here", "The survivor is outdated");
+            site.off(1);
+            site.on(0);
+            push(site, 0, "kept");
             site.off(0);
             site.on(1);
             until_primary(site, 1);
             site.until_complete();
-            site.until(0, "cluster accept-loss 2>&1 | grep 'cluster service disable db'");
-            assert_eq!(site.run(0, "cluster accept-loss --force").code, Some(3));
             site.until(0, "cluster service disable db");
-            let shown = follow(site, 0, "has another history than iscsi2", "Two histories meet");
-            assert!(shown.contains("the higher one of both sides"), "{shown}");
-            site.until(0, "cluster config list && cluster config restore 1");
+            let ran =
+                site.run(0, "mv $CLUSTER_CONF.1 $CLUSTER_CONF.x; cluster accept-loss -f 2>&1");
+            let has_remedy = ran.stdout.contains("run: cluster config restore 1");
+            assert!(ran.code == Some(1) && has_remedy, "{ran:?}");
+            site.until(0, "cluster accept-loss --force");
+            push(site, 0, "later");
+            site.until(0, "cp $CLUSTER_CONF.x $CLUSTER_CONF.1 && cluster config restore 1");
             site.until(0, "cluster service enable db");
             until_primary(site, 0);
         });
