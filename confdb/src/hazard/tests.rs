@@ -66,6 +66,11 @@ fn settings_that_allow_two_owners_or_two_quorums_are_unsafe() {
             &format!("<rm><service name='a'>{ip}</service><service name='b'>{ip}</service></rm>"),
             Hazard::SharedResource("the address 10.0.0.1".to_owned()),
         ),
+        (
+            "<files><group name='a'><include path='/srv'/></group>\
+             <group name='b'><include path='/srv/b'/></group></files>",
+            Hazard::SharedFile(["a", "b"].map(str::to_owned)),
+        ),
     ] {
         let found = added(&safe, &cluster(&[ONE, TWO], sections));
         assert!(found.contains(&hazard), "{sections}: {found:?}");

@@ -284,8 +284,11 @@ impl Store {
         let excluded = settled.iter().filter(|it| !is_included(it));
         let staying = excluded.filter_map(|it| self.state.leftovers.get(it)).cloned().collect();
         let is_gone = |path: &&Vec<u8>| {
+            // The mark of a removal lasts while the version has the file, and the host does not.
+            let is_removal =
+                self.state.leftovers[*path].is_missing() && manifest.get(path).is_some();
             self.scan.reason(path).is_none()
-                && self.scan.manifest.get(path).is_none()
+                && self.scan.manifest.get(path).is_none() != is_removal
                 && is_included(path)
         };
         let gone = self.state.leftovers.keys().filter(|it| is_gone(it) && !kept.contains_key(*it));
@@ -329,14 +332,13 @@ impl Store {
     /// system, or it is a removed directory that stays for its excluded files. Only another content
     /// ends that, because the names of owners change without a user.
     ///
-    /// A new file that a further group includes counts too: that group may have installed it.
+    /// A file that a further group includes counts too: that group may have installed it.
     pub(crate) fn is_leftover(&self, edit: &Entry) -> bool {
         let (base, groups) = (self.base(), &self.options.groups);
         let mark = self.state.leftovers.get(&edit.path);
         mark.is_some_and(|it| (it.kind, &it.content) == (edit.kind, &edit.content))
             || groups.len() > 1
                 && base.number > 0
-                && base.manifest.get(&edit.path).is_none()
                 && aside::is_shared(groups, &self.scope.local(&edit.path))
     }
 

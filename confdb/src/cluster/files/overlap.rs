@@ -1,4 +1,5 @@
-//! Warns of groups with common files. Each takes the installations of the other for edits.
+//! Finds groups with common files, an unsafe setting: each would take the installations of the
+//! other for edits.
 
 use std::collections::BTreeMap;
 
@@ -6,6 +7,7 @@ use super::{Files, Group};
 use crate::cluster::Cluster;
 use crate::cluster::reader::Reader;
 use crate::error::Fault;
+use crate::hazard::Hazard;
 use crate::tree::Handle;
 
 /// Maximum number of comparisons of a path with a pattern. Only groups below a common directory are
@@ -31,11 +33,18 @@ pub(super) fn check(reader: &mut Reader<'_>, files: Handle, settings: &Files, cl
     let objects = Vec::from_iter(reader.tree().children_named(files, "group"));
     for (group, (other, path)) in search.found {
         let text = format!(
-            "{path} is also in the group {:?}, and each group can undo the changes of the other: \
-             exclude it from one of them",
+            "{path} is also in the group {:?}, and each group could undo the changes of the other, \
+             so only a push that names a file sends it: exclude it from one of them",
             settings.groups[other].name
         );
-        reader.warning(objects.get(group).copied(), None, Fault::new(text));
+        let (pair, object) = ([other, group].map(|it| &settings.groups[it]), objects.get(group));
+        if pair.into_iter().any(has_complex_exclude) {
+            reader.warning(object.copied(), None, Fault::new(format!("if not excluded, {text}")));
+        } else {
+            let mut names = pair.map(|it| it.name.clone());
+            names.sort();
+            reader.hazard(Hazard::SharedFile(names), object.copied(), None, Fault::new(text));
+        }
     }
     if result.is_err() {
         let text = format!(
@@ -44,6 +53,12 @@ pub(super) fn check(reader: &mut Reader<'_>, files: Handle, settings: &Files, cl
         );
         reader.warning(Some(files), None, Fault::new(text));
     }
+}
+
+/// Whether a group excludes files by a kind of pattern that only `cluster-files` can match.
+fn has_complex_exclude(group: &Group) -> bool {
+    let is_complex = |path: &str| ["{", "**", "[[:"].iter().any(|it| path.contains(it));
+    group.patterns.iter().any(|it| !it.include && is_complex(&it.path))
 }
 
 impl Search {

@@ -30,6 +30,9 @@ const PARTS: [&str; 6] = [HISTORY, BEGUN, PREPARED, INSTALLED, "incomplete", "jo
 /// File with a digest of the last rules of a group. It is empty while the group is not configured.
 const RULES: &str = "rules";
 
+/// Follows that digest if the host has had further groups, which may have shared files.
+const SEVERAL: &str = " of several";
+
 /// Notes that the group with the state in `directory` is not configured.
 pub(crate) fn mark_unused(directory: &Path) -> io::Result<()> {
     let path = directory.join(RULES);
@@ -162,6 +165,7 @@ impl Store {
     /// Stores the present rules of all groups. After a change, an additional file is an edit only
     /// if the `former` rules gave it to this group alone, or if it is in a new tree and no group
     /// has held it back. The others become leftovers, because the cluster may have removed them.
+    /// So do all changes of a file that was in two groups: the other one may have made them.
     /// `former` is `None` if this node may have missed versions or rules.
     ///
     /// # Errors
@@ -172,7 +176,8 @@ impl Store {
         held: &HeldBack,
     ) -> io::Result<()> {
         let rules = format!("{:?}", (&self.scope.rules, &self.options.groups));
-        let rules = runtime::digest::of(&rules).to_string();
+        let several = if self.options.groups.len() > 1 { SEVERAL } else { "" };
+        let rules = format!("{}{several}", runtime::digest::of(&rules));
         let path = self.directory.join(RULES);
         // A file that cannot be read may say that the group was not configured.
         let stored = optional(fs::read_to_string(&path)).unwrap_or(Some(String::new()));
@@ -190,10 +195,17 @@ impl Store {
                 let was_own = former.is_some_and(|former| former.has(&self.scope.local(&it.path)));
                 has_past && !was_own && !self.is_in_new_tree(&it.path)
             };
+            let was_shared = |it: &Entry| {
+                let local = self.scope.local(&it.path);
+                let may_be = || stored.as_ref().is_some_and(|it| it.ends_with(SEVERAL));
+                // An excluded file only leaves the version.
+                self.scope.includes(&local)
+                    && former.map_or_else(may_be, |old| is_shared(&old.groups, &local))
+            };
             found.retain(|it| {
-                !it.is_missing()
-                    && (was_unused || self.base().manifest.get(&it.path).is_none())
-                    && (takes_all || is_gained(it) || marks.contains(&mark(it)))
+                let is_new = was_unused || self.base().manifest.get(&it.path).is_none();
+                let is_foreign = || takes_all || is_gained(it) || marks.contains(&mark(it));
+                has_past && was_shared(it) || !it.is_missing() && is_new && is_foreign()
             });
             let leftovers = found.into_iter().map(Arc::unwrap_or_clone).collect();
             self.state.set_foreign(Vec::new(), leftovers)?;

@@ -391,8 +391,11 @@ mod long {
         let inner = "<group name=\"inner\"><include path=\"%root%/etc/inner\"/></group></files>";
         let mut hosts = Hosts::start_with(|it| it.replace("</files>", inner));
         hosts.change(0, "mkdir inner && echo 1 | tee inner/a inner/old");
-        let old = hosts.path(0, "inner/old");
-        hosts.ok(0, &format!("rm {old} && cluster-files push --group inner"));
+        let [a, old] = ["inner/a", "inner/old"].map(|name| hosts.path(0, name));
+        hosts.ok(
+            0,
+            &format!("rm {old} && echo 2 >{a} && cluster-files push --group inner {a} {old}"),
+        );
         // The other group still has the file, and a new node gets it in this way.
         hosts.wipe(2);
         hosts.restart(2);
@@ -403,14 +406,44 @@ mod long {
         });
         hosts.ok(2, &format!("cluster-files push {}", hosts.path(2, "inner/new")));
         assert_eq!(hosts.contents("inner/new"), ["2\n"; 3]);
+        hosts.until(2, "cluster-files push --group inner", |ran| ran.code.is_some());
         assert_eq!(hosts.contents("inner/old")[..2], [""; 2]);
+        assert_eq!(
+            hosts.contents("inner/a")[..2],
+            ["2\n"; 2],
+            "the other group has an old content"
+        );
 
         hosts.reconfigure(2, "<exclude ", "<exclude path=\"%root%/etc/inner\"/><exclude ");
-        hosts.write(2, "inner/a", "3\n");
-        hosts.until(2, "cluster-files push --group inner", |_| {
-            hosts.contents("inner/a")[0] == "3\n"
-        });
+        // An edit that the node finds together with the new patterns is held back too.
+        let edit =
+            format!("date +%N >{} && cluster-files push --group inner", hosts.path(2, "inner/new"));
+        hosts.until(2, &edit, |_| hosts.contents("inner/new")[0] != "2\n");
+        assert_eq!(hosts.contents("inner/a")[..2], ["2\n"; 2], "after the end of the overlap");
         assert_eq!(hosts.contents("inner/old")[..2], [""; 2], "after the end of the overlap");
+        // The excluded files leave the other group.
+        hosts.until(0, "cluster-files push --group web", |ran| {
+            ran.code == Some(0) && !ran.stdout.contains("leftover")
+        });
+    }
+
+    #[test]
+    #[ignore = "root"]
+    fn a_node_that_misses_the_end_of_an_overlap_undoes_no_push() {
+        let inner = "<group name=\"inner\"><include path=\"%root%/etc/inner\"/></group></files>";
+        let mut hosts = Hosts::start_with(|it| it.replace("</files>", inner));
+        hosts.change(0, "mkdir inner && echo 1 | tee inner/a inner/b inner/c");
+        // The third node has an older content and a removal, as if the other group had made them.
+        hosts.write(2, "inner/a", "0\n");
+        hosts.ok(2, &format!("rm {}", hosts.path(2, "inner/b")));
+        hosts.daemons[2] = None;
+        hosts.reconfigure(2, "<exclude ", "<exclude path=\"%root%/etc/inner\"/><exclude ");
+        hosts.restart(2);
+        let edit = format!("date +%N >{} && cluster-files push", hosts.path(2, "inner/c"));
+        hosts.until(2, &edit, |_| hosts.contents("inner/c")[0] != "1\n");
+        for name in ["inner/a", "inner/b"] {
+            assert_eq!(hosts.contents(name)[..2], ["1\n"; 2], "{name}");
+        }
     }
 
     #[test]
