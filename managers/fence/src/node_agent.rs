@@ -161,7 +161,7 @@ pub struct NodeAgent {
 #[derive(Debug)]
 enum Task {
     Waiting { why: Wait, until: Duration },
-    Calling(Round),
+    Calling(Box<Round>),
     Over(RoundResult, Duration),
 }
 
@@ -317,11 +317,7 @@ impl NodeAgent {
         match input {
             Input::Seen(report) => (self.seen, self.looked) = (Some(report), true),
             Input::Answered { shooting, worked, words } => {
-                if let Some(Task::Calling(round)) = self.tasks.get_mut(&shooting)
-                    && let Some(port) = round.answered(worked, &words)
-                {
-                    self.ports.is_on(shooting.victim, &port, domain);
-                }
+                self.answered(shooting, worked, &words, domain);
             }
             Input::Nothing => {}
         }
@@ -490,6 +486,18 @@ impl NodeAgent {
         self.off.get(&node).is_some_and(|until| now < *until)
     }
 
+    fn answered(&mut self, shooting: FenceAttempt, worked: bool, words: &str, domain: &Domain) {
+        let Some(Task::Calling(round)) = self.tasks.get_mut(&shooting) else { return };
+        let port = if worked && round.is_misjudged(&self.agents) {
+            round.answered(false, "its metadata arrived late, so the next round judges it")
+        } else {
+            round.answered(worked, words)
+        };
+        if let Some(port) = port {
+            self.ports.is_on(shooting.victim, &port, domain);
+        }
+    }
+
     fn short_contest(&self) -> Duration {
         self.delays.post_fail.saturating_add(SHORT_HEAD_START)
     }
@@ -505,7 +513,7 @@ impl NodeAgent {
                 fencing.sequence.skip(method);
             }
         }
-        Task::Calling(Round::new(fencing, now, stops).starting_at(call))
+        Task::Calling(Round::new(fencing, self.agents.clone(), now, stops).starting_at(call).into())
     }
 
     /// Calls the agents that the domain allows, and closes finished rounds.

@@ -178,6 +178,7 @@ impl Device {
             action: action.as_deref(),
             arguments,
             off: agents.doubtful_off(agent),
+            lacks_metadata: agents.is_silent(agent),
         }
     }
 

@@ -96,6 +96,8 @@ pub struct Fenced {
     known: Agents,
     /// The task that asks the agents for these.
     agent_query: tokio::task::JoinSet<()>,
+    /// The task that asks those without metadata again, for a fencing.
+    late_query: Option<AbortHandle>,
     /// Clients that wait until this node has joined.
     joining: Vec<oneshot::Sender<Answer>>,
     /// This node was in the domain before a crash of the cluster daemon, and will join again.
@@ -236,6 +238,7 @@ impl Fenced {
             shown: None,
             known: Agents::default(),
             agent_query: tokio::task::JoinSet::new(),
+            late_query: None,
             joining: Vec::new(),
             rejoins: false,
             overrides,
@@ -427,6 +430,7 @@ impl Fenced {
         self.events.append(added(old, domain.history()).map(|it| LogEntry::of_fencing(domain, it)));
         part.node_agent.replaced(&before.shared, &part.state.shared);
         self.adopt_checks(&before.shared);
+        self.query_silent_agents(&before.shared);
         self.adopt_manual(&before.shared);
         let Some(part) = &mut self.part else { return Ok(()) };
         self.overrides.set(part.state.shared.victims().any(|(_, victim)| victim.attempt > 0));

@@ -9,7 +9,10 @@ ELEMENTS='<totem token="1000"/><witness url="http://server:5406/stored"/>
 
 install_agents() {
     # The scene itself cuts the power.
-    put /usr/sbin/fence_off <<<'#!/bin/sh'
+    put /usr/sbin/fence_off <<'END'
+#!/bin/sh
+[ "$2" != metadata ] || echo '<resource-agent name="fence_off"/>'
+END
     put /usr/lib/ocf/resource.d/stored/db <<'END'
 #!/bin/sh
 case $1 in

@@ -25,8 +25,12 @@ pub const NEVER_PAUSED: &str = "never_paused";
 /// Attribute that accepts a device which only cuts a node off from its disks or its network.
 pub const CUT_OFF_SUFFICES: &str = "cut_off_suffices";
 
+/// Attribute that accepts an agent of the administrator which prints no metadata.
+pub const WITHOUT_METADATA: &str = "without_metadata";
+
 /// Attributes of a device that are not passed to its agent.
-pub const OWN_ATTRIBUTES: [&str; 4] = [TRUST_STATUS, TEST_ONLY, NEVER_PAUSED, CUT_OFF_SUFFICES];
+pub const OWN_ATTRIBUTES: [&str; 5] =
+    [TRUST_STATUS, TEST_ONLY, NEVER_PAUSED, CUT_OFF_SUFFICES, WITHOUT_METADATA];
 
 /// The attributes of known agents that select the machine to switch off. An attribute of no known
 /// agent may do so too, unless it is in [`TUNING`].
@@ -52,6 +56,8 @@ pub struct Switch<'a> {
     pub arguments: &'a [(String, String)],
     /// The meaning of "off" for the agent; `None` if it is unknown.
     pub off: Option<Off>,
+    /// Whether a query for the metadata of the agent has failed.
+    pub lacks_metadata: bool,
 }
 
 /// The reason why a method gives no proof.
@@ -79,6 +85,8 @@ pub enum Cause {
     PausedGuest,
     /// The agent only cuts the node off from its disks or its network.
     KeepsRunning,
+    /// Neither its name nor its metadata show what the agent does.
+    Unidentified,
 }
 
 impl fmt::Display for Cause {
@@ -101,6 +109,10 @@ impl fmt::Display for Cause {
             Self::KeepsRunning => f.write_str(
                 "it gives no proof, because it only cuts the node off from its disks or its \
                  network: its services keep running",
+            ),
+            Self::Unidentified => f.write_str(
+                "it gives no proof, because its agent prints no metadata: it may be a placeholder, \
+                 or a wrapper of an agent that stops nothing",
             ),
         }
     }
@@ -129,6 +141,10 @@ impl Flaw {
             Cause::KeepsRunning => format!(
                 "use a device that switches the node off, or a watchdog; only if a second copy of \
                  each service is harmless then, give {device} {CUT_OFF_SUFFICES}=1"
+            ),
+            Cause::Unidentified => format!(
+                "install or repair the agent, so that -o metadata works; only if its success means \
+                 that the node is off, give {device} {WITHOUT_METADATA}=1"
             ),
         }
     }
@@ -162,13 +178,17 @@ pub fn is_set(arguments: &[(String, String)], attribute: &str) -> bool {
 #[must_use]
 pub fn target(arguments: &[(String, String)]) -> Option<String> {
     let is_in = |list: &str, name: &str| list.split(' ').any(|it| it == name);
+    let is_virt =
+        |agent: &str| is_in("fence_virt fence_xvm", agent.rsplit('/').next().unwrap_or(agent));
+    let has_domains = arguments.iter().any(|(name, it)| name == "agent" && is_virt(it.trim()));
     let mut selectors = BTreeSet::new();
     for (name, value) in arguments {
         let (name, value) = (name.replace('-', "_"), value.trim());
         let number = || value.parse::<u64>().map_or_else(|_| value.to_owned(), |it| it.to_string());
         let (name, value) = match name.as_str() {
             "port" | "plug" => ("port", number()),
-            "ip" | "ipaddr" => ("ip", value.to_ascii_lowercase()),
+            "domain" if has_domains => ("port", number()),
+            "ip" | "ipaddr" | "hostname" => ("ip", value.to_ascii_lowercase()),
             other => (other, value.to_owned()),
         };
         let is_ignored =
@@ -208,6 +228,9 @@ impl Switch<'_> {
         let mut meanings = options.map(|(_, off)| *off).chain(self.off);
         if meanings.any(|off| off == Off::NoAccess) && lacks(CUT_OFF_SUFFICES) {
             return Some(Cause::KeepsRunning);
+        }
+        if self.lacks_metadata && off::of_agent(self.agent).is_none() && lacks(WITHOUT_METADATA) {
+            return Some(Cause::Unidentified);
         }
         let can_pause = is_guest && lacks(NEVER_PAUSED);
         (self.off == Some(Off::Watchdog) && can_pause).then_some(Cause::PausedGuest)
@@ -265,7 +288,7 @@ pub(super) fn switch(arguments: &[(String, String)]) -> Switch<'_> {
     };
     let [name, agent] = ["name", "agent"].map(|key| find(&[key]).unwrap_or_default());
     let (action, off) = (find(&["action", "option"]), off::of_agent(agent));
-    Switch { name, agent, action, arguments, off }
+    Switch { name, agent, action, arguments, off, lacks_metadata: false }
 }
 
 /// Judges all methods of a configuration, and returns each result with the name of its node.

@@ -52,7 +52,7 @@ pub(crate) const ATTRIBUTES: &str = "\
     telnet_path tenantId tenant_name test_only timeout tls1.0 tlscacert tlscert tlskey token \
     token_file trust_status type uri use_cookies use_sudo use_uuid user_domain user_domain_name \
     userid username uuid vboxmanage_path verbose verbose_level version vgs_path vmid vmmonitor \
-    vmtype vmware_datacenter vmware_type warntimeout web zone";
+    vmtype vmware_datacenter vmware_type warntimeout web without_metadata zone";
 
 /// Maximum number of devices to check, since the search for similar names is slow.
 pub(super) const MAX_DEVICES: usize = 1000;

@@ -224,12 +224,19 @@ const CUT_OFF_SUFFICES: Attribute = key(
     "count a device that only cuts off disks or a network as a proof",
 );
 
+const WITHOUT_METADATA: Attribute = key(
+    "without_metadata",
+    "0 or 1 (0)",
+    "count your own agent as a proof, although it prints no metadata",
+);
+
 pub(super) const DEVICE: &[Attribute] = &[
     key("name", "name of a fencedevice", "name of the fencedevice; required"),
     key("action", "off, reboot, … (default of the agent)", "action of the fence agent"),
     TEST_ONLY,
     NEVER_PAUSED,
     CUT_OFF_SUFFICES,
+    WITHOUT_METADATA,
 ];
 
 pub(super) const FENCEDEVICE: &[Attribute] = &[
@@ -243,6 +250,7 @@ pub(super) const FENCEDEVICE: &[Attribute] = &[
     TEST_ONLY,
     NEVER_PAUSED,
     CUT_OFF_SUFFICES,
+    WITHOUT_METADATA,
 ];
 
 pub(super) const FENCE_DAEMON: &[Attribute] = &[

@@ -10,13 +10,15 @@ use runtime::planted;
 
 use crate::domain::{Call, Domain, FenceAttempt, RoundResult};
 use crate::fencing_sequence::{Fencing, Next};
-use crate::plan::Device;
+use crate::plan::{Agents, Device};
 use crate::power::trust::Stop;
 
 #[derive(Debug)]
 pub(super) struct Round {
     /// Follows the configuration at the start of the round.
     fencing: Fencing,
+    /// The metadata by which the methods were judged.
+    agents: Agents,
     words: Vec<String>,
     since: Duration,
     /// Number of the current call in this round.
@@ -36,8 +38,13 @@ pub(super) struct AgentCall {
 }
 
 impl Round {
-    pub(super) fn new(fencing: Fencing, since: Duration, stops: Vec<Option<Stop>>) -> Self {
-        Self { words: fencing.skipped.clone(), fencing, since, call: 0, busy: false, stops }
+    pub(super) fn new(
+        fencing: Fencing,
+        agents: Agents,
+        since: Duration,
+        stops: Vec<Option<Stop>>,
+    ) -> Self {
+        Self { words: fencing.skipped.clone(), fencing, agents, since, call: 0, busy: false, stops }
     }
 
     /// The proof of the method that has succeeded.
@@ -77,6 +84,12 @@ impl Round {
         self.busy = true;
         let device = self.fencing.device(&step)?.clone();
         Some(AgentCall { at: (step.method, step.device), device, action: step.action })
+    }
+
+    /// Whether later metadata give another verdict on the running agent than the round has used.
+    pub(super) fn is_misjudged(&self, later: &Agents) -> bool {
+        let Next::Ask(step) = self.fencing.sequence.next() else { return false };
+        self.fencing.device(&step).is_some_and(|it| !later.agrees_with(&self.agents, &it.agent))
     }
 
     /// Handles the result of an agent. Returns the name of a wrong port that has reported "on".

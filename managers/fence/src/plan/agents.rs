@@ -32,25 +32,42 @@ const DISABLE_TIMEOUT: &str = "disable_timeout";
 /// Parameter with the number of attempts to switch a node on.
 const RETRY_PARAMETER: &str = "retry_on";
 
-/// Metadata by agent. An agent without metadata is treated as a power switch.
+/// Metadata by agent; `None` for one that has printed none.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Agents(BTreeMap<String, Metadata>);
+pub struct Agents(BTreeMap<String, Option<Metadata>>);
 
-impl FromIterator<(String, Metadata)> for Agents {
-    fn from_iter<T: IntoIterator<Item = (String, Metadata)>>(known: T) -> Self {
-        Self(known.into_iter().collect())
+impl<M: Into<Option<Metadata>>> FromIterator<(String, M)> for Agents {
+    fn from_iter<T: IntoIterator<Item = (String, M)>>(known: T) -> Self {
+        Self(known.into_iter().map(|(agent, metadata)| (agent, metadata.into())).collect())
     }
 }
 
 impl Agents {
     /// Adds the results of a later query. An agent that did not answer it keeps its metadata.
     pub fn update(&mut self, later: Self) {
-        self.0.extend(later.0);
+        for (agent, metadata) in later.0 {
+            let known = self.0.entry(agent).or_default();
+            *known = metadata.or(known.take());
+        }
     }
 
     #[must_use]
     pub fn get(&self, agent: &str) -> Option<&Metadata> {
-        self.0.get(agent)
+        self.0.get(agent)?.as_ref()
+    }
+
+    /// Whether the agent was asked, and has never printed metadata.
+    #[must_use]
+    pub fn is_silent(&self, agent: &str) -> bool {
+        self.0.get(agent).is_some_and(Option::is_none)
+    }
+
+    /// Whether both give the same verdict on the proofs of this agent.
+    pub(crate) fn agrees_with(&self, other: &Self, agent: &str) -> bool {
+        let verdict = |it: &Self| {
+            (it.doubtful_off(agent), it.is_silent(agent) && off::of_agent(agent).is_none())
+        };
+        verdict(self) == verdict(other)
     }
 
     /// The meaning of an agent's "off", if its name or its metadata show that it is no proof. A
@@ -58,7 +75,7 @@ impl Agents {
     #[must_use]
     pub fn doubtful_off(&self, agent: &str) -> Option<Off> {
         let mut signs = vec![off::of_agent(agent)];
-        if let Some(metadata) = self.0.get(agent) {
+        if let Some(metadata) = self.get(agent) {
             // Only agents that revoke access restore it on the node itself, or at each start.
             let on = metadata.action("on").filter(|on| on.is_automatic() || on.is_on_target());
             signs.extend([off::of_agent(&metadata.name), off::of_description(metadata.purpose())]);
@@ -70,20 +87,20 @@ impl Agents {
     /// Whether the agent has this action. `None` if its metadata list no actions.
     #[must_use]
     pub fn offers(&self, agent: &str, action: &str) -> Option<bool> {
-        let agent = self.0.get(agent).filter(|it| !it.actions().is_empty())?;
+        let agent = self.get(agent).filter(|it| !it.actions().is_empty())?;
         Some(agent.action(action).is_some())
     }
 
     /// Whether the agent can reboot a node. Otherwise it has to switch the node off.
     #[must_use]
     pub fn reboots(&self, agent: &str) -> bool {
-        self.0.get(agent).is_none_or(|it| it.action("reboot").is_some())
+        self.get(agent).is_none_or(|it| it.action("reboot").is_some())
     }
 
     /// Timeout of one call. A reboot switches off once, and on up to `retry_on` times.
     #[must_use]
     pub fn timeout(&self, device: &Device) -> Duration {
-        let agent = self.0.get(&device.agent);
+        let agent = self.get(&device.agent);
         let configured = device.arguments.iter().map(|(name, value)| (plain(name), value.trim()));
         let mut values: BTreeMap<String, &str> = BTreeMap::new();
         for parameter in agent.into_iter().flat_map(Metadata::parameters) {

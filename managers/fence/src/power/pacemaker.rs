@@ -142,15 +142,24 @@ fn publish(checks: &BTreeMap<u32, LastCheck>, trusted: &watch::Sender<Trusted>) 
 
 #[cfg(test)]
 mod tests {
+    use std::fs::Permissions;
+    use std::os::unix::fs::PermissionsExt;
+
     use super::{Failures, Plan, Subject, check_node};
 
-    /// Both agents report that the node has power.
+    /// All agents report that the node has power.
     #[tokio::test]
     async fn the_power_state_of_a_guest_is_not_watched() {
         let dir = tempfile::tempdir().unwrap();
-        for (name, is_watched) in [("fence_own", true), ("fence_virsh", false)] {
+        let metadata = "<resource-agent/>";
+        for (name, output, is_watched) in [
+            ("fence_own", metadata, true),
+            ("fence_virsh", metadata, false),
+            ("fence_x", "", false),
+        ] {
             let agent = dir.path().join(name);
-            std::fs::copy("/bin/true", &agent).unwrap();
+            std::fs::write(&agent, format!("#!/bin/sh\necho '{output}'\n")).unwrap();
+            std::fs::set_permissions(&agent, Permissions::from_mode(0o755)).unwrap();
             let text = format!(
                 "<cluster><clusternodes><clusternode name='a' nodeid='1'><fence><method name='m'>\
                  <device name='d'/></method></fence></clusternode></clusternodes><fencedevices>\

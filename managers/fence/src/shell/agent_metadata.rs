@@ -17,17 +17,16 @@ pub fn used<'p>(nodes: impl IntoIterator<Item = &'p NodePlan>) -> BTreeSet<Strin
     agents
 }
 
-/// Requests the metadata of these agents in parallel. Agents that are missing or fail are omitted.
+/// Requests the metadata of these agents in parallel.
 pub async fn ask(agents: BTreeSet<String>) -> Agents {
     let mut queries = Vec::new();
     for agent in agents.into_iter().filter(|agent| !agent.is_empty()) {
-        queries.push(tokio::spawn(async move { (Metadata::ask(&agent).await, agent) }));
+        let name = agent.clone();
+        queries.push((agent, tokio::spawn(async move { Metadata::ask(&name).await.ok() })));
     }
     let mut known = Vec::new();
-    for task in queries {
-        if let Ok((Ok(metadata), agent)) = task.await {
-            known.push((agent, metadata));
-        }
+    for (agent, query) in queries {
+        known.push((agent, query.await.ok().flatten()));
     }
     known.into_iter().collect()
 }

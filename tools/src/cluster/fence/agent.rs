@@ -3,8 +3,7 @@
 //! Arguments are passed on standard input, as `fenced` does, so that `ps` does not show passwords.
 
 use agents::metadata::{Action, Metadata, Parameter};
-use confdb::cluster::fencing::proof::{CUT_OFF_SUFFICES, NEVER_PAUSED, TEST_ONLY};
-use confdb::cluster::fencing::trust::TRUST_STATUS;
+use confdb::cluster::fencing::proof::OWN_ATTRIBUTES;
 
 use crate::cluster::finding::{Finding, suggest};
 use crate::cluster::plan::shell_quote;
@@ -19,9 +18,10 @@ const OFF: i32 = 2;
 /// Beginning of an error message of the agents in Debian.
 const FAILED: &str = "Failed: ";
 
-/// Arguments that every device may have, and that a test does not pass to the agent.
-const GENERAL: [&str; 6] =
-    ["action", "option", TRUST_STATUS, TEST_ONLY, NEVER_PAUSED, CUT_OFF_SUFFICES];
+/// Whether every device may have this argument. A test does not pass it to the agent.
+fn is_general(name: &str) -> bool {
+    ["action", "option"].contains(&name) || OWN_ATTRIBUTES.contains(&name)
+}
 
 /// The metadata of an agent.
 #[derive(Debug)]
@@ -98,8 +98,7 @@ impl Agent {
 
     /// Refuses arguments that the agent does not have. An agent without parameters accepts any.
     pub(super) fn check_names(&self, arguments: &[(String, String)]) -> Result<(), Finding> {
-        let is_unknown =
-            |name: &String| self.parameter(name).is_none() && !GENERAL.contains(&name.as_str());
+        let is_unknown = |name: &String| self.parameter(name).is_none() && !is_general(name);
         let mut unknown = arguments.iter().map(|(name, _)| name).filter(|it| is_unknown(it));
         let all = self.metadata.parameters();
         let Some(name) = unknown.next().filter(|_| !all.is_empty()) else { return Ok(()) };
@@ -120,8 +119,7 @@ impl Agent {
             |it: &Parameter| arguments.iter().any(|(name, _)| self.parameter(name) == Some(it));
         let all = self.metadata.parameters();
         let required = all.iter().filter(|it| it.is_required() && !has(it));
-        let mut missing: Vec<&Parameter> =
-            required.filter(|it| !GENERAL.contains(&it.name.as_str())).collect();
+        let mut missing: Vec<&Parameter> = required.filter(|it| !is_general(&it.name)).collect();
         // With an old name, there are two entries for one parameter.
         missing.retain(|it| {
             !all.iter().any(|new| new.obsoletes.as_ref() == Some(&it.name) && new.name != it.name)
@@ -213,7 +211,7 @@ impl Agent {
     ) -> Result<(), RemoteError> {
         let action = ("action".to_owned(), action.to_owned());
         let own = arguments.iter();
-        let own = own.filter(|(name, text)| !text.is_empty() && !GENERAL.contains(&name.as_str()));
+        let own = own.filter(|(name, text)| !text.is_empty() && !is_general(name));
         // A line break in a value would start another argument.
         let line = |(key, text): &(String, String)| {
             format!("{key}={}\n", text.lines().next().unwrap_or_default())

@@ -44,7 +44,7 @@ proves() {
     agent=$(query "$1/@agent" || query "$common/@agent" || echo "fenced_$name")
     if { query "$1/@network_fencing" || query "$common/@network_fencing"; } >/dev/null; then agent=fence_scsi; fi
     case ${agent##*/} in
-    fence_dummy) attribute=test_only condition='this is a test' ;;
+    fence_dummy | true | echo) attribute=test_only condition='this is a test' ;;
     fence_brocade | fence_cisco_mds | fence_ifmib | fence_mpath | fence_sanbox2 | fence_scsi)
         attribute=cut_off_suffices condition='a second copy of each service is harmless on a node that was cut off'
         ;;
@@ -52,7 +52,12 @@ proves() {
         grep -q '^flags.* hypervisor' /proc/cpuinfo || systemd-detect-virt -q --vm 2>/dev/null || return 0
         attribute=never_paused condition='this virtual machine is never paused, suspended or migrated'
         ;;
-    *) return 0 ;;
+    *)
+        ! timeout 20 "$agent" -o metadata 2>/dev/null </dev/null | grep -q '<resource-agent' || return 0
+        # A missing agent gives no proof in release 0.5 either.
+        command -v "$agent" >/dev/null || return 0
+        attribute=without_metadata condition="the success of $agent, which prints no metadata, means that the node is off"
+        ;;
     esac
     override="only if $condition, give $name $attribute=\"1\""
     { query "$1/@$attribute" || query "$common/@$attribute"; } | grep -qixE '1|y|yes|on|true|enabled'

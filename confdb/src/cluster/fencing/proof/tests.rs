@@ -4,6 +4,8 @@ use crate::tree::Tree;
 const DEVICES: &str = "<fencedevice name='strip' agent='fence_apc' ipaddr='10.0.0.9'/>\
                        <fencedevice name='alias' agent='fence_apc' ip='10.0.0.9'/>\
                        <fencedevice name='snmp' agent='fence_apc_snmp' ip='10.0.0.9'/>\
+                       <fencedevice name='xvm' agent='fence_xvm'/>\
+                       <fencedevice name='ilo' agent='fence_ilo' hostname='ilo1'/>\
                        <fencedevice name='keys' agent='fence_scsi'/>\
                        <fencedevice name='other' agent='fence_apc' ip='10.0.0.8'/>\
                        <fencedevice name='bmc' agent='fence_ipmilan' ip='10.0.0.1'/>\
@@ -47,7 +49,10 @@ fn a_shared_port_gives_no_proof_for_either_node() {
         assert_eq!(cause("'strip' port='1'", b, false), shared, "{b}");
         assert!(!can_prove(&cluster("'strip' port='1'", b), "b", false), "{b}");
     }
-    assert_eq!(cause("'bmc'", "'bmc'", false), Some(Cause::SharedDevice("b".to_owned())));
+    for device in ["'bmc'", "'ilo'", "'xvm' domain='a'"] {
+        assert_eq!(cause(device, device, false), Some(Cause::SharedDevice("b".to_owned())));
+    }
+    assert_eq!(cause("'xvm' domain='a'", "'xvm' domain='b'", false), None);
     for b in [
         "'strip' port='2'",
         "'other' port='1'",
