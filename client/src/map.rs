@@ -30,10 +30,14 @@ pub const SERVICES: &str = "runtime.config.services";
 /// `cluster.conf`.
 pub const UNUSED: &str = "runtime.config.unused";
 
-/// Key in which `fenced` lists the lost nodes that have no proof of their stop, each as a line with
-/// its id, a space and its name. No other host may get such an id. The key is absent unless
-/// `fenced` is in the domain, and has quorum.
+/// Key in which `fenced` lists the nodes that have no proof of their stop, running ones too, each
+/// as a line with its id, a space and its name. The key is absent unless `fenced` is in the domain,
+/// and has quorum.
 pub const UNPROVEN: &str = "fenced.unproven";
+
+/// Key with the names of the absent nodes that no other host may replace now, one in each line.
+/// The daemon decides for each request. The key is not listed.
+pub const IRREPLACEABLE: &str = "runtime.irreplaceable";
 
 /// A map of the daemon.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]

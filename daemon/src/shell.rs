@@ -18,6 +18,7 @@ mod disk;
 mod event;
 mod faults;
 mod heap;
+mod host_id;
 mod keys;
 mod last_quorum;
 mod logging;
@@ -134,7 +135,7 @@ pub struct Shell {
 pub enum End {
     /// The node left the cluster.
     Left,
-    /// Another node killed this one, for this reason as it is logged.
+    /// The others have killed or refused this node, for this reason as it is logged.
     Killed(String),
     /// The node found a cluster that keeps nodes out.
     SawDisallowed,
@@ -150,6 +151,7 @@ impl End {
             Exit::Left => Self::Left,
             Exit::Killed { by, reason } => Self::Killed(report::killed(by, reason)),
             Exit::SawDisallowed => Self::SawDisallowed,
+            Exit::OtherHost => Self::Killed("the last host of this node may still run".to_owned()),
         }
     }
 }
@@ -159,6 +161,7 @@ impl Shell {
     pub async fn run(mut self) -> (End, Option<ListeningSocket>) {
         if !self.embedded {
             heap::keep_free_memory();
+            self.stack.set_host(host_id::read());
         }
         if let Some(recorder) = &self.recorder {
             self.stack.restore_last_quorum(recorder.stored().clone());
@@ -317,6 +320,7 @@ impl Shell {
             }
             Incoming::Gone(session) => {
                 self.faults.unproven.on_disconnected(session);
+                self.update_unproven();
                 self.stack.remove_session(now, session);
             }
             Incoming::ReopenLogs(request) => {

@@ -255,12 +255,8 @@ impl Shell {
 
     /// Passes a request to the stack, unless it concerns a key of the map that has an effect.
     pub(super) fn command(&mut self, now: Instant, request: RequestId, mut command: Command) {
-        self.faults.unproven.on_command(request.session, &command);
-        if let Command::AdmitHost(node) = command
-            && let Some(refusal) =
-                self.faults.unproven.refusal(node, &self.stack.nodes(), self.stack.is_quorate())
-        {
-            return self.sources.ipc.reply(request, &Reply::Refused(refusal));
+        if let Some(reply) = self.guard_replacements(request.session, &command) {
+            return self.sources.ipc.reply(request, &reply);
         }
         if matches!(command, Command::Leave(Leave { remove: true, .. }))
             && self.recorder.as_ref().is_some_and(Recorder::is_unwritable)

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use client::faults::{Fault, FaultKind};
 use client::proto::FaultList;
+use confdb::cluster::fencing::proof;
 use confdb::replica::Edition;
 use totem::Instant;
 use tracing::warn;
@@ -114,7 +115,9 @@ impl Faults {
         let read = confdb::load::configuration("", text).ok();
         let hazards = read.iter().flat_map(confdb::Configuration::hazards);
         self.hazards = hazards.take(MAX_HAZARDS).map(fault).collect();
-        self.unproven.has_services = read.as_ref().is_some_and(|it| service_count(&it.tree) > 0);
+        let needs_proofs =
+            |tree| service_count(tree) > 0 || !proof::of_methods(tree, false).is_empty();
+        self.unproven.needs_proofs = read.as_ref().is_some_and(|it| needs_proofs(&it.tree));
         self.has_links = read.as_ref().is_some_and(|it| !it.cluster.links.is_empty());
         self.needs_files = read.is_some_and(|read| {
             let node = read.cluster.nodes.iter().find(|it| it.id.get() == me);
@@ -146,6 +149,7 @@ impl Shell {
         }
         let me = self.sources.net.addresses().me().get();
         self.faults.review(self.stack.edition(), self.stack.text(), me);
+        self.update_unproven();
         let started = self.wall.saturating_add(self.faults.started.since(Instant::ORIGIN));
         let started = i64::try_from(started.as_secs()).unwrap_or(i64::MAX);
         let list = FaultList { faults: self.faults(now), started };

@@ -176,6 +176,7 @@ impl Reporter {
                 let text = "CMAN: Joined a cluster with disallowed nodes. must die";
                 vec![error(format!("{text} ({} keeps nodes out)", self.name(*by))).about_node(*by)]
             }
+            Report::OtherHost { node } => vec![self.other_host(*node).about_node(*node)],
             Report::Differs { node, what } => {
                 let text = format!("{} has different vote settings: {what}", self.name(*node));
                 vec![warning(text).about_node(*node)]
@@ -195,15 +196,11 @@ impl Reporter {
             }
             Report::Key(event) => vec![keys::line(self, *event)],
             Report::DeviceLost => vec![info("CMAN", "lost contact with quorum device")],
-            Report::NotReloaded { why, later } => {
-                let line = |why: &str| {
-                    if *later {
-                        warning(why.to_owned())
-                    } else {
-                        error(format!("not reloaded: {why}"))
-                    }
-                };
-                why.lines().map(line).collect()
+            Report::NotReloaded { why, later: true } => {
+                why.lines().map(|why| warning(why.to_owned())).collect()
+            }
+            Report::NotReloaded { why, later: false } => {
+                why.lines().map(|why| error(format!("not reloaded: {why}"))).collect()
             }
             Report::Malformed { node, error } => {
                 let text = format!("dropped a message of {}: {error}", self.name(*node));
@@ -386,6 +383,16 @@ impl Reporter {
         error(format!(
             "Node {node} conflict, remote {what}={remote}, local={local}: {name} is not admitted; \
              {remedy}"
+        ))
+    }
+
+    fn other_host(&self, node: NodeId) -> Line {
+        let name = self.name(node);
+        error(format!(
+            "{name} is not admitted: it is another machine or installation than the last host of \
+             this node, which is lost and may still run. Make sure that the old host is off. Then \
+             accept the loss if there is no quorum, and run on a member with fenced: \
+             cluster fence confirm {node}. Afterwards, start the new host again"
         ))
     }
 

@@ -1,17 +1,22 @@
-//! Keeps the id of a lost node from another host until the old one is proven to have stopped.
+//! Decides whether another host may replace a lost node: only after the old one is proven to have
+//! stopped.
 //!
-//! The managers know nodes by their ids. The start of the new host, or a fencing of its port, would
-//! count as the proof for the old one. So an id passes on only with evidence: `fenced` acts on this
-//! node and does not list it. Without that list, every absent node may run services, unless it has
-//! left cleanly or none is configured.
+//! An id passes on only with evidence: `fenced` acts on this node and does not list it. Without
+//! that list, every absent node may run services, unless it has left cleanly, or neither
+//! services nor fence methods are configured.
+//! The stack enforces this when a host joins. Versions, admissions and the tools ask here before,
+//! because a new version could also point the fencing of the old host to the new one.
 
 use std::collections::BTreeMap;
 
-use client::map::UNPROVEN;
+use client::map::{IRREPLACEABLE, UNPROVEN};
+use confdb::Value;
 use totem::{Evidence, NodeId};
 
+use super::Shell;
+use crate::stack;
 use crate::stack::command::{Command, MapCommand, NodeEntry, SessionId};
-use crate::stack::effect::{Departure, Node, NodeState, Refusal};
+use crate::stack::effect::{Departure, Found, Node, NodeState, Refusal, Reply};
 use crate::stack::map::Which;
 
 /// Names of nodes by their ids.
@@ -24,13 +29,13 @@ pub(super) struct Unproven {
     listed: Option<(SessionId, Names)>,
     /// Absent nodes that did not leave cleanly. They stay when a version drops them.
     absent: Names,
-    /// Whether the configuration in use has services.
-    pub(super) has_services: bool,
+    /// Whether the configuration in use has services or fence methods.
+    pub(super) needs_proofs: bool,
 }
 
 impl Unproven {
-    /// Follows the changes of the key.
-    pub(super) fn on_command(&mut self, session: SessionId, command: &Command) {
+    /// Follows the changes of the key. Returns whether this was one.
+    fn on_command(&mut self, session: SessionId, command: &Command) -> bool {
         if let Command::Map(MapCommand::Set { map: Which::Keys, key, value }) = command
             && key == UNPROVEN
         {
@@ -39,7 +44,24 @@ impl Unproven {
             && key == UNPROVEN
         {
             self.listed = None;
+        } else {
+            return false;
         }
+        true
+    }
+
+    fn for_stack(&self, is_quorate: bool) -> stack::Unproven {
+        match &self.listed {
+            _ if !is_quorate => stack::Unproven::Everybody,
+            Some((_, names)) => stack::Unproven::Listed(names.keys().copied().collect()),
+            None if self.needs_proofs => stack::Unproven::UnlessLeft,
+            None => stack::Unproven::Nobody,
+        }
+    }
+
+    /// The value of [`IRREPLACEABLE`].
+    fn names(&mut self, table: &[Node]) -> String {
+        Vec::from_iter(self.lost(table).into_values()).join("\n")
     }
 
     /// Drops the list of a `fenced` that has ended, because it lacks later losses.
@@ -48,21 +70,16 @@ impl Unproven {
     }
 
     /// Why no other host may take the place of this node now. `table` has the present nodes.
-    pub(super) fn refusal(
-        &mut self,
-        node: NodeId,
-        table: &[Node],
-        is_quorate: bool,
-    ) -> Option<Refusal> {
+    fn refusal(&mut self, node: NodeId, table: &[Node], is_quorate: bool) -> Option<Refusal> {
         if !is_quorate {
             return Some(Refusal::MayBeQuorate(node));
         }
-        self.lost(table)?.contains_key(&node).then_some(Refusal::Unproven(node))
+        self.lost(table).contains_key(&node).then_some(Refusal::Unproven(node))
     }
 
     /// Why a configuration with the nodes `new` is refused, with the remedy.
     pub(super) fn objection(&mut self, table: &[Node], new: &[NodeEntry]) -> Option<String> {
-        self.lost(table)?.iter().find_map(|(id, lost)| {
+        self.lost(table).iter().find_map(|(id, lost)| {
             let new = new.iter().find(|node| node.id == *id)?;
             let stays = new.name.eq_ignore_ascii_case(lost) && table.iter().any(|it| it.id == *id);
             (!stays).then(|| {
@@ -80,18 +97,50 @@ impl Unproven {
         })
     }
 
-    /// The nodes without a proof. Every version passes here, so no dropped node is missed.
-    fn lost(&mut self, table: &[Node]) -> Option<&Names> {
+    /// The absent nodes without a proof. Every version passes here, so no dropped node is missed.
+    fn lost(&mut self, table: &[Node]) -> Names {
+        let is_there = |node: &Node| matches!(node.state, NodeState::Member | NodeState::Leaving);
         for node in table {
-            let has_left = node.departure == Some(Departure::Found(Evidence::Left));
-            if has_left || matches!(node.state, NodeState::Member | NodeState::Leaving) {
+            if node.departure == Some(Departure::Found(Evidence::Left)) || is_there(node) {
                 self.absent.remove(&node.id);
             } else {
                 self.absent.insert(node.id, node.name.clone());
             }
         }
         let listed = self.listed.as_ref().map(|(_, names)| names);
-        listed.or(self.has_services.then_some(&self.absent))
+        let unproven = listed.or(self.needs_proofs.then_some(&self.absent));
+        let mut lost = unproven.cloned().unwrap_or_default();
+        lost.retain(|id, _| !table.iter().any(|node| node.id == *id && is_there(node)));
+        lost
+    }
+}
+
+impl Shell {
+    /// Passes the present rule to the stack.
+    pub(super) fn update_unproven(&mut self) {
+        let unproven = self.faults.unproven.for_stack(self.stack.is_quorate());
+        self.stack.set_unproven(unproven);
+    }
+
+    /// Follows the list of `fenced`. Returns the reply to a request that the stack must not get.
+    pub(super) fn guard_replacements(
+        &mut self,
+        session: SessionId,
+        command: &Command,
+    ) -> Option<Reply> {
+        let unproven = &mut self.faults.unproven;
+        if unproven.on_command(session, command) {
+            self.update_unproven();
+        } else if let Command::AdmitHost(node) = command {
+            let refusal = unproven.refusal(*node, &self.stack.nodes(), self.stack.is_quorate());
+            return refusal.map(Reply::Refused);
+        } else if let Command::Map(MapCommand::Get { map: Which::Keys, key }) = command
+            && key == IRREPLACEABLE
+        {
+            let names = unproven.names(&self.stack.nodes());
+            return Some(Reply::Map(Ok(Found::Value(Value::from(names)))));
+        }
+        None
     }
 }
 

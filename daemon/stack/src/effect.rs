@@ -339,6 +339,8 @@ pub enum Report {
         /// Node that keeps others out.
         by: NodeId,
     },
+    /// A node is refused: it is another host than the last one with its id, which may still run.
+    OtherHost { node: NodeId },
     /// A member counts votes with a different configuration than this node.
     Differs {
         node: NodeId,
@@ -425,6 +427,8 @@ pub enum Exit {
     },
     /// The node joined a cluster that keeps nodes out.
     SawDisallowed,
+    /// The last host with the id of this node is another one, and may still run.
+    OtherHost,
 }
 
 /// State of this node and of the cluster.

@@ -61,6 +61,7 @@ use self::effect::{Effect, Report};
 pub use self::key_agreement::KeyDatagram;
 pub use self::linked::{Adapter, Inbound, LinkedStack, SealedPacket};
 use self::members::Members;
+pub use self::nodes::hosts::{HostId, Unproven};
 use self::outbox::Outbox;
 use self::service::RequestContext;
 use self::services::Services;

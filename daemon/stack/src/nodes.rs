@@ -13,6 +13,7 @@
 pub(crate) mod disallowed;
 mod entry;
 pub(crate) mod hello;
+pub(crate) mod hosts;
 mod kill;
 mod leave;
 mod message;
@@ -26,6 +27,7 @@ use totem::{Configuration, Instant, Kind, NodeId, NodeSet, RingId};
 
 use self::entry::Entry;
 use self::hello::{Cluster, Hello};
+use self::hosts::{HostId, Unproven};
 use self::kill::Kills;
 use self::leave::Leaving;
 use self::message::Message;
@@ -65,6 +67,9 @@ pub(crate) struct Nodes {
     obsolete: NodeSet,
     /// Whether the configuration is a `corosync.conf`.
     is_corosync: bool,
+    /// The host of this node; `None` inside a program.
+    host: Option<HostId>,
+    unproven: Unproven,
 }
 
 /// Nodes of this cluster on the ring that use its version of the configuration.
@@ -114,6 +119,8 @@ impl Nodes {
             from: None,
             obsolete: NodeSet::new(),
             is_corosync: config.held.revised.is_some(),
+            host: None,
+            unproven: Unproven::Nobody,
         }
     }
 

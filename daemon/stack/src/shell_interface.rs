@@ -11,7 +11,6 @@ use confdb::replica::{Edition, Ticket};
 use totem::links::RelayPeers;
 use totem::{ConfigError, Features, Instant, Lane, NodeId, NodeSet, Release};
 
-use super::Stack;
 use super::api::links::LinkTraffic;
 use super::command::{Command, NodeEntry, RequestId, SessionId, Wanted};
 use super::connections::Connections;
@@ -19,6 +18,7 @@ use super::database::arbiter::Arbiter;
 use super::effect::{LinkReport, Node};
 use super::reconfigure::{Reconfiguration, Reconfigured};
 use super::wire::HEADER;
+use super::{HostId, Stack, Unproven};
 
 /// State of the ring.
 impl Stack {
@@ -133,6 +133,16 @@ impl Stack {
         let quorum = self.members.voting.quorum();
         let own = quorum.voter(self.members.nodes.me()).device;
         self.is_member() && quorum.verdict().device.get() > 0 && own.get() == 0
+    }
+
+    /// Sets the identity of this node's host. A shell calls this before its first poll.
+    pub const fn set_host(&mut self, host: HostId) {
+        self.members.nodes.set_host(host);
+    }
+
+    /// Replaces the nodes whose ids no other host may take.
+    pub fn set_unproven(&mut self, unproven: Unproven) {
+        self.members.nodes.set_unproven(unproven);
     }
 
     /// Replaces the faults of the daemon itself. No report is sent before the first call.

@@ -58,6 +58,7 @@ struct World {
     effects: BTreeMap<NodeId, Vec<Effect>>,
     deadlines: BTreeMap<NodeId, Instant>,
     disks: BTreeMap<NodeId, RingSeq>,
+    hosts: BTreeMap<NodeId, HostId>,
     boots: u64,
     requests: u64,
     /// Version of the file that nodes read on a reload.
@@ -77,6 +78,7 @@ impl World {
             effects: BTreeMap::new(),
             deadlines: BTreeMap::new(),
             disks: BTreeMap::new(),
+            hosts: BTreeMap::new(),
             boots: 0,
             requests: 0,
             file: 6,
@@ -92,7 +94,11 @@ impl World {
             let me = node(id);
             let last = self.disks.get(&me).copied().unwrap_or_default();
             let config = config(id, self.boots, last, file);
-            self.stacks.insert(me, Stack::new(config, self.now));
+            let mut stack = Stack::new(config, self.now);
+            if let Some(host) = self.hosts.get(&me) {
+                stack.set_host(*host);
+            }
+            self.stacks.insert(me, stack);
             self.effects.insert(me, Vec::new());
             self.drain(me);
         }
@@ -326,6 +332,7 @@ pub(crate) fn config(id: u32, boot: u64, last: RingSeq, file: File) -> Config {
 mod departing;
 mod faults;
 mod hazards;
+mod hosts;
 mod links;
 mod lookup;
 mod managers;

@@ -67,10 +67,15 @@ pub(crate) fn refusals(picture: &Picture) -> List {
         remedy: format!("on {}: {}", quote(&name(picture, key.refused_by)), admit(&me.name)),
         ..Found::default()
     });
+    let consent = if picture.status.quorum.quorate {
+        ""
+    } else {
+        ". Without quorum, first stop the other side, and run: cluster accept-loss"
+    };
     let others = key.refused.iter().map(|id| name(picture, *id)).map(|name| Found {
         predicate: "is refused".to_owned(),
         why: "the host at its address lacks the key that the nodes have agreed on".to_owned(),
-        remedy: format!("if you have reinstalled or replaced it: {}", admit(&name)),
+        remedy: format!("if you have reinstalled or replaced it: {}{consent}", admit(&name)),
         name,
         since: None,
     });
@@ -79,7 +84,7 @@ pub(crate) fn refusals(picture: &Picture) -> List {
         predicate: "has an unrelated key".to_owned(),
         why: "its host and this one have agreed on their keys in different clusters".to_owned(),
         remedy: format!(
-            "to keep this side: {}; to keep the other, run there: {}",
+            "to keep this side: {}; to keep the other, run there: {}{consent}",
             replace(&name),
             replace(&me.name)
         ),

@@ -25,9 +25,10 @@ const SEEDS: u64 = 60;
 /// - 428, 1545: a node returns with a newer version, and joins after the remedy in the log.
 /// - 711: two nodes with different expected votes wait for a new version.
 /// - 961: a node without a vote restarts, and has no new count to announce.
+/// - 5557: the network splits while a node returns to lowered votes.
 /// - 10333: nodes leave with `remove`, and start again apart from those that stayed.
 /// - 11559: a single member loses a node that is joining, and with it the quorum.
-const REGRESSIONS: [u64; 8] = [281, 428, 634, 711, 961, 1545, 10333, 11559];
+const REGRESSIONS: [u64; 9] = [281, 428, 634, 711, 961, 1545, 5557, 10333, 11559];
 
 /// Runs the worlds of the selected seeds. A failed one runs again, with a trace.
 fn check(draw: Draw) {

@@ -4,6 +4,7 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use client::map::{IRREPLACEABLE, Map};
 use client::{Connection, Error, NodeState, Step};
 use confdb::load::configuration;
 use control::{Code, Facts, Managers, Operation, Unknown};
@@ -95,6 +96,16 @@ impl RealCluster {
     pub(super) fn at(socket: &Path) -> Self {
         let environment = Environment { socket: socket.to_owned(), ..Environment::from_env() };
         Self { remote: Remote::new("false", false, []), environment }
+    }
+
+    /// The absent nodes whose hosts may still run, so that no other host may replace them. `None`
+    /// if the daemon is too old to tell.
+    pub(super) fn irreplaceable(&self) -> Result<Option<Vec<String>>, Finding> {
+        self.daemon(|daemon| match daemon.map_get(Map::Keys, IRREPLACEABLE) {
+            Ok(names) => Ok(names.as_text().map(|it| it.lines().map(str::to_owned).collect())),
+            Err(Error::Refused { .. }) => Ok(None),
+            Err(why) => Err(why),
+        })
     }
 
     fn sockets(&self) -> Managers {

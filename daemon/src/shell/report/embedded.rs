@@ -49,6 +49,9 @@ fn text(reporter: &Reporter, report: &Report) -> Option<String> {
         Report::SawDisallowed { by } => {
             format!("{} refuses nodes that return without a restart: ending", name(*by))
         }
+        Report::OtherHost { node } => {
+            format!("{} is another host than before, and cannot be a member yet", name(*node))
+        }
         Report::Differs { node, .. } => {
             format!("{} counts other voters than the cluster", name(*node))
         }

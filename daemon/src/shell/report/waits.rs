@@ -42,6 +42,7 @@ impl Waits {
             | Report::Killed { .. }
             | Report::Disallowed { .. }
             | Report::SawDisallowed { .. }
+            | Report::OtherHost { .. }
             | Report::Differs { .. }
             | Report::VotesSet { .. }
             | Report::Key(_)

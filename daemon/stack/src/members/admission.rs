@@ -117,6 +117,9 @@ impl Members {
         let mut hellos = self.nodes.introductions(states, outbox);
         self.database.arbitration.judge(self.nodes.me(), hellos.keys().copied(), states);
         hellos.retain(|id, _| !self.database.arbitration.is_foreign(*id));
+        if let Some(exit) = self.nodes.judge_hosts(&mut hellos, states, outbox) {
+            self.end(exit);
+        }
         self.missed = Missed { hellos, log: Vec::new() };
     }
 
@@ -262,7 +265,9 @@ impl Members {
             outbox.report(Report::Conflict { node: from, why });
             return Ok(false);
         }
-        if !self.sync.is_done() || self.database.arbitration.is_foreign(from) {
+        let is_refused =
+            self.database.arbitration.is_foreign(from) || self.nodes.is_other_host(from);
+        if !self.sync.is_done() || is_refused {
             return Ok(false);
         }
         self.database.on_hellos(from, holding);

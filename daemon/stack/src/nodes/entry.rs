@@ -9,6 +9,7 @@ use totem::{Evidence, Instant, NodeId, RingId};
 
 use super::super::command::Leave;
 use super::super::effect::{Departure, Disallowed, KillReason, Node, NodeState};
+use super::hosts::HostId;
 
 /// A row of the node table.
 #[derive(Debug)]
@@ -31,6 +32,10 @@ pub(crate) struct Entry {
     pub(super) killed_on: Option<(RingId, KillReason)>,
     /// The last report about this disallowed node.
     pub(super) reported: Option<Disallowed>,
+    /// The last host that was accepted under this id.
+    pub(super) host: Option<HostId>,
+    /// Whether another host is on the ring under this id, and is refused.
+    pub(super) is_other_host: bool,
 }
 
 impl Entry {
@@ -48,6 +53,8 @@ impl Entry {
             last_on: None,
             killed_on: None,
             reported: None,
+            host: None,
+            is_other_host: false,
         }
     }
 
@@ -85,10 +92,13 @@ impl Entry {
     /// Marks the node as dead. `ring` is the last one that it was on, and `evidence` is how its
     /// departure was detected.
     pub(super) fn depart(&mut self, ring: Option<RingId>, evidence: Option<Evidence>) {
-        self.last_on = ring;
-        let left = self.leave.map(|_| Evidence::Left);
-        let killed = self.killed.map(Departure::Killed);
-        self.departure = killed.or(evidence.or(left).map(Departure::Found));
+        // The departure of a refused host proves nothing about the last member.
+        if !std::mem::take(&mut self.is_other_host) {
+            self.last_on = ring;
+            let left = self.leave.map(|_| Evidence::Left);
+            let killed = self.killed.map(Departure::Killed);
+            self.departure = killed.or(evidence.or(left).map(Departure::Found));
+        }
         self.state = NodeState::Dead;
         self.joined = None;
         self.leave = None;

@@ -16,14 +16,14 @@ impl World {
     }
 
     /// Waits until the stack of a node requests its exit, and removes the node.
-    fn ends(&mut self, id: u32, exit: Exit) {
+    pub(super) fn ends(&mut self, id: u32, exit: Exit) {
         self.until("end", |world| world.has(id, |effect| *effect == Effect::Exit(exit)));
         self.kill(id);
     }
 
     /// Partitions these nodes from the others for `span`: packets between the two sides are
     /// dropped.
-    fn apart(&mut self, ids: &[u32], span: Duration) {
+    pub(super) fn apart(&mut self, ids: &[u32], span: Duration) {
         self.network.partition(&Vec::from_iter(set(ids)), self.stacks.keys().copied());
         let end = self.now + span;
         while self.now < end {

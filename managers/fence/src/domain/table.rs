@@ -169,6 +169,11 @@ impl Node {
         self.safe_incarnation() >= Some(self.incarnation)
     }
 
+    /// Whether the node is lost without a proof of its stop, or would be if it fell silent now.
+    pub(crate) fn needs_proof(&self) -> bool {
+        self.victim.is_some() || self.joined && !self.is_safe()
+    }
+
     /// Whether the node has come back and no fencing is in progress, so that its access may be
     /// restored. If both sides of a partition fenced nodes and the state of the other side is in
     /// force, only the node that revoked the access may have a record of it.

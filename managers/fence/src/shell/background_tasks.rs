@@ -83,7 +83,7 @@ impl Fenced {
                 let before = self.known.clone();
                 self.known.update(agents);
                 let used = agent_metadata::used(&self.settings.plan.nodes);
-                if used.iter().any(|it| before.doubtful_off(it) != self.known.doubtful_off(it)) {
+                if used.iter().any(|it| !before.agrees_with(&self.known, it)) {
                     self.checks.reset();
                 }
                 if let Some(part) = &mut self.part {
@@ -124,14 +124,9 @@ impl Fenced {
         let finished = self.finished.0.clone();
         let task = self.spawn(async move {
             if known.get(&device.agent).is_none() {
-                let assumed = known.doubtful_off(&device.agent);
                 known = agent_metadata::ask([device.agent.clone()].into()).await;
                 // The result is dropped if the daemon has ended.
                 drop(finished.send(Finished::Learned(known.clone())));
-                if known.doubtful_off(&device.agent) != assumed {
-                    let words = "its metadata arrived late, so the next round judges it".to_owned();
-                    return Finished::Answered { shooting, worked: false, words };
-                }
             }
             let called = call::call(&device, action.as_deref(), &known).await;
             journal.answered("fence", &target, &device, &called);
@@ -158,6 +153,23 @@ impl Fenced {
                 backoff = MAX_QUERY_BACKOFF.min(backoff * 2);
             }
         });
+    }
+
+    /// Queries the agents at once after a loss or a failed round, if one of them has no metadata
+    /// yet: its method is skipped until then.
+    pub(super) fn query_silent_agents(&mut self, before: &Domain) {
+        let Some(after) = self.part.as_ref().map(|part| &part.state.shared) else { return };
+        let rounds = |it: &Domain| Vec::from_iter(it.victims().map(|(id, it)| (id, it.attempt)));
+        let is_silent = |agent: &String| self.known.is_silent(agent);
+        if rounds(before) != rounds(after)
+            && self.late_query.as_ref().is_none_or(AbortHandle::is_finished)
+        {
+            let mut silent = agent_metadata::used(&self.settings.plan.nodes);
+            silent.retain(is_silent);
+            self.late_query = (!silent.is_empty()).then(|| {
+                self.spawn(async { Finished::Learned(agent_metadata::ask(silent).await) })
+            });
+        }
     }
 
     /// Unfences this node: restores the access that other nodes may have revoked when it was lost.
@@ -269,13 +281,13 @@ impl Fenced {
         }
     }
 
-    /// Publishes the warnings for the operator, which `cman_tool status` shows, and the lost nodes
-    /// for the daemon.
+    /// Publishes the warnings for the operator, which `cman_tool status` shows, and the nodes
+    /// without a proof for the daemon.
     pub(super) async fn show(&mut self) {
         let domain = self.part.as_ref().map(|part| &part.state.shared);
         let warnings = domain.map(|domain| domain.warnings().join("\n")).unwrap_or_default();
         let lost = |domain: &Domain| {
-            let lost = domain.nodes().iter().filter(|(_, node)| node.victim.is_some());
+            let lost = domain.nodes().iter().filter(|(_, node)| node.needs_proof());
             Vec::from_iter(lost.map(|(id, node)| format!("{id} {}", node.name))).join("\n")
         };
         // An empty list is a statement, which needs a domain that has judged the absent nodes.

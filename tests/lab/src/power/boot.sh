@@ -2,6 +2,7 @@
 home=$1
 cat /proc/sys/kernel/random/uuid >"$home/boot-id"
 mount --bind "$home/boot-id" /proc/sys/kernel/random/boot_id
+test ! -e "$home/machine-id" || mount --bind "$home/machine-id" /etc/machine-id
 . "$home/environment"
 test -p "$home/ready" || mkfifo "$home/ready"
 clusterd --ready-fd 1 >"$home/ready" 2>>"$home/stderr.log" &

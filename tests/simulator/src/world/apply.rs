@@ -153,6 +153,7 @@ impl World {
             | Report::NoEntry { .. }
             | Report::Killed { .. }
             | Report::SawDisallowed { .. }
+            | Report::OtherHost { .. }
             | Report::NotReloaded { .. }
             | Report::Malformed { .. } => {
                 self.trace.fine(self.now, Some(node), || format!("report: {report:?}"));

@@ -245,7 +245,9 @@ fn cluster_replaces_a_refused_host_whose_daemon_runs() {
 #[test]
 #[ignore = "root"]
 fn another_machine_replaces_a_lost_node_only_after_a_proof() {
-    let mut lab = super::keys::start(3);
+    let text = conf(1, "", &[(1, 1), (2, 2), (3, 3)]);
+    let mut lab =
+        lab::keys::start(&text.replace("</cluster>", "<rm><service name='a'/></rm></cluster>"), 3);
     common_key(&lab, &[0, 1, 2]);
     lab.kill(2);
     lab.agree(&[0, 1]);
@@ -253,7 +255,7 @@ fn another_machine_replaces_a_lost_node_only_after_a_proof() {
     fs::remove_file(etc(&lab, 2).join("cluster.conf")).unwrap();
     for line in ["replace iscsi3", "add iscsi3"] {
         let ran = cluster(&lab, line, u32::MAX);
-        let has_remedy = ran.stdout.contains("a quorate member whose fenced works");
+        let has_remedy = ran.stdout.contains("that fenced runs here");
         assert!(ran.code == Some(3) && has_remedy, "{line}: {ran:?}");
     }
     // The third node is missing at the start of the fence domain, and has no fence device.

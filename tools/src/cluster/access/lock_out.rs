@@ -4,16 +4,14 @@
 
 use std::collections::BTreeSet;
 
-use client::proto::Departure;
 use confdb::cluster::ring::Key;
 use confdb::{Configuration, Handle};
-use health::picture::is_there;
 use text::secrets::{is_command_line, of_attribute};
 
 use super::ssh::{self, Survey};
 use super::witness::{self, Witness};
 use super::{AccessList, State, inventory, ring};
-use crate::cluster::backend::{Inspect, RealCluster};
+use crate::cluster::backend::RealCluster;
 use crate::cluster::command::{Checked, Plan, Status, Step};
 use crate::cluster::elements::{descendants, value};
 use crate::cluster::finding::{Finding, list};
@@ -172,42 +170,25 @@ pub(in crate::cluster) fn objection(
                       lacks by hand; otherwise stop all other nodes, and run: cluster accept-loss";
         return Some(Finding::problem([node], what, remedy));
     }
-    (identity != Identity::Same).then(|| unproven(remote, here, node, identity)).flatten()
+    (identity != Identity::Same).then(|| unproven(remote, here, node)).flatten()
 }
 
-/// The objection of a quorate member, which follows from the state of its `fenced`.
-fn unproven(remote: &Remote, here: &Host, node: &str, identity: Identity) -> Option<Finding> {
-    let facts = match RealCluster::new(remote.clone()).facts() {
-        Ok(facts) => facts,
+/// The objection of the daemon of a quorate member.
+fn unproven(remote: &Remote, here: &Host, node: &str) -> Option<Finding> {
+    let names = match RealCluster::new(remote.clone()).irreplaceable() {
+        Ok(Some(names)) => names,
+        Ok(None) => {
+            let what = "the daemon here is of an older release, and cannot tell whether it runs";
+            let is_new = here.conf().is_some_and(|it| it.cluster.node(node).is_none());
+            return (!is_new).then(|| Finding::problem([node], what, "finish the upgrade first"));
+        }
         Err(why) => return Some(why),
     };
-    let mut records = facts.fencing.iter().flat_map(|it| it.domain.nodes().values());
-    let is_meant = |name: &str| name.eq_ignore_ascii_case(node);
-    if let Some(lost) = records.clone().find(|it| is_meant(&it.name) && it.victim.is_some()) {
-        let name = text::operand(&lost.name);
-        let remedy = format!("make sure that it is off, then: cluster fence confirm {name}");
-        return Some(Finding::problem(
-            [node],
-            "it is lost, and its old host may still run",
-            remedy,
-        ));
-    }
-    let record = records.find(|it| is_meant(&it.name));
-    // Only a quorate `fenced` has judged every loss.
-    let is_judged = facts.fencing.as_ref().is_ok_and(|it| it.joined && it.acting)
-        && record.is_none_or(|it| !it.member)
-        || record.is_some_and(|it| it.is_safe() && !it.member);
-    let known = facts.picture.nodes.iter().find(|it| is_meant(&it.name));
-    let has_left = known.is_some_and(|it| it.departure == Some(Departure::Left));
-    let is_other = identity == Identity::Other;
-    let needs_proof = facts.required.rgmanager || facts.required.fenced && is_other && !has_left;
-    let was_dropped =
-        || here.conf().is_none_or(|it| AccessList::of(&it).dropped.contains_key(node));
-    let is_absent = known.map_or_else(was_dropped, |it| !is_there(it));
-    let what = "its old host may still run, and fenced on this node cannot tell";
-    let remedy =
-        "run this on a quorate member whose fenced works; cluster status shows what is missing";
-    (needs_proof && is_absent && !is_judged).then(|| Finding::problem([node], what, remedy))
+    let lost = text::operand(names.iter().find(|name| name.eq_ignore_ascii_case(node))?);
+    let remedy = format!(
+        "make sure that it is off and that fenced runs here, then: cluster fence confirm {lost}"
+    );
+    Some(Finding::problem([node], "it is lost, and its old host may still run", remedy))
 }
 
 /// The warning that a host which is no member counts as the old one without a proof.

@@ -6,6 +6,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
+use fence::domain::Domain;
 use lab::power::Rack;
 use lab::{Lab, Setup, id};
 
@@ -24,7 +25,8 @@ fn conf() -> String {
             "<clusternode name=\"iscsi{id}\" nodeid=\"{id}\"><fence>{method}</fence></clusternode>"
         )
     };
-    let miswired = "<fencedevice name=\"miswired\" agent=\"fence_miswired\"/>";
+    let miswired =
+        "<fencedevice name=\"miswired\" agent=\"fence_miswired\" without_metadata=\"1\"/>";
     format!(
         "<cluster name=\"proofs\" config_version=\"1\">{QUICK}<clusternodes>{}</clusternodes>\
          <fencedevices>{SWITCH}{miswired}</fencedevices></cluster>",
@@ -75,6 +77,52 @@ fn a_wrapper_whose_metadata_arrive_late_gives_no_proof() {
         domain.history().len() > 1 || domain.nodes()[&3].is_safe()
     });
     assert!(!domain.nodes()[&3].is_safe(), "{:?}", domain.history());
+}
+
+#[test]
+#[ignore = "root"]
+fn an_agent_without_metadata_gives_no_proof_until_it_has_them() {
+    let lab = Lab::new(&Setup::new(&conf().replace(" without_metadata=\"1\"", ""), 4));
+    let rack = Rack::new(&lab);
+    let agent = start(&lab, &rack);
+    let is_reported = |domain: &Domain| domain.nodes()[&3].trouble.contains("prints no metadata");
+    let _ = until(&lab, 0, "the first check", is_reported);
+    let _ = rack.crash(2);
+    let (domain, _) = until(&lab, 0, "a round", |domain| !domain.history().is_empty());
+    assert!(!domain.nodes()[&3].is_safe(), "{:?}", domain.history());
+    fs::copy(agent.with_file_name("fence_lab"), &agent).expect("the test owns it");
+    let _ = until(&lab, 0, "the proof", |domain| domain.nodes()[&3].is_safe());
+}
+
+#[test]
+#[ignore = "root"]
+fn another_machine_with_the_key_joins_only_after_a_proof() {
+    let text = conf().replace("agent=\"fence_miswired\"", "agent=\"fence_lab\" fails=\"1\"");
+    let lab = Lab::new(&Setup::new(&text, 4));
+    let rack = Rack::new(&lab);
+    let install = |id: &str| fs::write(lab.home(2).dir().join("machine-id"), id).unwrap();
+    install("old");
+    let _ = start(&lab, &rack);
+    let _ = rack.off(2);
+    let _ = until(&lab, 0, "a failed round", |domain| !domain.history().is_empty());
+    rack.on(&[2]);
+    all_in(&lab, 3);
+
+    let _ = rack.off(2);
+    let _ = until(&lab, 0, "the loss", |domain| domain.victims().count() == 1);
+    install("new");
+    rack.on(&[2]);
+    for host in [0, 2] {
+        lab.logged(host, "on a member with fenced: cluster fence confirm 3");
+    }
+    lab.agree(&[0, 1]);
+    let (domain, _) = until(&lab, 0, "the state", |_| true);
+    assert_eq!(domain.victims().count(), 1, "the old host is still lost");
+    let ran = lab.run(0, "cluster fence confirm 3");
+    assert_eq!(ran.code, Some(0), "{ran:?}");
+    let _ = (rack.off(2), until(&lab, 1, "the proof", |domain| domain.nodes()[&3].is_safe()));
+    rack.on(&[2]);
+    all_in(&lab, 3);
 }
 
 #[test]
@@ -135,7 +183,7 @@ fn no_host_is_admitted_without_evidence_about_the_old_one() {
     lab.shows(&[0], "the loss of quorum", |status| !status.quorum.quorate);
     let refused = lab.run(0, "cluster key admit iscsi2 2>&1");
     assert!(refused.stdout.contains("run: cluster accept-loss"), "no quorum: {refused:?}");
-    let ran = lab.run(0, "cluster accept-loss --force --ssh false; cluster key admit iscsi2");
+    let ran = lab.run(0, "cluster accept-loss --force --ssh false && cluster key admit iscsi2");
     assert_eq!(ran.code, Some(0), "it has left cleanly: {ran:?}");
 }
 

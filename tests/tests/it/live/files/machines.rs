@@ -100,6 +100,7 @@ fn a_blank_machine_runs_the_service_of_its_predecessor() {
 
     hosts.replace(2);
     hosts.until(0, "cman_tool status | grep '^Nodes: 2'");
+    hosts.until(0, "cluster fence confirm iscsi3");
     hosts.boot(2, &[]);
     // Its installer has chosen other numbers for users, and there are other disks.
     let _ = hosts.run_ok(

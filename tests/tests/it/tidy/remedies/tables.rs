@@ -41,6 +41,7 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
             ("health/src/access.rs", "cluster replace"),
             ("report/keys.rs", "cluster replace"),
             ("access/lock_out.rs", "cluster accept-loss"),
+            ("health/src/access.rs", "cluster accept-loss"),
         ],
     ),
     (
@@ -49,6 +50,10 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
             ("shell/unproven.rs", "cluster fence confirm"),
             ("ipc/translate.rs", "cluster fence confirm"),
         ],
+    ),
+    (
+        "another_machine_with_the_key_joins_only_after_a_proof",
+        &[("shell/report.rs", "cluster fence confirm")],
     ),
     (
         "a_key_file_that_was_replaced_on_all_nodes_applies_with_the_next_version",
@@ -117,10 +122,11 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
     ),
     (
         "the_primary_of_a_history_stops_before_that_is_given_up",
-        &[
-            ("cluster/loss.rs", "cluster service disable"),
-            ("cluster/loss.rs", "cluster config list"),
-        ],
+        &[("cluster/loss.rs", "cluster service disable"), ("loss/version.rs", "cluster service")],
+    ),
+    (
+        "a_configuration_that_cannot_be_restored_is_named_and_delays_no_consent",
+        &[("loss/version.rs", "cluster config restore")],
     ),
     ("a_lost_majority_is_removed_for_good", &[("plan/change.rs", "or: cluster remove")]),
     (

@@ -85,6 +85,7 @@ fn cluster(scratch: &Path) -> Machines {
 fn blank_machine(hosts: &mut Machines, files: &str) {
     hosts.replace(2);
     hosts.until(0, "cman_tool status | grep '^Nodes: 2'");
+    hosts.until(0, "cluster fence confirm iscsi3");
     hosts.boot(2, &[]);
     let _ = hosts.run_ok(2, &format!("{SSH}\nfiles='{files}'\n{REPOSITORY}"));
     // The user has to confirm the key of the new machine.

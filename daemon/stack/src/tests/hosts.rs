@@ -1,0 +1,108 @@
+//! Another host under the id of a lost node.
+
+use super::*;
+
+const OLD: HostId = HostId { hardware: 3, system: 3 };
+const NEW: HostId = HostId { hardware: 9, system: 9 };
+
+impl World {
+    fn set_unproven(&mut self, id: u32, unproven: Unproven) {
+        self.stacks.get_mut(&node(id)).expect("started").set_unproven(unproven);
+    }
+
+    fn boot(&mut self, id: u32, host: HostId) {
+        self.hosts.insert(node(id), host);
+        self.start(&[id], THREE);
+    }
+
+    /// Starts a host as the third node, and returns whether it becomes a member.
+    fn admits(&mut self, host: HostId) -> bool {
+        let departure = self.nodes(1)[2].departure;
+        self.boot(3, host);
+        let is_refused = |world: &Self| world.has(3, |it| *it == Effect::Exit(Exit::OtherHost));
+        self.until("a verdict", |world| is_refused(world) || world.status(1).members == 3);
+        if !is_refused(self) {
+            return true;
+        }
+        self.ends(3, Exit::OtherHost);
+        self.wait_for_ring(&[1, 2]);
+        assert_eq!(self.nodes(1)[2].departure, departure, "its end proves nothing");
+        false
+    }
+}
+
+/// Three nodes, each with its own host.
+fn running(unproven: &Unproven) -> World {
+    let mut world = World::new();
+    for id in [1, 2, 3] {
+        world.boot(id, HostId { hardware: id.into(), system: id.into() });
+        world.set_unproven(id, unproven.clone());
+    }
+    world.wait_for_ring(&[1, 2, 3]);
+    world
+}
+
+fn with_lost_node(unproven: &Unproven) -> World {
+    let mut world = running(unproven);
+    world.kill(3);
+    world.wait_for_ring(&[1, 2]);
+    world
+}
+
+#[test]
+fn only_the_same_host_returns_without_a_proof() {
+    for unproven in [Unproven::UnlessLeft, Unproven::Listed(set(&[1, 2, 3]))] {
+        let mut world = with_lost_node(&unproven);
+        for other in [NEW, HostId { hardware: 9, ..OLD }, HostId { system: 9, ..OLD }] {
+            assert!(!world.admits(other), "{other:?}");
+        }
+        assert!(world.admits(HostId { system: 0, ..OLD }));
+    }
+    assert!(with_lost_node(&Unproven::Nobody).admits(NEW));
+}
+
+#[test]
+fn a_host_that_appears_before_the_loss_is_noticed_is_refused() {
+    let mut world = running(&Unproven::Listed(set(&[1, 2, 3])));
+    world.kill(3);
+    world.boot(3, NEW);
+    world.ends(3, Exit::OtherHost);
+}
+
+#[test]
+fn one_proof_or_a_clean_departure_frees_the_id() {
+    let mut world = with_lost_node(&Unproven::UnlessLeft);
+    world.set_unproven(2, Unproven::Listed(set(&[1, 2])));
+    assert!(world.admits(NEW));
+
+    let mut world = running(&Unproven::UnlessLeft);
+    world.leave(3, false);
+    world.wait_for_ring(&[1, 2]);
+    world.set_unproven(1, Unproven::Everybody);
+    assert!(!world.admits(NEW), "without quorum, the node may have returned unseen");
+    world.set_unproven(1, Unproven::UnlessLeft);
+    assert!(world.admits(NEW));
+}
+
+#[test]
+fn the_last_host_is_remembered_while_the_members_restart_in_turn() {
+    let listed = Unproven::Listed(set(&[1, 2, 3]));
+    let mut world = with_lost_node(&listed);
+    for id in [1, 2] {
+        world.leave(id, false);
+        world.start(&[id], THREE);
+        world.wait_for_ring(&[1, 2]);
+        world.set_unproven(id, listed.clone());
+    }
+    assert!(!world.admits(NEW));
+}
+
+#[test]
+fn a_node_that_has_missed_a_replacement_does_not_end_the_new_member() {
+    let mut world = with_lost_node(&Unproven::UnlessLeft);
+    world.set_unproven(1, Unproven::Nobody);
+    world.boot(3, NEW);
+    world.apart(&[2], Duration::from_secs(40));
+    world.wait_for_ring(&[1, 2, 3]);
+    assert_eq!(world.status(2).members, 3);
+}
