@@ -176,7 +176,9 @@ impl Reporter {
                 let text = "CMAN: Joined a cluster with disallowed nodes. must die";
                 vec![error(format!("{text} ({} keeps nodes out)", self.name(*by))).about_node(*by)]
             }
-            Report::OtherHost { node } => vec![self.other_host(*node).about_node(*node)],
+            Report::OtherHost { node, is_replaced } => {
+                vec![self.other_host(*node, *is_replaced).about_node(*node)]
+            }
             Report::Differs { node, what } => {
                 let text = format!("{} has different vote settings: {what}", self.name(*node));
                 vec![warning(text).about_node(*node)]
@@ -386,13 +388,19 @@ impl Reporter {
         ))
     }
 
-    fn other_host(&self, node: NodeId) -> Line {
+    fn other_host(&self, node: NodeId, is_replaced: bool) -> Line {
         let name = self.name(node);
+        if is_replaced {
+            return error(format!(
+                "{name} is not admitted: another host has taken the place of this one. Switch \
+                 this one off"
+            ));
+        }
         error(format!(
             "{name} is not admitted: it is another machine or installation than the last host of \
-             this node, which is lost and may still run. Make sure that the old host is off. Then \
-             accept the loss if there is no quorum, and run on a member with fenced: \
-             cluster fence confirm {node}. Afterwards, start the new host again"
+             this node, which is lost and may still run. Make sure that the other host is off. \
+             Then accept the loss if there is no quorum, and run on a member with fenced: \
+             cluster fence confirm {node}. Afterwards, start this one again"
         ))
     }
 

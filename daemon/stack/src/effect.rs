@@ -340,7 +340,8 @@ pub enum Report {
         by: NodeId,
     },
     /// A node is refused: it is another host than the last one with its id, which may still run.
-    OtherHost { node: NodeId },
+    /// `is_replaced` if it is the earlier one.
+    OtherHost { node: NodeId, is_replaced: bool },
     /// A member counts votes with a different configuration than this node.
     Differs {
         node: NodeId,

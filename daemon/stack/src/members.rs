@@ -186,7 +186,8 @@ impl Members {
         let hello = self.nodes.hello(self.voting.quorum().state());
         let mut states =
             vec![(ServiceId::Nodes, hello), (ServiceId::Database, self.database.state())];
-        states.extend(self.nodes.announce_hosts().map(|piece| (ServiceId::Nodes, piece)));
+        let hosts = self.nodes.announce_hosts().into_iter().flatten();
+        states.extend(hosts.map(|piece| (ServiceId::Nodes, piece)));
         let claim = self.database.arbitration.pieces(self.nodes.configured());
         states.extend(claim.into_iter().map(|piece| (ServiceId::Database, piece)));
         states.extend(self.voting.record_state());

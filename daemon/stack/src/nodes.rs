@@ -70,6 +70,8 @@ pub(crate) struct Nodes {
     /// The host of this node; `None` inside a program.
     host: Option<HostId>,
     unproven: Unproven,
+    /// Whether a member has gone since the hosts were judged, so that `unproven` may be outdated.
+    has_lost_member: bool,
 }
 
 /// Nodes of this cluster on the ring that use its version of the configuration.
@@ -121,6 +123,7 @@ impl Nodes {
             is_corosync: config.held.revised.is_some(),
             host: None,
             unproven: Unproven::Nobody,
+            has_lost_member: false,
         }
     }
 
@@ -153,6 +156,7 @@ impl Nodes {
         let survivors = std::mem::take(&mut self.survivors);
         let evidence = &configuration.change.evidence;
         let departed = self.departing(&survivors);
+        self.has_lost_member |= !departed.gone.is_empty();
         for (&id, entry) in &mut self.entries {
             if entry.is_on_ring() && !survivors.contains(&id) {
                 entry.depart(configuration.previous, evidence.get(&id).copied());

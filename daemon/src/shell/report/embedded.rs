@@ -49,7 +49,7 @@ fn text(reporter: &Reporter, report: &Report) -> Option<String> {
         Report::SawDisallowed { by } => {
             format!("{} refuses nodes that return without a restart: ending", name(*by))
         }
-        Report::OtherHost { node } => {
+        Report::OtherHost { node, .. } => {
             format!("{} is another host than before, and cannot be a member yet", name(*node))
         }
         Report::Differs { node, .. } => {

@@ -34,6 +34,8 @@ pub(crate) struct Entry {
     pub(super) reported: Option<Disallowed>,
     /// The last host that was accepted under this id.
     pub(super) host: Option<HostId>,
+    /// The host that it has replaced.
+    pub(super) former_host: Option<HostId>,
     /// Whether another host is on the ring under this id, and is refused.
     pub(super) is_other_host: bool,
 }
@@ -54,6 +56,7 @@ impl Entry {
             killed_on: None,
             reported: None,
             host: None,
+            former_host: None,
             is_other_host: false,
         }
     }

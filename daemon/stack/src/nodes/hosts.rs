@@ -6,14 +6,18 @@
 //! of its host after a ring change, and lists the last hosts of the nodes that have no proof of
 //! their stop. A starting node that is listed with another host is not admitted, and ends.
 //!
-//! The announcement is the second piece of the node table's state. The rule applies if all nodes
-//! have sent one. Numbers are big-endian:
+//! Where nothing gives proofs, as under Pacemaker, a quorate partition admits the new host. If the
+//! old one then returns without a restart, it is refused instead: one id must not vote twice.
 //!
-//! | bytes | content |
-//! |---|---|
-//! | 16 | the host of the sender |
-//! | 1 | 1 if `fenced` has judged the list, otherwise 0 |
-//! | 4 + 16 each | a node without a proof, and its last host; 0 if the sender has not seen it |
+//! The announcement has the second and third piece of the node table's state. The rules apply if
+//! all nodes have sent one. Numbers are big-endian:
+//!
+//! | piece | bytes | content |
+//! |---|---|---|
+//! | 2 | 16 | the host of the sender |
+//! | 2 | 1 | 1 if `fenced` has judged the list, otherwise 0 |
+//! | 2 | 4 + 16 each | a node without a proof, and its last host; 0 if the sender has not seen it |
+//! | 3 | 4 + 16 each | a node, and the host that it had before the present one |
 
 use std::collections::BTreeMap;
 
@@ -50,11 +54,14 @@ pub enum Unproven {
     Listed(NodeSet),
 }
 
+type Hosts = BTreeMap<NodeId, HostId>;
+
 #[derive(Debug)]
 struct Announcement {
     host: HostId,
     is_judged: bool,
-    last_hosts: BTreeMap<NodeId, HostId>,
+    last_hosts: Hosts,
+    former_hosts: Hosts,
 }
 
 impl HostId {
@@ -78,28 +85,41 @@ impl Announcement {
         self.last_hosts.get(&id).copied().filter(|it| *it != HostId::default())
     }
 
-    fn encode(&self) -> Vec<u8> {
-        let mut bytes = Vec::new();
-        self.host.put(&mut bytes);
-        bytes.push(self.is_judged.into());
-        for (id, host) in &self.last_hosts {
-            bytes.extend(id.get().to_be_bytes());
-            host.put(&mut bytes);
-        }
-        bytes
+    fn encode(&self) -> [Vec<u8>; 2] {
+        let mut head = Vec::new();
+        self.host.put(&mut head);
+        head.push(self.is_judged.into());
+        [put_hosts(head, &self.last_hosts), put_hosts(Vec::new(), &self.former_hosts)]
     }
 
-    fn decode(bytes: Bytes) -> Result<Self, MessageError> {
-        let mut reader = Reader::new("list of hosts", bytes);
-        let (host, is_judged) = (HostId::read(&mut reader)?, reader.u8()? != 0);
-        let mut last_hosts = BTreeMap::new();
-        while !reader.is_empty() {
-            let id = reader.u32()?;
-            let id = NodeId::new(id).ok_or_else(|| reader.bad("node", id))?;
-            last_hosts.insert(id, HostId::read(&mut reader)?);
-        }
-        Ok(Self { host, is_judged, last_hosts })
+    fn decode(pieces: [Bytes; 2]) -> Result<Self, MessageError> {
+        let [mut first, second] = pieces.map(|piece| Reader::new("list of hosts", piece));
+        let (host, is_judged) = (HostId::read(&mut first)?, first.u8()? != 0);
+        Ok(Self {
+            host,
+            is_judged,
+            last_hosts: read_hosts(first)?,
+            former_hosts: read_hosts(second)?,
+        })
     }
+}
+
+fn put_hosts(mut bytes: Vec<u8>, hosts: &Hosts) -> Vec<u8> {
+    for (id, host) in hosts {
+        bytes.extend(id.get().to_be_bytes());
+        host.put(&mut bytes);
+    }
+    bytes
+}
+
+fn read_hosts(mut reader: Reader) -> Result<Hosts, MessageError> {
+    let mut hosts = Hosts::new();
+    while !reader.is_empty() {
+        let id = reader.u32()?;
+        let id = NodeId::new(id).ok_or_else(|| reader.bad("node", id))?;
+        hosts.insert(id, HostId::read(&mut reader)?);
+    }
+    Ok(hosts)
 }
 
 impl Nodes {
@@ -112,20 +132,24 @@ impl Nodes {
     }
 
     /// Encodes the announcement of this node. A node inside a program has none.
-    pub(crate) fn announce_hosts(&self) -> Option<Vec<u8>> {
-        let is_unproven = |(id, entry): &(&NodeId, &Entry)| match &self.unproven {
+    pub(crate) fn announce_hosts(&self) -> Option<[Vec<u8>; 2]> {
+        // The votes of this ring are not counted yet, and the loss may have cost the quorum.
+        let rule = if self.has_lost_member { &Unproven::Everybody } else { &self.unproven };
+        let is_unproven = |(id, entry): &(&NodeId, &Entry)| match rule {
             Unproven::Nobody => false,
             Unproven::Everybody => true,
             Unproven::UnlessLeft => entry.departure != Some(Departure::Found(Evidence::Left)),
             Unproven::Listed(nodes) => nodes.contains(id),
         };
         let others = self.entries.iter().filter(|(id, entry)| **id != self.me && entry.configured);
-        let last_hosts =
-            others.filter(is_unproven).map(|(id, it)| (*id, it.host.unwrap_or_default()));
-        let is_judged = matches!(self.unproven, Unproven::Listed(_));
-        Some(
-            Announcement { host: self.host?, is_judged, last_hosts: last_hosts.collect() }.encode(),
-        )
+        let unproven = others.clone().filter(is_unproven);
+        let announcement = Announcement {
+            host: self.host?,
+            is_judged: matches!(rule, Unproven::Listed(_)),
+            last_hosts: unproven.map(|(id, it)| (*id, it.host.unwrap_or_default())).collect(),
+            former_hosts: others.filter_map(|(id, it)| Some((*id, it.former_host?))).collect(),
+        };
+        Some(announcement.encode())
     }
 
     /// Removes the hellos of the nodes that are refused for their hosts, and stores the hosts of
@@ -136,6 +160,7 @@ impl Nodes {
         states: &States,
         outbox: &mut Outbox,
     ) -> Option<Exit> {
+        self.has_lost_member = false;
         let announced = announcements(hellos, states, outbox);
         let judges = Vec::from_iter(announced.values().filter(|it| it.is_judged));
         let is_other = |id: NodeId, host: HostId| {
@@ -144,26 +169,37 @@ impl Nodes {
             let known = Vec::from_iter(announced.values().filter_map(|it| it.last_host(id)));
             !has_proof && !known.is_empty() && known.iter().all(|last| last.differs_from(host))
         };
+        let is_former = |id: NodeId, host: HostId| {
+            announced.values().any(|it| it.former_hosts.get(&id) == Some(&host))
+        };
         let applies = announced.len() == hellos.len();
         for (&id, entry) in &mut self.entries {
             let host = announced.get(&id).map(|it| it.host);
+            let told = || announced.values().find_map(|it| it.former_hosts.get(&id).copied());
+            entry.former_host = entry.former_host.or_else(told);
             match hellos.get(&id) {
                 // A node that was a member may have been admitted by nodes that have a proof.
                 Some(hello) if hello.flags.fresh && applies => {
                     entry.is_other_host = host.is_some_and(|host| is_other(id, host));
                 }
-                Some(_) => entry.is_other_host = false,
+                Some(_) => {
+                    entry.is_other_host = applies && host.is_some_and(|it| is_former(id, it));
+                }
                 None => {
                     let judged = judges.iter().find_map(|it| it.last_host(id));
                     let any = || announced.values().find_map(|it| it.last_host(id));
                     entry.host = judged.or(entry.host).or_else(any);
+                    entry.former_host.take_if(|it| Some(*it) == entry.host);
                     continue;
                 }
             }
             if entry.is_other_host {
-                outbox.report(Report::OtherHost { node: id });
+                let is_replaced = hellos.get(&id).is_some_and(|it| !it.flags.fresh);
+                outbox.report(Report::OtherHost { node: id, is_replaced });
             } else {
-                entry.host = host;
+                let last = std::mem::replace(&mut entry.host, host);
+                let replaced = last.filter(|last| host.is_some_and(|it| it.differs_from(*last)));
+                entry.former_host = replaced.or(entry.former_host).filter(|it| Some(*it) != host);
             }
         }
         let is_refused = self.is_other_host(self.me);
@@ -185,10 +221,10 @@ fn announcements(
 ) -> BTreeMap<NodeId, Announcement> {
     let mut announced = BTreeMap::new();
     for &node in hellos.keys() {
-        match states.pieces(ServiceId::Nodes, node).get(1).cloned().map(Announcement::decode) {
-            Some(Ok(announcement)) => drop(announced.insert(node, announcement)),
-            Some(Err(error)) => outbox.report(Report::Malformed { node, error }),
-            None => {}
+        let [_, first, second, ..] = states.pieces(ServiceId::Nodes, node) else { continue };
+        match Announcement::decode([first.clone(), second.clone()]) {
+            Ok(announcement) => drop(announced.insert(node, announcement)),
+            Err(error) => outbox.report(Report::Malformed { node, error }),
         }
     }
     announced

@@ -63,10 +63,12 @@ fn only_the_same_host_returns_without_a_proof() {
 
 #[test]
 fn a_host_that_appears_before_the_loss_is_noticed_is_refused() {
-    let mut world = running(&Unproven::Listed(set(&[1, 2, 3])));
-    world.kill(3);
-    world.boot(3, NEW);
-    world.ends(3, Exit::OtherHost);
+    for unproven in [Unproven::Listed(set(&[1, 2, 3])), Unproven::Nobody] {
+        let mut world = running(&unproven);
+        world.kill(3);
+        world.boot(3, NEW);
+        world.ends(3, Exit::OtherHost);
+    }
 }
 
 #[test]
@@ -100,9 +102,35 @@ fn the_last_host_is_remembered_while_the_members_restart_in_turn() {
 #[test]
 fn a_node_that_has_missed_a_replacement_does_not_end_the_new_member() {
     let mut world = with_lost_node(&Unproven::UnlessLeft);
+    let absent = world.stacks.remove(&node(2)).expect("started");
+    world.kill(2);
+    world.wait_for_ring(&[1]);
     world.set_unproven(1, Unproven::Nobody);
     world.boot(3, NEW);
-    world.apart(&[2], Duration::from_secs(40));
+    world.wait_for_ring(&[1, 3]);
+    world.stacks.insert(node(2), absent);
+    world.drain(node(2));
     world.wait_for_ring(&[1, 2, 3]);
     assert_eq!(world.status(2).members, 3);
+}
+
+#[test]
+fn a_replaced_host_that_has_kept_running_does_not_vote_beside_its_successor() {
+    let mut world = running(&Unproven::Nobody);
+    let old = world.stacks.remove(&node(3)).expect("started");
+    world.kill(3);
+    world.wait_for_ring(&[1, 2]);
+    assert!(world.admits(NEW));
+    world.kill(3);
+    for id in [1, 2] {
+        world.wait_for_ring(&[1, 2]);
+        world.leave(id, false);
+        world.start(&[id], THREE);
+    }
+    world.wait_for_ring(&[1, 2]);
+    world.stacks.insert(node(3), old);
+    world.drain(node(3));
+    world.ends(3, Exit::OtherHost);
+    world.wait_for_ring(&[1, 2]);
+    assert!(world.admits(OLD), "after a restart");
 }
