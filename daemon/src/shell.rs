@@ -438,6 +438,7 @@ impl Shell {
                 Effect::NotifyAll { to, notice } => self.sources.ipc.notify_all(&to, &notice),
                 Effect::Report(report) => {
                     self.report(&report);
+                    self.dismiss_guests(now, &report);
                     self.faults.due = now;
                 }
                 Effect::File(job) => self.file(job),

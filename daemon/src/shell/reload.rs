@@ -135,6 +135,8 @@ pub(super) struct Reload {
     known: watch::Sender<Known>,
     /// The key files of the text in use.
     key_files: Vec<PathBuf>,
+    /// Whether the text that was staged last is refused, and further votes would not help.
+    pub(super) is_refused: bool,
 }
 
 /// State of the task that runs the jobs.
@@ -204,7 +206,16 @@ impl Reload {
             }
         });
         let (texts, evaluations) = (BTreeMap::new(), BTreeMap::new());
-        Self { jobs, done, texts, evaluations, retry: None, known, key_files: key_files(running) }
+        Self {
+            jobs,
+            is_refused: false,
+            done,
+            texts,
+            evaluations,
+            retry: None,
+            known,
+            key_files: key_files(running),
+        }
     }
 
     /// Updates the names and addresses that this node uses.
@@ -224,6 +235,7 @@ impl Reload {
 
     /// Starts to check whether this node can apply a text, and to write it to disk.
     pub(super) fn stage(&mut self, text: Text) {
+        self.is_refused = false;
         self.texts.insert(text.ticket, text.clone());
         self.ask(Job::Stage(text));
     }

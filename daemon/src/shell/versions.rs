@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use confdb::replica::Ticket;
-use totem::NodeSet;
+use confdb::replica::{Event, Outcome, Rejection, Ticket};
+use totem::{Instant, NodeSet};
 use tracing::{error, info, warn};
 
 use super::reload::{Done, Reload, ReloadError, Text};
@@ -13,7 +13,7 @@ use super::{OWN, Shell};
 use crate::configuration::InUse;
 use crate::refusals::refusal_for_program;
 use crate::stack::command::{Command, NodeEntry, RequestId};
-use crate::stack::effect::{FileJob, NotReloaded};
+use crate::stack::effect::{FileJob, NotReloaded, Report};
 use crate::stack::reconfigure::Reconfiguration;
 
 /// The new nodes of a refused version are admitted for this time, because the version may need
@@ -24,10 +24,8 @@ impl Shell {
     /// Handles the result of a job on a text of the configuration.
     pub(super) fn reloaded(&mut self, done: Done) {
         let now = self.clock.now();
-        // A dry run admits nobody.
         if let Done::Staged(_, Ok(new)) = &done {
-            self.sources.net.expect_nodes(&new.settings.nodes, now + GUEST_TIME);
-            self.stack.expect_nodes(now, &Reload::reconfiguration(new), now + GUEST_TIME);
+            self.expect_guests(now, new);
         }
         self.faults.protect_after(now, &done);
         match done {
@@ -83,6 +81,26 @@ impl Shell {
         }
         self.faults.due = now;
         self.drain(now);
+    }
+
+    /// Admits the new nodes of a staged version, unless it is refused whatever the votes are.
+    fn expect_guests(&mut self, now: Instant, new: &Evaluation) {
+        if !self.sources.reload.is_refused && self.objection(new).is_none() {
+            self.sources.net.expect_nodes(&new.settings.nodes, now + GUEST_TIME);
+            self.stack.expect_nodes(now, &Reload::reconfiguration(new), now + GUEST_TIME);
+        }
+    }
+
+    /// Ends the admission of the new nodes of a version that is refused, unless it lacks votes.
+    pub(super) fn dismiss_guests(&mut self, now: Instant, report: &Report) {
+        if let Report::Version { event: Event::Aborted { why, .. }, .. } = report
+            && let Outcome::Refused { reason, .. } = why
+            && !matches!(reason, Rejection::CostsQuorum(_))
+        {
+            self.sources.reload.is_refused = true;
+            self.sources.net.expect_nodes(&[], now);
+            self.stack.dismiss_guests(now);
+        }
     }
 
     /// Replaces advice that a program cannot follow. The result has the same kind of reply.

@@ -96,7 +96,19 @@ mod tests {
         let ((jobs, queue), (_, done)) = (mpsc::channel(1), mpsc::channel(1));
         let (known, _) = watch::channel(Known::default());
         let (texts, evaluations) = (BTreeMap::new(), BTreeMap::new());
-        (Reload { jobs, done, texts, evaluations, retry: None, known, key_files }, queue)
+        (
+            Reload {
+                jobs,
+                done,
+                texts,
+                evaluations,
+                retry: None,
+                known,
+                key_files,
+                is_refused: false,
+            },
+            queue,
+        )
     }
 
     #[tokio::test]

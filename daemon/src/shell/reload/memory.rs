@@ -51,7 +51,16 @@ impl Reload {
             }
         });
         let (texts, evaluations) = (BTreeMap::new(), BTreeMap::new());
-        Self { jobs, done, texts, evaluations, retry: None, known, key_files: Vec::new() }
+        Self {
+            jobs,
+            done,
+            texts,
+            evaluations,
+            retry: None,
+            known,
+            key_files: Vec::new(),
+            is_refused: false,
+        }
     }
 }
 

@@ -56,6 +56,13 @@ impl Stack {
         self.change_keys(now, |_| {});
     }
 
+    /// Ends the time of the nodes of [`Self::expect_nodes`] now.
+    pub fn dismiss_guests(&mut self, now: Instant) {
+        if let Some(end) = &mut self.services.key.seating.guests_end {
+            *end = now;
+        }
+    }
+
     /// The keys that the configuration names, while the packets have an agreed key in their place.
     #[must_use]
     pub fn configured_keys(&self) -> Option<Keyring> {
