@@ -95,6 +95,8 @@ impl Session<'_, '_, '_> {
             ..Plan::default()
         };
         let mut progress = Progress::default();
+        let overtaken = version::overtaken(&here.name, loss.picture.status.config_version)
+            .filter(|_| loss.replaced_version().is_none());
         // Without a register, nothing shows that a run on another node has not raised the version.
         let is_in_doubt = force && !loss.is_current && !loss.side.absent.is_empty();
         if loss.waits() || progress::is_incomplete(&loss.side) || is_in_doubt {
@@ -117,11 +119,22 @@ impl Session<'_, '_, '_> {
             if loss.gives_up_hosts() {
                 parts.push(("the configuration".to_owned(), version::steps(&side, &here, &conf)));
             }
-            parts.extend(loss.into_parts());
+            let replaced = loss.replaced_version();
+            let restore = replaced.map(|it| vec![version::restore(&side, it)]);
+            let mark = replaced.map(|it| version::mark(&side, it));
+            let mut later = loss.into_parts();
+            // The daemon may refuse the text, which must not keep anything else waiting.
+            later.extend(restore.map(|it| ("the earlier configuration".to_owned(), it)));
+            if let Some((_, steps)) = later.first_mut() {
+                steps.splice(..0, mark);
+            }
+            parts.extend(later);
             plan.steps = progress.track(&side, parts, dry_run);
         } else if loss.is_current {
             plan.findings.extend(loss.unknown_copies());
         }
+        // It comes last, so that it prevents no other consent.
+        plan.steps.extend(overtaken.map(|it| Step::later(move |_| Err(vec![it]))));
         let (cluster, options) = (RealCluster::new(remote), StepOptions { dry_run, seconds });
         let mut outcome =
             self.with_runner(&cluster, options, progress::COMPLETE, |it| it.carry_out(plan));
@@ -230,6 +243,7 @@ impl Loss {
     fn waits(&self) -> bool {
         self.votes.is_some()
             || self.register.is_some()
+            || self.replaced_version().is_some()
             || self.files.iter().any(|it| it.needs_consent)
             || self.clones.iter().any(|it| it.needs_consent && it.keeps.is_some())
     }
@@ -297,7 +311,9 @@ impl Loss {
     /// The version of this history that the configuration of the other one has replaced.
     fn replaced_version(&self) -> Option<u64> {
         let is_own_file = !self.is_corosync && !Environment::from_env().uses_directory();
-        self.register.as_ref()?.replaced_version.filter(|_| is_own_file)
+        let known = self.register.as_ref().and_then(|it| it.replaced_version);
+        let pending = || version::pending(self.picture.status.config_version);
+        known.or_else(pending).filter(|_| is_own_file)
     }
 
     /// The frozen services, if two histories have met. Their managers have merged the freezes.
@@ -425,7 +441,6 @@ impl Loss {
     /// The parts for the register, the clones and the files.
     fn into_parts(self) -> Vec<Part> {
         let (is_repair, mut parts) = (self.is_repair(), Vec::new());
-        let restore = self.replaced_version().map(|it| version::restore(&self.side, it));
         let may_lack_clones = !is_repair && self.unrecorded.is_empty();
         let Self { side, register, is_current, files, are_files_unknown, mut clones, .. } = self;
         let is_used = is_current || register.is_some();
@@ -443,8 +458,6 @@ impl Loss {
             };
             parts.push(part("the register", Box::new(work)));
         }
-        // The daemon may refuse the text, which must not keep the register waiting.
-        parts.extend(restore.map(|it| ("the earlier configuration".to_owned(), vec![it])));
         if is_repair || !is_used {
             return parts;
         }

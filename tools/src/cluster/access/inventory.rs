@@ -113,7 +113,7 @@ pub(in crate::cluster) const STATE_DIR: &str = "\"${CLUSTER_LIB_DIR:-/var/lib/cl
 /// lock numbers stay, because they must only rise, and so do the logs.
 const STATE: [&str; 12] = [
     "register*",
-    "incomplete_consent",
+    "incomplete_*",
     "files",
     "promotions.json",
     "services.*",

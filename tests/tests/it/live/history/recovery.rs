@@ -361,11 +361,12 @@ mod long {
             site.until(0, "cluster accept-loss 2>&1 | grep 'cluster service disable db'");
             assert_eq!(site.run(0, "cluster accept-loss --force").code, Some(3));
             site.until(0, "cluster service disable db && cluster service freeze b");
-            site.until(
-                0,
-                "cluster accept-loss | grep 'service:b  *frozen' && cluster service unfreeze b",
-            );
-            let shown = follow(site, 0, "has another history than iscsi2", "Two histories meet");
+            site.until(0, "cluster accept-loss | grep 'service:b  *frozen'");
+            site.until(0, "cluster accept-loss -f 2>&1 | grep 'applied to the earlier config'");
+            site.until(0, "cluster service unfreeze b");
+            let ran = site.run(0, "cluster accept-loss --force");
+            let shown = &ran.stdout;
+            assert_eq!(ran.code, Some(0), "{ran:?}");
             assert!(shown.contains("version 2, from before the histories met"), "{shown}");
             assert!(shown.contains("are undone: autostart"), "{shown}");
             site.until(0, "cluster service show b | grep disabled");
@@ -390,12 +391,19 @@ mod long {
             site.until(0, "cluster service disable db");
             let ran =
                 site.run(0, "mv $CLUSTER_CONF.1 $CLUSTER_CONF.x; cluster accept-loss -f 2>&1");
-            let has_remedy = ran.stdout.contains("run: cluster config restore 1");
+            let has_remedy = ran.stdout.contains("cluster.conf.1, or copy it");
             assert!(ran.code == Some(1) && has_remedy, "{ran:?}");
-            site.until(0, "cluster accept-loss --force");
             push(site, 0, "later");
-            site.until(0, "cp $CLUSTER_CONF.x $CLUSTER_CONF.1 && cluster config restore 1");
-            site.until(0, "cluster service enable db");
+            assert_eq!(site.run(0, "cluster accept-loss --force").code, Some(1));
+            site.until(0, "cp $CLUSTER_CONF.x $CLUSTER_CONF.1 && cluster service enable db");
+            let editor = site.path("editor");
+            std::fs::write(&editor, "sed -i \"s,<rm>,&<service name='a'/>,\" \"$1\"").unwrap();
+            site.until(0, &format!("EDITOR='sh {}' cluster config edit -f", editor.display()));
+            let ran = site.run(0, "cluster accept-loss -f 2>&1");
+            assert!(ran.code != Some(0) && ran.stdout.contains("config restore 1"), "{ran:?}");
+            site.until(0, "cluster config restore 1");
+            site.until(0, "rm ${CLUSTER_LIB_DIR:-/var/lib/cluster}/incomplete_restore");
+            site.until(0, "cluster accept-loss | grep 'nothing waits'");
             until_primary(site, 0);
         });
     }
