@@ -32,6 +32,8 @@ pub(super) enum Condition {
     },
     /// No copy that could not be stopped is recorded for a node.
     NoCopyOn(String),
+    /// No service waits for the proof that the node with this id and name has stopped.
+    Proven(u32, String),
     /// No node may still run a removed service or clone.
     NoRemains(String),
     /// These services and clones run, unless they are disabled.
@@ -72,7 +74,9 @@ impl fmt::Display for Condition {
                 f.write_str("the services run")
             }
             Self::RunsOn(service, node) => write!(f, "{service} runs on {node}"),
-            Self::NoCopyOn(node) => write!(f, "rgmanager knows that {node} has stopped"),
+            Self::NoCopyOn(node) | Self::Proven(_, node) => {
+                write!(f, "rgmanager knows that {node} has stopped")
+            }
             Self::NoRemains(service) => write!(f, "no copy of {service} runs"),
             Self::Managed(nodes) => write!(f, "rgmanager runs on {}", list(nodes)),
             Self::Member(node) => write!(f, "{node} is a member"),
@@ -109,6 +113,7 @@ impl Condition {
                 running(facts, view()?, moving)
             }
             Self::NoCopyOn(node) => pending_if(has_stuck_copy(view()?, node), "the proof"),
+            Self::Proven(id, _) => pending_if(view()?.services.awaits(*id), "the proof"),
             Self::NoRemains(service) => no_remains(view()?, service),
             Self::Applied => applied(facts, view()?),
             Self::Settled(names) => settled(facts, view()?, names),

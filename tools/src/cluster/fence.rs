@@ -174,7 +174,7 @@ fn add<'a>(
         return Err(Finding::new(format!("{name} fences no node"), remedy));
     }
     let remote = &draft.cluster.remote;
-    let agent = Agent::read(remote, &draft.here.name, agent)?;
+    let agent = Agent::read_for(remote, &draft.here.name, agent, &assignments(device)?)?;
     let mut arguments = given(device, &agent)?;
     complete(remote, &draft.here.name, &agent, &mut arguments, &mut targets)?;
     let method = device.method.as_deref().unwrap_or(name);
@@ -193,7 +193,8 @@ fn change<'a>(
     let element = plan::require(editor, name)?;
     let path = editor.tree().path(element).to_string();
     let agent = value(editor.tree(), element, "agent");
-    let agent = Agent::read(remote, &draft.here.name, &agent)?;
+    let all = [assignments(device)?, arguments(editor.tree(), element, &[])].concat();
+    let agent = Agent::read_for(remote, &draft.here.name, &agent, &all)?;
     let _ = plan::targets(editor, without)?;
     let new = plan::targets(editor, &device.nodes)?;
 
@@ -228,10 +229,14 @@ fn change<'a>(
     Ok(Request { name, agent, arguments, targets })
 }
 
+/// The arguments of the command line.
+fn assignments(device: &DeviceOptions) -> Result<Vec<(String, String)>, Finding> {
+    device.arguments.iter().map(|text| assignment(text)).collect()
+}
+
 /// The arguments of the command line, and the password.
 fn given(device: &DeviceOptions, agent: &Agent) -> Result<Vec<(String, String)>, Finding> {
-    let mut all =
-        device.arguments.iter().map(|text| assignment(text)).collect::<Result<Vec<_>, _>>()?;
+    let mut all = assignments(device)?;
     if let Some(file) = &device.password_file {
         let text = read_password(file).map_err(|why| {
             let file = file.display();

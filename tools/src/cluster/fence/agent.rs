@@ -3,7 +3,7 @@
 //! Arguments are passed on standard input, as `fenced` does, so that `ps` does not show passwords.
 
 use agents::metadata::{Action, Metadata, Parameter};
-use confdb::cluster::fencing::proof::OWN_ATTRIBUTES;
+use confdb::cluster::fencing::proof::{OWN_ATTRIBUTES, WITHOUT_METADATA, is_set};
 
 use crate::cluster::finding::{Finding, suggest};
 use crate::cluster::plan::shell_quote;
@@ -63,6 +63,20 @@ impl Agent {
                 format!("try {name} -o metadata"),
             )),
         }
+    }
+
+    /// Like [`Agent::read`]. If the `arguments` accept that, an agent without metadata has neither
+    /// known parameters nor actions.
+    pub(super) fn read_for(
+        remote: &Remote,
+        here: &str,
+        name: &str,
+        arguments: &[(String, String)],
+    ) -> Result<Self, Finding> {
+        Self::read(remote, here, name).or_else(|why| {
+            let blank = Self::parse(name, b"<resource-agent/>");
+            blank.filter(|_| is_set(arguments, WITHOUT_METADATA)).ok_or(why)
+        })
     }
 
     fn parse(name: &str, text: &[u8]) -> Option<Self> {

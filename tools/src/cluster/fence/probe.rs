@@ -139,7 +139,8 @@ pub(super) fn device(testers: Testers<'_>, tree: &Tree, name: &str) -> Vec<Findi
 fn test_all(testers: Testers<'_>, mut all: Vec<Device>, checks_arguments: bool) -> Vec<Finding> {
     all.retain(|it| !it.ports.is_empty() && !WITHOUT_DEVICE.contains(&it.agent.as_str()));
     let tested = in_parallel(&all, |device| {
-        let agent = Agent::read(testers.remote, testers.here, &device.agent)?;
+        let arguments = device.ports.first().map_or(&[][..], |it| &it.arguments);
+        let agent = Agent::read_for(testers.remote, testers.here, &device.agent, arguments)?;
         if checks_arguments {
             device.ports.iter().try_for_each(|it| check_arguments(testers, &agent, it))?;
         }

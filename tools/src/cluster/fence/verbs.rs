@@ -73,7 +73,9 @@ pub(super) fn confirm(cluster: &dyn Inspect, facts: &Facts, name: &str) -> Check
     if node.is_safe() {
         steps.extend(gate::await_earlier_run(facts));
     }
-    steps.extend(gate::await_running(gate::expected(&effects)).filter(|_| is_quorate));
+    if let Some(running) = gate::await_running(gate::expected(&effects)).filter(|_| is_quorate) {
+        steps.extend([Step::Wait(Condition::Proven(id, name.to_owned())), running]);
+    }
     Ok(Plan { steps, effects, result, recovery: gate::SHOW_SERVICES.to_owned(), ..Plan::default() })
 }
 

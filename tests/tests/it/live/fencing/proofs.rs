@@ -96,6 +96,22 @@ fn an_agent_without_metadata_gives_no_proof_until_it_has_them() {
 
 #[test]
 #[ignore = "root"]
+fn the_attribute_for_an_agent_without_metadata_ends_the_warning() {
+    let lab = Lab::new(&Setup::new(&conf().replace(" without_metadata=\"1\"", ""), 4));
+    let rack = Rack::new(&lab);
+    let agent = start(&lab, &rack);
+    let _ = until(&lab, 0, "the first check", |it| {
+        it.nodes()[&3].trouble.contains("without_metadata=1")
+    });
+    let path = format!("PATH={}:$PATH", agent.parent().expect("it has one").display());
+    let change = "cluster fence change miswired without_metadata=1 --force --ssh false";
+    let ran = lab.run(0, &format!("{path} {change}"));
+    assert_eq!(ran.code, Some(0), "{ran:?}");
+    let _ = until(&lab, 0, "the next check", |it| it.nodes()[&3].trouble.is_empty());
+}
+
+#[test]
+#[ignore = "root"]
 fn another_machine_with_the_key_joins_only_after_a_proof() {
     let text = conf().replace("agent=\"fence_miswired\"", "agent=\"fence_lab\" fails=\"1\"");
     let lab = Lab::new(&Setup::new(&text, 4));
