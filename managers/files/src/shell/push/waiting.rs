@@ -229,7 +229,9 @@ pub(super) async fn finish(
             pushed.problems.extend(problems.into_iter().map(|why| (context.name(*node), why)));
             false
         });
-        context.report(format!("{} to install the files", context.list(&working)));
+        if !working.is_empty() {
+            context.report(format!("{} to install the files", context.list(&working)));
+        }
         probe(context, name, &working, &mut probes, &mut next_probe);
     }
 }

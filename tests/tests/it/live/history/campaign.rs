@@ -355,6 +355,15 @@ impl<'s> Life<'s> {
         }
     }
 
+    /// Fills the directory of a restored host if it asks for that. It does if the backup lacks an
+    /// agreed file, because the directory is a mount point, and a new one.
+    fn refill(&self, host: usize) -> bool {
+        let asks = |it: &str| it.contains(&format!("iscsi{} cannot read /mnt/files", host + 1));
+        self.damaged.contains(&host)
+            && asks(&self.site.run(host, "cluster-files status").stdout)
+            && self.site.run(host, "cluster-files refill /mnt/files").code == Some(0)
+    }
+
     /// Starts all hosts, and waits until they have the same version, and the clone runs.
     fn recover(&mut self) {
         let (site, order) = (self.site, self.shuffled());
@@ -377,7 +386,7 @@ impl<'s> Life<'s> {
             if may_ask
                 && since.elapsed() > CONSENT_DELAY
                 && members == order.len()
-                && (self.consent(host) || self.choose_primary(host))
+                && (self.consent(host) || self.choose_primary(host) || self.refill(host))
             {
                 since = Instant::now();
             }
