@@ -85,11 +85,13 @@ const FAILURES: [(HostFailure, Option<u32>); 5] = [
 /// The hosts cannot be created, a program is missing, or the results file cannot be written.
 pub fn failures(plan: &Plan, journal: &mut Journal) -> Result<(), String> {
     for &nodes in &plan.nodes {
-        let site = TestHosts::new(nodes, plan.mtu)?;
-        let tools = Tools::find(&site, &plan.engines)?;
         for _ in 0..plan.rounds {
             for (host_failure, token) in FAILURES {
                 for &engine in &plan.engines {
+                    // A host sends about one ICMP error a second. After an earlier run, the loss of
+                    // its daemon would be noticed late.
+                    let site = TestHosts::new(nodes, plan.mtu)?;
+                    let tools = Tools::find(&site, &[engine])?;
                     let start = Start { engine, nodes, token };
                     let took = failure(&site, &tools, start, host_failure);
                     note("failure", host_failure.name(), start, took, journal)?;
