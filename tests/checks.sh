@@ -6,7 +6,13 @@ ci_live='test(/^live::(access|admission|agreed_key|callbacks|cman|conflicts|demo
     | test(/^live::(last_quorum|objects|quorum_loss|replicas|stored|transcripts|versions)::/)
     | test(/^live::(fencing|files|history|locks|services)::[^:]+$/)'
 # Simulations and searches that take minutes.
-searches='test(/(^|::)long::/) - test(/^live::/) - kind(test) | test(/^(planted|run)::every_planted_bug_is_found$/)'
+searches='test(/(^|::)long::/) - test(/^live::/) - kind(test) | test(/^(planted|run)::every_planted_bug_is_found$/)
+    | test(/^key_agreement::tests::no_fault_during_(a_change|its_first_start)_/)
+    | test(/^voting::(votes_set_during_a_state_transfer|a_split_during_a_return_.*_of_pcs$)/)
+    | test(crash_points::interrupted_membership_changes) | test(search::seats_that_ignore_the_added_voters)'
+# These fill a limit or a file of many megabytes.
+limits='test(large_backups_are_removed_earlier) | test(parsing_needs_linear_time) | test(clients_cannot_exhaust_memory)
+    | test(connections_of_guests_above_the_limit) | test(size_is_limited_and_the_end_kept)'
 # These need an earlier release, or packages that only tests/release installs.
 upgrades='test(/^live::(last_release|packages|upgrades)::/) | binary_id(clusterd::upgrade)'
 servers='test(/^runner::tests::servers::/) | binary(stores) & test(long::)'
@@ -14,7 +20,7 @@ servers='test(/^runner::tests::servers::/) | binary(stores) & test(long::)'
 by_script='test(/^live::(arm64|files::speed)::/) | test(/^live::(history|life)::long::drawn/)'
 # Everything else is a test of CI, or of the step `hosts`.
 ci="not (test(/(^|::)long::/) | test(/^(live|directory)::/) - ($ci_live) | test(page::tests::browser) | test(promtool)
-    | test(adopt::prediction) | $searches | $upgrades | $servers)"
+    | test(adopt::prediction) | $limits | $searches | $upgrades | $servers)"
 hosts="not ($ci | $searches | $upgrades | $servers | $by_script)"
 
 failed=()
