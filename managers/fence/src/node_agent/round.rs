@@ -6,6 +6,7 @@
 
 use std::time::Duration;
 
+use confdb::cluster::fencing::proof::{WITHOUT_METADATA, is_set};
 use runtime::planted;
 
 use crate::domain::{Call, Domain, FenceAttempt, RoundResult};
@@ -89,7 +90,13 @@ impl Round {
     /// Whether later metadata give another verdict on the running agent than the round has used.
     pub(super) fn is_misjudged(&self, later: &Agents) -> bool {
         let Next::Ask(step) = self.fencing.sequence.next() else { return false };
-        self.fencing.device(&step).is_some_and(|it| !later.agrees_with(&self.agents, &it.agent))
+        let Some(Device { agent, arguments, .. }) = self.fencing.device(&step) else {
+            return false;
+        };
+        if is_set(arguments, WITHOUT_METADATA) {
+            return later.doubtful_off(agent) != self.agents.doubtful_off(agent);
+        }
+        !later.agrees_with(&self.agents, agent)
     }
 
     /// Handles the result of an agent. Returns the name of a wrong port that has reported "on".

@@ -92,10 +92,16 @@ fn a_missing_method_is_reported_and_fencing_is_retried() {
 
 /// A plan with one fence method for node 2.
 pub(super) fn plan() -> Plan {
-    let text = "<cluster><clusternodes><clusternode name=\"node2\" nodeid=\"2\"><fence>\
-                <method name=\"1\"><device name=\"d\"/></method></fence></clusternode>\
-                </clusternodes><fencedevices><fencedevice name=\"d\" agent=\"fence_x\"/>\
-                </fencedevices></cluster>";
+    plan_with("")
+}
+
+fn plan_with(attribute: &str) -> Plan {
+    let text = format!(
+        "<cluster><clusternodes><clusternode name=\"node2\" nodeid=\"2\"><fence>\
+         <method name=\"1\"><device name=\"d\"/></method></fence></clusternode></clusternodes>\
+         <fencedevices><fencedevice name=\"d\" agent=\"fence_x\" {attribute}/></fencedevices>\
+         </cluster>"
+    );
     Plan::read(&confdb::load::xml::load("cluster.conf", text.as_bytes()).tree)
 }
 
@@ -115,6 +121,27 @@ fn a_running_fence_agent_is_not_restarted_when_a_node_joins() {
     };
     assert_eq!(pauses(true), []);
     assert!(matches!(pauses(false)[..], [Action::Abort(_)]), "without quorum it is ended");
+}
+
+#[test]
+fn a_success_of_an_agent_that_turns_out_to_lack_metadata_counts_only_with_the_attribute() {
+    for (attribute, is_safe) in [("", false), ("without_metadata=\"1\"", true)] {
+        let (mut node_agent, mut domain) = two();
+        node_agent.set_plan(DELAYS, plan_with(attribute));
+        domain.on_view([(1, 1)]);
+        let mut done = at(1, &mut node_agent, &mut domain, Input::Seen(silent_loss()));
+        for _ in 0..3 {
+            done.extend(at(1, &mut node_agent, &mut domain, Input::Nothing));
+        }
+        let shooting = done.iter().find_map(|it| {
+            if let Action::Call { shooting, .. } = it { Some(*shooting) } else { None }
+        });
+        node_agent.set_agents([("fence_x".to_owned(), None)].into_iter().collect());
+        let (shooting, words) = (shooting.unwrap(), String::new());
+        at(2, &mut node_agent, &mut domain, Input::Answered { shooting, worked: true, words });
+        (0..3).for_each(|_| drop(at(2, &mut node_agent, &mut domain, Input::Nothing)));
+        assert_eq!(domain.history().iter().any(|it| it.stopped), is_safe, "{domain:?}");
+    }
 }
 
 #[test]
