@@ -2243,6 +2243,9 @@ pub struct RegisterView {
     /// The last version of the configuration of this history, if another one has replaced it.
     #[prost(uint64, optional, tag = "14")]
     pub replaced_version: ::core::option::Option<u64>,
+    /// Whether the needed nodes have another history, also if the reason is a missing quorum.
+    #[prost(bool, tag = "15")]
+    pub has_diverged: bool,
 }
 /// The result of a swap or of a consent.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -2611,6 +2614,10 @@ pub enum FaultKind {
     NeedsFiles = 13,
     /// Every user can read a file with passwords. `detail` is its path, `: ` and the error.
     ExposedFile = 14,
+    /// A host was refused under the id of `node`, because another one has had that id last.
+    OtherHost = 15,
+    /// A host at the address of `node` gets the agreed key. Only a refused version lists it.
+    Guest = 16,
     /// The node's record of the register is damaged. `detail` has its path and the reason.
     RegisterDamaged = 30,
     /// A record of the register was set aside. `detail` is the path of that file.
@@ -2640,6 +2647,8 @@ impl FaultKind {
             Self::NoDeviceVote => "FAULT_KIND_NO_DEVICE_VOTE",
             Self::NeedsFiles => "FAULT_KIND_NEEDS_FILES",
             Self::ExposedFile => "FAULT_KIND_EXPOSED_FILE",
+            Self::OtherHost => "FAULT_KIND_OTHER_HOST",
+            Self::Guest => "FAULT_KIND_GUEST",
             Self::RegisterDamaged => "FAULT_KIND_REGISTER_DAMAGED",
             Self::RegisterSetAside => "FAULT_KIND_REGISTER_SET_ASIDE",
             Self::RegisterDisk => "FAULT_KIND_REGISTER_DISK",
@@ -2663,6 +2672,8 @@ impl FaultKind {
             "FAULT_KIND_NO_DEVICE_VOTE" => Some(Self::NoDeviceVote),
             "FAULT_KIND_NEEDS_FILES" => Some(Self::NeedsFiles),
             "FAULT_KIND_EXPOSED_FILE" => Some(Self::ExposedFile),
+            "FAULT_KIND_OTHER_HOST" => Some(Self::OtherHost),
+            "FAULT_KIND_GUEST" => Some(Self::Guest),
             "FAULT_KIND_REGISTER_DAMAGED" => Some(Self::RegisterDamaged),
             "FAULT_KIND_REGISTER_SET_ASIDE" => Some(Self::RegisterSetAside),
             "FAULT_KIND_REGISTER_DISK" => Some(Self::RegisterDisk),

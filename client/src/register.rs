@@ -113,6 +113,8 @@ pub struct View {
     pub has_list: bool,
     /// The last version of the configuration of this history, if another one has replaced it.
     pub replaced_version: Option<u64>,
+    /// Whether the needed nodes have another history, also if the reason is a missing quorum.
+    pub has_diverged: bool,
 }
 
 /// A request to the witness. `quorum::register::Claim::apply` decides it.

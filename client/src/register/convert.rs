@@ -82,6 +82,7 @@ impl From<proto::RegisterView> for View {
             claim: it.claim.map(Claim::from),
             has_list: it.has_list,
             replaced_version: it.replaced_version,
+            has_diverged: it.has_diverged,
         }
     }
 }

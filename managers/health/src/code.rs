@@ -94,6 +94,7 @@ codes! {
     FencingPending, "fencing_pending", FencingPending, Warning, "a lost node is being fenced";
     NodeRefused, "node_refused", NodeMissing, Warning,
         "a node runs, and is not admitted or lacks the agreed key";
+    OtherHost, "other_host", Waiting, Warning, "another host was refused under the id of a node";
     NodeMissing, "node_missing", NodeMissing, Warning, "a node was lost, or has not joined";
     OldRelease, "old_release", NodeMissing, Warning, "a node is ignored, because it is too old";
     NodeUnknown, "node_unknown", Waiting, Warning,
@@ -179,7 +180,7 @@ codes! {
     FilesFailed, "files_failed", Waiting, Warning, "a group of files needs attention on a node";
     FilesUnknown, "files_unknown", Waiting, Warning, "`cluster-files` does not answer on this node";
     NoKey, "no_key", Waiting, Warning, "the cluster has no key";
-    KeyExposed, "key_exposed", Waiting, Warning, "a former host has the key of the cluster";
+    KeyExposed, "key_exposed", Waiting, Warning, "a former or unconfigured host can have the key";
     PasswordsExposed, "passwords_exposed", Waiting, Warning,
         "every user of a node can read a file with passwords or a key";
     KeyInMemory, "key_in_memory", Waiting, Warning,

@@ -116,6 +116,8 @@ fn judge(picture: &Picture, node: &Node, program: &str, fault: &Fault) -> List {
             found(Code::LinkDown, second, [&predicate, why, crate::nodes::CHECK_LINK])
         }
         FaultKind::OldRelease => old_release(&other_name, detail),
+        FaultKind::OtherHost => other_host(&other_name),
+        FaultKind::Guest => guest(&other_name, picture),
         FaultKind::OldManager => {
             let predicate = format!("is without a working {program}, and recovers nothing");
             let why = format!("the one on {other_name} is older than release 0.5");
@@ -155,6 +157,26 @@ fn judge(picture: &Picture, node: &Node, program: &str, fault: &Fault) -> List {
         | FaultKind::NeedsFiles
         | FaultKind::Files => return List::new(),
     }]
+}
+
+fn other_host(name: &str) -> (Code, Found) {
+    let why = "a host has tried to join under its id, and another machine or installation had that";
+    let remedy = format!(
+        "switch off the host that is not to stay. If that one was the last member, restore the \
+         quorum, and where fenced runs: cluster fence confirm {}. Then start the other one",
+        quote(name)
+    );
+    found(Code::OtherHost, name, ["is refused on another host", why, &remedy])
+}
+
+fn guest(name: &str, picture: &Picture) -> (Code, Found) {
+    let why = "a refused version adds it, so a host at its address gets the key for ten minutes";
+    let version = picture.status.config_version;
+    let remedy = format!(
+        "start it, and repeat the change; or activate a version without it, which for a \
+         cluster.conf is: cluster config restore {version}"
+    );
+    found(Code::KeyExposed, name, ["is awaited, although it is not configured", why, &remedy])
 }
 
 fn old_release(name: &str, release: &str) -> (Code, Found) {

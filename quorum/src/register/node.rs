@@ -214,7 +214,8 @@ impl Node {
         let is_kept =
             |it: &&Arc<Record>| side.kept_by(self.me).is_some_and(|kept| kept.era == it.era);
         let is_open = newest.is_none() && record.filter(is_kept).is_some();
-        let fork = if is_open { side.fork_of(self.me) } else { Fork::default() };
+        let fork =
+            if is_open && !bug!(ForkIsForgotten) { side.fork_of(self.me) } else { Fork::default() };
         let disk =
             Disk { copy, promised: side.term, era, record: record.cloned(), fork, ..*synced };
         self.current_in.take_if(|_| copy != synced.copy);

@@ -190,6 +190,9 @@ impl Disk {
     /// Whether this copy on `node` was absent from the consent that has begun the era of `head`.
     pub(super) fn is_given_up(&self, node: u32, head: &Record) -> bool {
         let is_member = head.members.get(&node).is_some_and(|it| it.copy == self.copy);
-        self.era != 0 && self.era != head.era.id && !is_member && !bug!(GivenUpCopyReturns)
+        // A new id would not be the voter that a later era may have listed after its promise.
+        let has_head =
+            self.era == head.era.id || self.record().is_some_and(|it| it.era.id == head.era.id);
+        self.era != 0 && !has_head && !is_member && !bug!(GivenUpCopyReturns)
     }
 }

@@ -48,6 +48,7 @@ pub(super) enum Bug {
     AnyRecordIsAtHome,
     ConsentOnlyRepairs,
     EmptyEraReplacesNothing,
+    ForkIsForgotten,
 }
 
 std::thread_local! {
@@ -224,6 +225,8 @@ mod long {
         #[ignore = "slow"] two_with_a_late_claim:
             Bounds { budget: Budget { rings: 3, pauses: 1, ..ONE_SWAP }, ..with_witness(2, 3) };
         #[ignore = "slow"] two_with_consents: consenting(wiping(fencing(2, 3)), 1);
+        #[ignore = "slow"] two_whose_histories_meet: consenting(fencing(2, 4), 1), ForkIsForgotten;
+        #[ignore = "slow"] two_with_a_late_backup: harming(Harm::Backup, fencing(2, 3));
         #[ignore = "slow"] two_with_a_witness_and_a_consent: consenting(with_witness(2, 2), 1);
         #[ignore = "slow"] three_that_shrink: fencing(3, 3);
         #[ignore = "slow"] three_with_a_witness: with_witness(3, 3);

@@ -58,6 +58,8 @@ pub struct View {
     pub proofs: BTreeMap<u32, Option<u64>>,
     /// The present request of this node to the witness.
     pub claim: Option<Claim>,
+    /// Whether `needs` have another history. A missing quorum hides that in `waiting`.
+    pub has_diverged: bool,
     /// The last version of the configuration of this history, if another one has replaced it.
     pub replaced_version: Option<u64>,
 }
@@ -118,7 +120,7 @@ impl Node {
                 let mut others =
                     holders(&side.reports, |it| Some(it.id) != kept && is_other(it.id));
                 let fork = side.fork_of(self.me);
-                view.replaced_version = fork.replaced_version;
+                (view.has_diverged, view.replaced_version) = (true, fork.replaced_version);
                 others.extend(fork.rivals);
                 if others.is_empty() {
                     others = side.copies.keys().copied().collect();
@@ -147,7 +149,8 @@ impl Node {
         let side = &round.side;
         let waits = match &round.stage {
             Stage::Reporting(_) | Stage::Writing(_) => false,
-            Stage::Blocked(_) => true,
+            // The choice between two histories needs a consent that has shown them.
+            Stage::Blocked(why) => *why != Why::Diverged,
             Stage::Contest(contest) => reason(contest, side) != Why::Forming,
         };
         if waits && side.has_promised() && !bug!(ConsentOnlyRepairs) {

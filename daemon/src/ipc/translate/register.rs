@@ -58,7 +58,8 @@ fn decided(claim: &proto::RegisterClaim) -> Claim {
 }
 
 pub(super) fn view(RegisterView { serial, ring, prefix, view }: &RegisterView) -> reply::What {
-    let View { waiting, needs, record, side, seen, proofs, claim, replaced_version } = view;
+    let View { waiting, needs, record, side, seen, proofs, claim, has_diverged, replaced_version } =
+        view;
     let record = record.as_deref();
     let is_shown = |key: &str| prefix.as_deref().is_some_and(|prefix| key.starts_with(prefix));
     let entries = record.iter().flat_map(|it| &it.entries).filter(|(key, _)| is_shown(key));
@@ -82,6 +83,7 @@ pub(super) fn view(RegisterView { serial, ring, prefix, view }: &RegisterView) -
         claim: claim.as_ref().map(self::claim),
         has_list: record.is_some_and(Record::has_list),
         replaced_version: *replaced_version,
+        has_diverged: *has_diverged,
     }))
 }
 

@@ -371,6 +371,22 @@ fn a_history_that_has_met_another_one_does_not_continue_when_that_is_gone() {
 }
 
 #[test]
+fn the_repair_of_a_damaged_record_chooses_no_history() {
+    let mut cluster = diverged();
+    cluster.pass(Duration::from_secs(2));
+    cluster.kill(2);
+    cluster.disks.insert(2, Loaded::Damaged);
+    cluster.start(2);
+    cluster.pass(Duration::from_secs(20));
+    assert_eq!((cluster.view(2).waiting, cluster.view(2).needs.len()), (Some(Why::Damaged), 0));
+    let _ = cluster.consent(2);
+    cluster.pass(Duration::from_secs(20));
+    assert!(cluster.view(1).has_diverged && cluster.view(2).has_diverged);
+    cluster.consent(1).expect("it has shown both");
+    cluster.await_current(&[1, 2]);
+}
+
+#[test]
 fn the_record_of_another_cluster_is_replaced() {
     let mut other = Cluster::new(TWO);
     other.kill(2);

@@ -2,7 +2,7 @@
 //!
 //! The register has one key. Each swap appends its time to the value, so a value is a history.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::vec::Vec;
 
 use super::super::{Copies, Record, Stamp};
@@ -28,6 +28,8 @@ pub(super) enum Violation {
     GivenUpCopy,
     /// The record of another cluster is continued without a consent, or holds up this one.
     Foreign,
+    /// A copy continues its era without a consent, although it has met another one.
+    ForgottenRival,
     /// One loss needs a second consent.
     SecondConsent,
     /// All nodes are together with all their state, and wait.
@@ -45,6 +47,8 @@ pub(super) struct History {
     pub(super) given_up: BTreeMap<i64, Copies>,
     /// The time and the era of the last swap.
     pub(super) last_swap: Option<(u8, u64)>,
+    /// The copies that have waited beside another history, each with its era.
+    pub(super) forked: BTreeSet<(u64, u64)>,
     /// The highest committed stamp of each era, with its value.
     committed: BTreeMap<u64, (Stamp, Vec<u8>)>,
     has_founding: bool,

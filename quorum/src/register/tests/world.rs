@@ -25,6 +25,8 @@ pub(super) enum Start {
 pub(super) enum Harm {
     /// It is wiped or restored.
     Wipe,
+    /// It is restored to its state before its last record.
+    Backup,
     Damage,
     /// It comes from a cluster with this name, in which this host was the only node.
     Foreign,
@@ -92,6 +94,8 @@ struct Host {
     seed: u64,
     /// The claim with which its client of the witness has paused.
     paused: Option<Claim>,
+    /// Only with [`Harm::Backup`].
+    backup: Option<Disk>,
 }
 
 #[derive(Clone, Hash)]
@@ -116,7 +120,7 @@ fn indices(mask: u32) -> impl Iterator<Item = usize> + Clone {
 impl Host {
     fn new(index: usize) -> Self {
         let (node, seed) = (Node::new(id(index)), id(index).into());
-        Self { node, ring: 0, is_stalled: false, is_old: true, seed, paused: None }
+        Self { node, ring: 0, is_stalled: false, is_old: true, seed, paused: None, backup: None }
     }
 
     fn boot(&mut self, loaded: Loaded, watchdog: Option<u64>) {
@@ -209,6 +213,9 @@ impl State {
         }
         assert_eq!(state.hosts[0].node.view().waiting, None);
         state.first_era = state.hosts[0].node.current_in;
+        for host in state.hosts.iter_mut().filter(|_| bounds.harm == Harm::Backup) {
+            host.backup = Some(host.disk());
+        }
         state.tidy()
     }
 
@@ -272,6 +279,7 @@ impl State {
                 self.form(mask, &inputs(bounds, has_witness, needs_most), leaver);
                 self.deliver(mask)?;
                 self.check_progress(mask, bounds)?;
+                self.check_fork(mask)?;
                 return self.run(mask);
             }
             Step::Run(index) => {
@@ -316,6 +324,23 @@ impl State {
         } else {
             Ok(())
         }
+    }
+
+    /// Notes the copies that wait beside another era of their cluster, and requires that earlier
+    /// ones still wait.
+    fn check_fork(&mut self, mask: u32) -> Result<(), Violation> {
+        let era = |index: usize| Some(self.hosts[index].disk().record()?.era.clone());
+        for (index, own) in indices(mask).filter_map(|it| Some((it, era(it)?))) {
+            let (host, mut others) = (&self.hosts[index], indices(mask).filter_map(era));
+            let has_rival = others.any(|it| it.origin == own.origin && it.id != own.id);
+            let (copy, has_diverged) = (host.disk().copy, host.node.view().has_diverged);
+            if has_rival && has_diverged {
+                self.history.forked.insert((copy, own.id));
+            } else if !has_rival && !has_diverged && self.history.forked.contains(&(copy, own.id)) {
+                return Err(Violation::ForgottenRival);
+            }
+        }
+        Ok(())
     }
 
     fn leave_ring(&mut self, index: usize) {
@@ -368,6 +393,7 @@ impl State {
         let loaded = match bounds.harm {
             Harm::Wipe if matches!(step, Step::Wipe(_)) => Loaded::Blank,
             Harm::Wipe => Loaded::Restored(Self::new(bounds).hosts[index].disk()),
+            Harm::Backup => Loaded::Restored(host.backup.clone().unwrap()),
             Harm::Damage => Loaded::Damaged,
             Harm::Foreign => Loaded::Intact(host.foreign_disk()),
         };
@@ -430,6 +456,7 @@ impl State {
             old.record()
                 .zip(new.record())
                 .map_or(Ok(()), |it| self.history.on_replaced(it.0, it.1))?;
+            self.hosts[index].backup = self.hosts[index].backup.take().map(|_| old);
         }
         Ok(())
     }
