@@ -439,7 +439,7 @@ impl Shell {
                 Effect::Report(report) => {
                     self.report(&report);
                     self.dismiss_guests(now, &report);
-                    self.faults.due = now;
+                    self.faults.on_report(now, &report);
                 }
                 Effect::File(job) => self.file(job),
                 Effect::Key(job) => self.key_job(job),

@@ -3,6 +3,7 @@
 //! To add a fault, give it a `FaultKind` in the client protocol, a line in [`Shell::faults`], and
 //! its problem in the crate `health`.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
@@ -10,7 +11,7 @@ use client::faults::{Fault, FaultKind};
 use client::proto::FaultList;
 use confdb::cluster::fencing::proof;
 use confdb::replica::Edition;
-use totem::Instant;
+use totem::{Instant, NodeId};
 use tracing::warn;
 
 use super::Shell;
@@ -18,6 +19,7 @@ use super::lookup::own_name::OwnName;
 use super::reload::{Done, ReloadError};
 use super::unproven::Unproven;
 use crate::settings::map_keys::service_count;
+use crate::stack::effect::{NodeState, Report};
 
 /// Interval between two collections, for the faults that cause no event. It needs no timer, because
 /// the ring wakes the loop.
@@ -56,6 +58,8 @@ pub(super) struct Faults {
     /// Time of the next correction of the modes of such files.
     protect_at: Option<Instant>,
     own_name: OwnName,
+    /// The nodes under whose ids another host was refused, and ended, since they were members.
+    other_hosts: BTreeSet<NodeId>,
 }
 
 impl Faults {
@@ -72,6 +76,14 @@ impl Faults {
             exposed: None,
             protect_at: Some(now),
             own_name: OwnName::default(),
+            other_hosts: BTreeSet::new(),
+        }
+    }
+
+    pub(super) fn on_report(&mut self, now: Instant, report: &Report) {
+        self.due = now;
+        if let Report::OtherHost { node, .. } = report {
+            self.other_hosts.insert(*node);
         }
     }
 
@@ -150,10 +162,24 @@ impl Shell {
         let me = self.sources.net.addresses().me().get();
         self.faults.review(self.stack.edition(), self.stack.text(), me);
         self.update_unproven();
+        if !self.faults.other_hosts.is_empty() {
+            let nodes = self.stack.nodes();
+            let is_absent =
+                |id| nodes.iter().any(|it| it.id == id && it.state != NodeState::Member);
+            self.faults.other_hosts.retain(|id| is_absent(*id));
+        }
         let started = self.wall.saturating_add(self.faults.started.since(Instant::ORIGIN));
         let started = i64::try_from(started.as_secs()).unwrap_or(i64::MAX);
         let list = FaultList { faults: self.faults(now), started };
         self.stack.set_faults(now, list.into_report());
+    }
+
+    /// The refused hosts, and those that may get the key for a version that is not in use.
+    fn foreign_hosts(&self) -> impl Iterator<Item = Fault> {
+        let refused = self.faults.other_hosts.iter().map(|id| (FaultKind::OtherHost, id.get()));
+        let guests = self.stack.guests().into_iter().map(|id| (FaultKind::Guest, id));
+        let guests = guests.filter(|_| !self.sources.reload.has_staged_text());
+        refused.chain(guests).map(|(kind, id)| Fault::new(kind, "").about(id))
     }
 
     /// The faults, the most important first, since a long list is cut.
@@ -196,7 +222,7 @@ impl Shell {
         let links = self.sources.net.rows().filter(|row| row.dead).map(|row| {
             Fault::new(FaultKind::LinkDown, &row.link.to_string()).about(row.way.node.get())
         });
-        let texts = texts.chain(self.register_faults());
+        let texts = texts.chain(self.register_faults()).chain(self.foreign_hosts());
         texts.chain(old).chain(waits).chain(links).chain(self.faults.hazards.clone()).collect()
     }
 }

@@ -205,17 +205,18 @@ impl Reload {
                 }
             }
         });
+        Self::with_task(jobs, done, known, key_files(running))
+    }
+
+    /// Takes the channels of the task that runs the jobs.
+    fn with_task(
+        jobs: mpsc::Sender<Job>,
+        done: mpsc::Receiver<Done>,
+        known: watch::Sender<Known>,
+        key_files: Vec<PathBuf>,
+    ) -> Self {
         let (texts, evaluations) = (BTreeMap::new(), BTreeMap::new());
-        Self {
-            jobs,
-            is_refused: false,
-            done,
-            texts,
-            evaluations,
-            retry: None,
-            known,
-            key_files: key_files(running),
-        }
+        Self { jobs, done, texts, evaluations, retry: None, known, key_files, is_refused: false }
     }
 
     /// Updates the names and addresses that this node uses.
@@ -252,6 +253,10 @@ impl Reload {
         if let Some(text) = self.texts.remove(&ticket) {
             self.ask(Job::Unstage(text.version));
         }
+    }
+
+    pub(super) fn has_staged_text(&self) -> bool {
+        !self.texts.is_empty()
     }
 
     /// Starts to make a staged text the file in use. Returns the settings of the node with this

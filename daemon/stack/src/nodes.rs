@@ -27,7 +27,7 @@ use totem::{Configuration, Instant, Kind, NodeId, NodeSet, RingId};
 
 use self::entry::Entry;
 use self::hello::{Cluster, Hello};
-use self::hosts::{HostId, Unproven};
+use self::hosts::{Holder, HostId, Unproven};
 use self::kill::Kills;
 use self::leave::Leaving;
 use self::message::Message;
@@ -72,6 +72,10 @@ pub(crate) struct Nodes {
     unproven: Unproven,
     /// Whether a member has gone since the hosts were judged, so that `unproven` may be outdated.
     has_lost_member: bool,
+    /// The latest host of each id, also of one that a version may add while this ring lasts.
+    holders: BTreeMap<NodeId, Holder>,
+    /// The nodes of this ring that are refused for their hosts.
+    other_hosts: NodeSet,
 }
 
 /// Nodes of this cluster on the ring that use its version of the configuration.
@@ -124,6 +128,8 @@ impl Nodes {
             host: None,
             unproven: Unproven::Nobody,
             has_lost_member: false,
+            holders: BTreeMap::new(),
+            other_hosts: NodeSet::new(),
         }
     }
 

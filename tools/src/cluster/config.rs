@@ -10,7 +10,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use clap::Subcommand;
-
+use client::confdb::Edit;
+use client::faults::FaultKind;
 use confdb::diff::{Change, between};
 use confdb::edit::Document;
 use confdb::load::corosync::is_corosync;
@@ -26,10 +27,11 @@ use super::flags::EditOptions;
 use super::gate::config::{Words, check};
 use super::outcome::Outcome;
 use super::redact::without_secrets;
-use super::source::running;
+use super::source::{connect, running};
 use super::{CONF, Session, access};
 use crate::ccs::store::Store;
 use crate::loader::{Environment, read_complete, read_file};
+use crate::retry::retry;
 
 const LIST: &str = "cluster config list shows the versions that this node has stored";
 
@@ -244,7 +246,8 @@ fn restore_version_in_use(from: &str, dry_run: bool) -> io::Result<Option<Outcom
     };
     let file = environment.file();
     let now = read_complete(file).unwrap_or_default();
-    let mut outcome = Outcome { changed: now != running.text, ..Outcome::default() };
+    let (has_guests, next) = (has_guests(), running.version + 1);
+    let mut outcome = Outcome { changed: now != running.text || has_guests, ..Outcome::default() };
     if dry_run {
         let parse = |text: &[u8]| Document::parse(CONF, text).ok();
         let shown = match (parse(&now), parse(&running.text)) {
@@ -252,6 +255,10 @@ fn restore_version_in_use(from: &str, dry_run: bool) -> io::Result<Option<Outcom
             _ => Ok(format!("{CONF} is invalid, and would be replaced\n")),
         };
         outcome.difference = shown.map_err(io::Error::other)?;
+        if has_guests {
+            let line = format!("version {next} would end the admission of the new nodes\n");
+            outcome.difference.push_str(&line);
+        }
         outcome.result = format!("dry run: {}", super::outcome::UNCHANGED);
         return Ok(Some(outcome));
     }
@@ -259,7 +266,26 @@ fn restore_version_in_use(from: &str, dry_run: bool) -> io::Result<Option<Outcom
     let written = Store::lock(file).and_then(|store| store.write_complete(&text));
     written.map_err(|why| io::Error::other(why.to_string()))?;
     outcome.result = format!("{} has version {from} again, which is in use", file.display());
+    if has_guests {
+        let version = activate_again(next).map_err(io::Error::other)?;
+        outcome.result = format!("version {version} has that text again, and awaits no new node");
+    }
     Ok(Some(outcome))
+}
+
+/// Whether the new nodes of a refused version can still get the key. A daemon of release 0.5
+/// refuses the request, and agrees on no key.
+fn has_guests() -> bool {
+    let reports = connect().and_then(|mut daemon| daemon.faults()).unwrap_or_default();
+    reports.iter().any(|it| it.of_kind(FaultKind::Guest).next().is_some())
+}
+
+/// Gives the text in use a new version. That ends the admission of guests, and changes a key that
+/// they have got.
+fn activate_again(version: u64) -> Result<u64, client::Error> {
+    let (path, key) = ("cluster".to_owned(), "config_version".to_owned());
+    let (edit, mut daemon) = ([Edit::Set { path, key, value: version.to_string() }], connect()?);
+    Ok(retry(|| daemon.tree_edit(&edit))?.version)
 }
 
 /// The version of a text; 0 if it is invalid.

@@ -74,5 +74,9 @@ pub(super) fn connects_hosts(conf: &str) -> bool {
 
 /// The configuration that the daemon of this host uses. Only root may read it.
 pub(super) fn running() -> Result<client::Running, client::Error> {
-    Connection::open(&Environment::from_env().socket, super::NAME)?.running()
+    connect()?.running()
+}
+
+pub(super) fn connect() -> Result<Connection, client::Error> {
+    Connection::open(&Environment::from_env().socket, super::NAME)
 }

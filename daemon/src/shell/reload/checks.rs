@@ -84,7 +84,6 @@ impl Worker {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
     use std::path::PathBuf;
 
     use tokio::sync::{mpsc, watch};
@@ -95,20 +94,7 @@ mod tests {
     fn with_short_queue(key_files: Vec<PathBuf>) -> (Reload, mpsc::Receiver<Job>) {
         let ((jobs, queue), (_, done)) = (mpsc::channel(1), mpsc::channel(1));
         let (known, _) = watch::channel(Known::default());
-        let (texts, evaluations) = (BTreeMap::new(), BTreeMap::new());
-        (
-            Reload {
-                jobs,
-                done,
-                texts,
-                evaluations,
-                retry: None,
-                known,
-                key_files,
-                is_refused: false,
-            },
-            queue,
-        )
+        (Reload::with_task(jobs, done, known, key_files), queue)
     }
 
     #[tokio::test]

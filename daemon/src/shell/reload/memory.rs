@@ -1,7 +1,6 @@
 //! Configuration changes of an embedded node, which has no configuration file. Texts are checked as
 //! in the daemon, and then kept only by the stack.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tokio::sync::{mpsc, watch};
@@ -50,17 +49,7 @@ impl Reload {
                 let _ = results.send(done).await;
             }
         });
-        let (texts, evaluations) = (BTreeMap::new(), BTreeMap::new());
-        Self {
-            jobs,
-            done,
-            texts,
-            evaluations,
-            retry: None,
-            known,
-            key_files: Vec::new(),
-            is_refused: false,
-        }
+        Self::with_task(jobs, done, known, Vec::new())
     }
 }
 

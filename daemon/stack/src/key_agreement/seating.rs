@@ -65,6 +65,10 @@ impl Seating {
         self.guests.retain(|id, seat| !self.listed.contains_key(id) && !has(&self.listed, *seat));
     }
 
+    pub(super) fn guests(&self) -> impl Iterator<Item = u32> {
+        self.guests.keys().copied()
+    }
+
     pub(super) fn forget_guests(&mut self) {
         (self.guests, self.guests_end) = (Seats::new(), None);
     }

@@ -56,6 +56,14 @@ impl Stack {
         self.change_keys(now, |_| {});
     }
 
+    /// The ids of the nodes of [`Self::expect_nodes`], if they can get an agreed key.
+    #[must_use]
+    pub fn guests(&self) -> Vec<u32> {
+        let service = &self.services.key;
+        let has_key = service.keys.as_ref().is_some_and(|it| it.record.current.is_some());
+        service.seating.guests().filter(|_| has_key).collect()
+    }
+
     /// Ends the time of the nodes of [`Self::expect_nodes`] now.
     pub fn dismiss_guests(&mut self, now: Instant) {
         if let Some(end) = &mut self.services.key.seating.guests_end {

@@ -9,7 +9,6 @@ use totem::{Evidence, Instant, NodeId, RingId};
 
 use super::super::command::Leave;
 use super::super::effect::{Departure, Disallowed, KillReason, Node, NodeState};
-use super::hosts::HostId;
 
 /// A row of the node table.
 #[derive(Debug)]
@@ -32,10 +31,6 @@ pub(crate) struct Entry {
     pub(super) killed_on: Option<(RingId, KillReason)>,
     /// The last report about this disallowed node.
     pub(super) reported: Option<Disallowed>,
-    /// The last host that was accepted under this id.
-    pub(super) host: Option<HostId>,
-    /// The host that it has replaced.
-    pub(super) former_host: Option<HostId>,
     /// Whether another host is on the ring under this id, and is refused.
     pub(super) is_other_host: bool,
 }
@@ -55,8 +50,6 @@ impl Entry {
             last_on: None,
             killed_on: None,
             reported: None,
-            host: None,
-            former_host: None,
             is_other_host: false,
         }
     }

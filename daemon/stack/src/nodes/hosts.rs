@@ -2,12 +2,14 @@
 //! stopped.
 //!
 //! The managers know nodes by their ids, and take a new boot under an id as the proof that the
-//! previous one has ended. That is true only for the same host. So each node announces the identity
-//! of its host after a ring change, and lists the last hosts of the nodes that have no proof of
-//! their stop. A starting node that is listed with another host is not admitted, and ends.
+//! previous one has ended. That is true only for the same host. So the nodes number the hosts of
+//! each id. After a ring change, each one announces its own host, the latest [`Holder`] of each id,
+//! and the nodes that have no proof of their stop. The highest number is the only truth about an
+//! id, so a node that has missed a replacement cannot speak for the old host.
 //!
-//! Where nothing gives proofs, as under Pacemaker, a quorate partition admits the new host. If the
-//! old one then returns without a restart, it is refused instead: one id must not vote twice.
+//! - A starting host that is not the holder of an id without a proof is not admitted, and ends.
+//! - Where nothing gives proofs, as under Pacemaker, a quorate partition admits it. An earlier
+//!   holder that returns without a restart is refused instead: one id must not vote twice.
 //!
 //! The announcement has the second and third piece of the node table's state. The rules apply if
 //! all nodes have sent one. Numbers are big-endian:
@@ -16,10 +18,10 @@
 //! |---|---|---|
 //! | 2 | 16 | the host of the sender |
 //! | 2 | 1 | 1 if `fenced` has judged the list, otherwise 0 |
-//! | 2 | 4 + 16 each | a node without a proof, and its last host; 0 if the sender has not seen it |
-//! | 3 | 4 + 16 each | a node, and the host that it had before the present one |
+//! | 2 | 4 each | a node without a proof |
+//! | 3 | 4 + 4 + 16 each | a node, the number of its latest host, and that host |
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use totem::{Evidence, NodeId, NodeSet};
@@ -54,14 +56,20 @@ pub enum Unproven {
     Listed(NodeSet),
 }
 
-type Hosts = BTreeMap<NodeId, HostId>;
+/// The latest host that was admitted under an id.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub(super) struct Holder {
+    /// Rises whenever another host takes the id.
+    number: u32,
+    host: HostId,
+}
 
 #[derive(Debug)]
 struct Announcement {
     host: HostId,
     is_judged: bool,
-    last_hosts: Hosts,
-    former_hosts: Hosts,
+    unproven: BTreeSet<NodeId>,
+    holders: BTreeMap<NodeId, Holder>,
 }
 
 impl HostId {
@@ -80,46 +88,51 @@ impl HostId {
     }
 }
 
-impl Announcement {
-    fn last_host(&self, id: NodeId) -> Option<HostId> {
-        self.last_hosts.get(&id).copied().filter(|it| *it != HostId::default())
+impl Holder {
+    /// The holder after `host` is admitted.
+    fn followed_by(self, host: HostId) -> Self {
+        Self { number: self.number.saturating_add(host.differs_from(self.host).into()), host }
     }
+}
 
+/// The holder with the highest number; the last one of several.
+fn latest(holders: impl IntoIterator<Item = Holder>) -> Option<Holder> {
+    holders.into_iter().max_by_key(|it| it.number)
+}
+
+impl Announcement {
     fn encode(&self) -> [Vec<u8>; 2] {
-        let mut head = Vec::new();
-        self.host.put(&mut head);
-        head.push(self.is_judged.into());
-        [put_hosts(head, &self.last_hosts), put_hosts(Vec::new(), &self.former_hosts)]
+        let (mut first, mut second) = (Vec::new(), Vec::new());
+        self.host.put(&mut first);
+        first.push(self.is_judged.into());
+        first.extend(self.unproven.iter().flat_map(|id| id.get().to_be_bytes()));
+        for (id, holder) in &self.holders {
+            second.extend([id.get(), holder.number].into_iter().flat_map(u32::to_be_bytes));
+            holder.host.put(&mut second);
+        }
+        [first, second]
     }
 
     fn decode(pieces: [Bytes; 2]) -> Result<Self, MessageError> {
         let [mut first, second] = pieces.map(|piece| Reader::new("list of hosts", piece));
         let (host, is_judged) = (HostId::read(&mut first)?, first.u8()? != 0);
-        Ok(Self {
-            host,
-            is_judged,
-            last_hosts: read_hosts(first)?,
-            former_hosts: read_hosts(second)?,
-        })
+        let holder = |it: &mut Reader| Ok(Holder { number: it.u32()?, host: HostId::read(it)? });
+        let unproven = read_all(first, |_| Ok(()))?.into_keys().collect();
+        Ok(Self { host, is_judged, unproven, holders: read_all(second, holder)? })
     }
 }
 
-fn put_hosts(mut bytes: Vec<u8>, hosts: &Hosts) -> Vec<u8> {
-    for (id, host) in hosts {
-        bytes.extend(id.get().to_be_bytes());
-        host.put(&mut bytes);
-    }
-    bytes
-}
-
-fn read_hosts(mut reader: Reader) -> Result<Hosts, MessageError> {
-    let mut hosts = Hosts::new();
+fn read_all<T>(
+    mut reader: Reader,
+    read: impl Fn(&mut Reader) -> Result<T, MessageError>,
+) -> Result<BTreeMap<NodeId, T>, MessageError> {
+    let mut all = BTreeMap::new();
     while !reader.is_empty() {
         let id = reader.u32()?;
         let id = NodeId::new(id).ok_or_else(|| reader.bad("node", id))?;
-        hosts.insert(id, HostId::read(&mut reader)?);
+        all.insert(id, read(&mut reader)?);
     }
-    Ok(hosts)
+    Ok(all)
 }
 
 impl Nodes {
@@ -141,13 +154,13 @@ impl Nodes {
             Unproven::UnlessLeft => entry.departure != Some(Departure::Found(Evidence::Left)),
             Unproven::Listed(nodes) => nodes.contains(id),
         };
-        let others = self.entries.iter().filter(|(id, entry)| **id != self.me && entry.configured);
-        let unproven = others.clone().filter(is_unproven);
+        let configured = self.entries.iter().filter(|(_, entry)| entry.configured);
+        let unproven = configured.clone().filter(|(id, _)| **id != self.me).filter(is_unproven);
         let announcement = Announcement {
             host: self.host?,
             is_judged: matches!(rule, Unproven::Listed(_)),
-            last_hosts: unproven.map(|(id, it)| (*id, it.host.unwrap_or_default())).collect(),
-            former_hosts: others.filter_map(|(id, it)| Some((*id, it.former_host?))).collect(),
+            unproven: unproven.map(|(id, _)| *id).collect(),
+            holders: configured.filter_map(|(id, _)| Some((*id, *self.holders.get(id)?))).collect(),
         };
         Some(announcement.encode())
     }
@@ -161,71 +174,103 @@ impl Nodes {
         outbox: &mut Outbox,
     ) -> Option<Exit> {
         self.has_lost_member = false;
-        let announced = announcements(hellos, states, outbox);
-        let judges = Vec::from_iter(announced.values().filter(|it| it.is_judged));
-        let is_other = |id: NodeId, host: HostId| {
-            // One `fenced` with a proof outweighs the nodes that cannot tell.
-            let has_proof = judges.iter().any(|it| !it.last_hosts.contains_key(&id));
-            let known = Vec::from_iter(announced.values().filter_map(|it| it.last_host(id)));
-            !has_proof && !known.is_empty() && known.iter().all(|last| last.differs_from(host))
-        };
-        let is_former = |id: NodeId, host: HostId| {
-            announced.values().any(|it| it.former_hosts.get(&id) == Some(&host))
-        };
-        let applies = announced.len() == hellos.len();
-        for (&id, entry) in &mut self.entries {
-            let host = announced.get(&id).map(|it| it.host);
-            let told = || announced.values().find_map(|it| it.former_hosts.get(&id).copied());
-            entry.former_host = entry.former_host.or_else(told);
-            match hellos.get(&id) {
-                // A node that was a member may have been admitted by nodes that have a proof.
-                Some(hello) if hello.flags.fresh && applies => {
-                    entry.is_other_host = host.is_some_and(|host| is_other(id, host));
-                }
-                Some(_) => {
-                    entry.is_other_host = applies && host.is_some_and(|it| is_former(id, it));
-                }
-                None => {
-                    let judged = judges.iter().find_map(|it| it.last_host(id));
-                    let any = || announced.values().find_map(|it| it.last_host(id));
-                    entry.host = judged.or(entry.host).or_else(any);
-                    entry.former_host.take_if(|it| Some(*it) == entry.host);
-                    continue;
-                }
-            }
-            if entry.is_other_host {
-                let is_replaced = hellos.get(&id).is_some_and(|it| !it.flags.fresh);
-                outbox.report(Report::OtherHost { node: id, is_replaced });
-            } else {
-                let last = std::mem::replace(&mut entry.host, host);
-                let replaced = last.filter(|last| host.is_some_and(|it| it.differs_from(*last)));
-                entry.former_host = replaced.or(entry.former_host).filter(|it| Some(*it) != host);
+        let announced = Announcements::of(hellos, states, outbox);
+        let applies = announced.0.len() == hellos.len();
+        // All nodes reach the same verdict, also those whose configuration lacks an id.
+        self.other_hosts.clear();
+        for (&id, hello) in hellos.iter() {
+            // A node that was a member may have been admitted by nodes that have a proof.
+            let is_fresh = hello.flags.fresh;
+            let is_other = applies
+                && if is_fresh { announced.is_early(id) } else { announced.is_replaced(id) };
+            self.entries.entry(id).and_modify(|entry| entry.is_other_host = is_other);
+            if is_other {
+                self.other_hosts.insert(id);
+                outbox.report(Report::OtherHost { node: id, is_replaced: !is_fresh });
             }
         }
+        self.update_holders(&announced, hellos);
         let is_refused = self.is_other_host(self.me);
         hellos.retain(|id, _| if is_refused { *id == self.me } else { !self.is_other_host(*id) });
         is_refused.then_some(Exit::OtherHost)
     }
 
+    /// Takes the admitted hosts, and the latest holders of all other ids that any node lists.
+    fn update_holders(&mut self, announced: &Announcements, hellos: &BTreeMap<NodeId, Hello>) {
+        let told = announced.0.values().flat_map(|it| it.holders.keys());
+        let configured = self.entries.iter().filter(|(_, it)| it.configured).map(|(id, _)| id);
+        let holder = |&id: &NodeId| {
+            let holder = if hellos.contains_key(&id) && !self.is_other_host(id) {
+                announced.after_admission(id)
+            } else {
+                latest(announced.told_by_others(id).chain(self.holders.get(&id).copied()))
+            };
+            Some((id, holder?))
+        };
+        let ids = BTreeSet::from_iter(told.chain(configured).chain(hellos.keys()));
+        self.holders = ids.into_iter().filter_map(holder).collect();
+    }
+
     /// Whether a node is refused on this ring for its host.
     pub(crate) fn is_other_host(&self, id: NodeId) -> bool {
-        self.entries.get(&id).is_some_and(|entry| entry.is_other_host)
+        self.other_hosts.contains(&id)
     }
 }
 
 /// The announcements of the nodes that have introduced themselves.
-fn announcements(
-    hellos: &BTreeMap<NodeId, Hello>,
-    states: &States,
-    outbox: &mut Outbox,
-) -> BTreeMap<NodeId, Announcement> {
-    let mut announced = BTreeMap::new();
-    for &node in hellos.keys() {
-        let [_, first, second, ..] = states.pieces(ServiceId::Nodes, node) else { continue };
-        match Announcement::decode([first.clone(), second.clone()]) {
-            Ok(announcement) => drop(announced.insert(node, announcement)),
-            Err(error) => outbox.report(Report::Malformed { node, error }),
+struct Announcements(BTreeMap<NodeId, Announcement>);
+
+impl Announcements {
+    fn of(hellos: &BTreeMap<NodeId, Hello>, states: &States, outbox: &mut Outbox) -> Self {
+        let mut announced = BTreeMap::new();
+        for &node in hellos.keys() {
+            let [_, first, second, ..] = states.pieces(ServiceId::Nodes, node) else { continue };
+            match Announcement::decode([first.clone(), second.clone()]) {
+                Ok(announcement) => drop(announced.insert(node, announcement)),
+                Err(error) => outbox.report(Report::Malformed { node, error }),
+            }
         }
+        Self(announced)
     }
-    announced
+
+    /// The host under an id on this ring. That of a node of release 0.5 is unknown.
+    fn host(&self, id: NodeId) -> HostId {
+        self.0.get(&id).map(|it| it.host).unwrap_or_default()
+    }
+
+    fn told_by_itself(&self, id: NodeId) -> Option<Holder> {
+        self.0.get(&id)?.holders.get(&id).copied()
+    }
+
+    fn told_by_others(&self, id: NodeId) -> impl Iterator<Item = Holder> {
+        let others = self.0.iter().filter(move |(node, _)| **node != id);
+        others.filter_map(move |(_, it)| it.holders.get(&id).copied())
+    }
+
+    /// The number of the latest holder that the others know, if that is another host.
+    fn other_holder(&self, id: NodeId) -> Option<u32> {
+        let (number, host) = (latest(self.told_by_others(id))?.number, self.host(id));
+        let is_other = |it: Holder| it.number == number && it.host.differs_from(host);
+        self.told_by_others(id).any(is_other).then_some(number)
+    }
+
+    /// Whether a starting host would take the id of another one that may still run.
+    fn is_early(&self, id: NodeId) -> bool {
+        // One `fenced` with a proof outweighs the nodes that cannot tell.
+        let has_proof = self.0.values().any(|it| it.is_judged && !it.unproven.contains(&id));
+        // A node that has just started doubts all others, and knows nothing.
+        let doubts = |it: &Announcement| it.unproven.contains(&id) && it.holders.contains_key(&id);
+        !has_proof && self.0.values().any(doubts) && self.other_holder(id).is_some()
+    }
+
+    /// Whether another host has taken the id since the admission of this one.
+    fn is_replaced(&self, id: NodeId) -> bool {
+        let own = self.told_by_itself(id).map_or(0, |it| it.number);
+        self.other_holder(id).is_some_and(|number| number > own)
+    }
+
+    fn after_admission(&self, id: NodeId) -> Option<Holder> {
+        let known = self.told_by_others(id).chain(self.told_by_itself(id));
+        latest(known.chain([Holder::default()]).map(|it| it.followed_by(self.host(id))))
+    }
 }

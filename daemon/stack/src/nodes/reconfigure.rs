@@ -61,6 +61,7 @@ impl Nodes {
         let removed: NodeSet = self.obsolete.iter().copied().filter(gone).collect();
         for id in &removed {
             self.entries.remove(id);
+            self.holders.remove(id);
             self.obsolete.remove(id);
         }
         removed

@@ -1,5 +1,6 @@
 //! Another host under the id of a lost node.
 
+use super::super::command::Wanted;
 use super::*;
 
 const OLD: HostId = HostId { hardware: 3, system: 3 };
@@ -100,6 +101,18 @@ fn the_last_host_is_remembered_while_the_members_restart_in_turn() {
 }
 
 #[test]
+fn nodes_that_need_no_proofs_pass_on_the_last_host_too() {
+    let mut world = with_lost_node(&Unproven::Nobody);
+    for id in [1, 2] {
+        world.leave(id, false);
+        world.start(&[id], THREE);
+        world.wait_for_ring(&[1, 2]);
+    }
+    world.set_unproven(1, Unproven::Everybody);
+    assert!(!world.admits(NEW));
+}
+
+#[test]
 fn a_node_that_has_missed_a_replacement_does_not_end_the_new_member() {
     let mut world = with_lost_node(&Unproven::UnlessLeft);
     let absent = world.stacks.remove(&node(2)).expect("started");
@@ -120,8 +133,11 @@ fn a_replaced_host_that_has_kept_running_does_not_vote_beside_its_successor() {
     let old = world.stacks.remove(&node(3)).expect("started");
     world.kill(3);
     world.wait_for_ring(&[1, 2]);
-    assert!(world.admits(NEW));
-    world.kill(3);
+    for host in [NEW, HostId { hardware: 7, system: 7 }] {
+        assert!(world.admits(host));
+        world.kill(3);
+        world.wait_for_ring(&[1, 2]);
+    }
     for id in [1, 2] {
         world.wait_for_ring(&[1, 2]);
         world.leave(id, false);
@@ -133,4 +149,69 @@ fn a_replaced_host_that_has_kept_running_does_not_vote_beside_its_successor() {
     world.ends(3, Exit::OtherHost);
     world.wait_for_ring(&[1, 2]);
     assert!(world.admits(OLD), "after a restart");
+}
+
+#[test]
+fn a_node_that_has_missed_the_return_of_the_first_host_does_not_end_it() {
+    let mut world = with_lost_node(&Unproven::Nobody);
+    assert!(world.admits(NEW));
+    world.kill(3);
+    world.wait_for_ring(&[1, 2]);
+    let absent = world.stacks.remove(&node(2)).expect("started");
+    world.kill(2);
+    world.wait_for_ring(&[1]);
+    world.boot(3, OLD);
+    world.wait_for_ring(&[1, 3]);
+    world.stacks.insert(node(2), absent);
+    world.drain(node(2));
+    world.wait_for_ring(&[1, 2, 3]);
+    assert_eq!(world.status(2).members, 3);
+}
+
+#[test]
+fn a_node_that_has_missed_a_replacement_does_not_speak_for_the_old_host() {
+    let mut world = with_lost_node(&Unproven::Nobody);
+    let absent = world.stacks.remove(&node(2)).expect("started");
+    world.kill(2);
+    world.wait_for_ring(&[1]);
+    world.boot(3, NEW);
+    world.wait_for_ring(&[1, 3]);
+    world.kill(3);
+    world.stacks.insert(node(2), absent);
+    world.drain(node(2));
+    world.wait_for_ring(&[1, 2]);
+    [1, 2].into_iter().for_each(|id| world.set_unproven(id, Unproven::Everybody));
+    assert!(!world.admits(OLD));
+    assert!(world.admits(NEW));
+}
+
+#[test]
+fn the_host_of_a_node_that_was_on_the_ring_before_its_addition_is_known() {
+    let mut world = World::new();
+    let two = File { nodes: 2, ..THREE };
+    for (id, file) in [(1, two), (2, two), (3, THREE)] {
+        world.hosts.insert(node(id), HostId { hardware: id.into(), system: id.into() });
+        world.start(&[id], file);
+        world.set_unproven(id, Unproven::UnlessLeft);
+        world.wait_for_ring(&Vec::from_iter(1..=id));
+    }
+    (world.file, world.next) = (6, THREE);
+    versions::reload(&mut world, 1, Wanted::default()).expect("all accept it");
+    world.kill(3);
+    world.wait_for_ring(&[1, 2]);
+    assert!(!world.admits(NEW));
+}
+
+#[test]
+fn a_node_whose_file_lacks_an_id_does_not_record_a_refused_host() {
+    let mut world = with_lost_node(&Unproven::UnlessLeft);
+    world.leave(2, false);
+    world.wait_for_ring(&[1]);
+    world.start(&[2], File { nodes: 2, version: 4, ..THREE });
+    world.boot(3, NEW);
+    world.ends(3, Exit::OtherHost);
+    world.wait_for_ring(&[1, 2]);
+    world.until("the new version", |world| world.status(2).config_version == 5);
+    assert!(world.has(2, |it| matches!(it, Effect::Report(Report::OtherHost { .. }))));
+    assert!(!world.admits(NEW));
 }

@@ -197,6 +197,51 @@ fn a_dry_run_gives_the_key_to_nobody() {
 
 #[test]
 #[ignore = "root"]
+fn a_version_that_another_member_refuses_gives_the_key_to_nobody() {
+    let mut lab = Lab::new(&Setup::new(&conf(5, "", &THREE[..2]), 3));
+    (0..2).for_each(|host| lab.start(host, &[]));
+    let first = common_key(&lab, &[0, 1]);
+    [0, 2].into_iter().for_each(|host| write(&lab, host, &conf(6, "", &THREE)));
+    let obstacle = lab.home(1).dir().join("cluster.conf.6.new");
+    fs::create_dir(&obstacle).unwrap();
+    assert_eq!(lab.run(0, "cman_tool version -r").code, Some(1));
+    lab.start(2, &[]);
+    let path = file(&lab, 2);
+    succeed(&lab, 2, &format!("until [ -e {path:?} ]; do sleep 0.1; done"));
+    lab.logged(0, "packets with another key come from 192.168.10.13");
+    fs::remove_dir(&obstacle).unwrap();
+    succeed(&lab, 0, "cman_tool version -r");
+    assert_eq!(common_key(&lab, &[0, 1, 2]), first);
+    let log = lab.whole_log(0);
+    let (before, _) = log.rsplit_once("config version 6 is proposed").expect("it is logged");
+    assert!(!before.contains("sent the key to"), "{log}");
+}
+
+#[test]
+#[ignore = "root"]
+fn a_version_that_is_taken_back_leaves_its_new_node_without_the_key() {
+    let mut lab = Lab::new(&Setup::new(&conf(5, "", &THREE), 4));
+    (0..3).for_each(|host| lab.start(host, &[]));
+    let first = common_key(&lab, &[0, 1, 2]);
+    lab.terminate(2);
+    lab.agree(&[0, 1]);
+    let four = conf(6, "", &[(1, 1), (2, 2), (3, 3), (4, 4)]);
+    [0, 3].into_iter().for_each(|host| write(&lab, host, &four));
+    assert_eq!(lab.run(0, "cman_tool version -r").code, Some(1));
+    lab.start(3, &[]);
+    lab.logged(0, "Node 4 conflict");
+    assert_eq!(key(&lab, 3), first);
+    lab.kill(3);
+    let shown = await_status(&lab, 1, "is awaited, although it is not configured");
+    assert!(shown.contains("is: cluster config restore 5"), "{shown}");
+    lab.agree(&[0, 1]);
+    succeed(&lab, 0, "cluster config restore 5");
+    assert_ne!(common_key(&lab, &[0, 1]), first);
+    succeed(&lab, 1, "while cluster status --full | grep -q 'is awaited'; do sleep 0.1; done");
+}
+
+#[test]
+#[ignore = "root"]
 fn a_state_directory_in_memory_is_named_and_a_key_file_helps() {
     let mut lab = super::keys::start(2);
     (0..2).for_each(|host| reinstall(&mut lab, host));

@@ -10,6 +10,7 @@ use fence::domain::Domain;
 use lab::power::Rack;
 use lab::{Lab, Setup, id};
 
+use super::super::cman::succeed;
 use super::{QUICK, SWITCH, all_in, method, until};
 
 /// An agent for a device that is connected to another machine: it reports success without any
@@ -134,11 +135,14 @@ fn another_machine_with_the_key_joins_only_after_a_proof() {
     lab.agree(&[0, 1]);
     let (domain, _) = until(&lab, 0, "the state", |_| true);
     assert_eq!(domain.victims().count(), 1, "the old host is still lost");
+    let is_named = "cluster status --full | grep -q 'iscsi3 is refused on another host'";
+    succeed(&lab, 1, &format!("until {is_named}; do sleep 0.1; done"));
     let ran = lab.run(0, "cluster fence confirm 3");
     assert_eq!(ran.code, Some(0), "{ran:?}");
     let _ = (rack.off(2), until(&lab, 1, "the proof", |domain| domain.nodes()[&3].is_safe()));
     rack.on(&[2]);
     all_in(&lab, 3);
+    succeed(&lab, 1, &format!("while {is_named}; do sleep 0.1; done"));
 }
 
 #[test]
