@@ -6,6 +6,7 @@ mod overlap;
 mod policy;
 
 use self::file_name::is_file_name;
+pub use self::overlap::common_paths;
 use super::Cluster;
 use super::reader::Reader;
 use super::schema::files::{DEFAULT_BACKUPS, DEFAULT_GENERATIONS, DEFAULT_PORT};

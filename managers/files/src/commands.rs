@@ -246,8 +246,9 @@ impl Session<'_> {
                 let import = csync2::import(&file)?;
                 write!(self.out, "{}", import.xml)?;
                 // The output is usually redirected to a file.
-                import.notes.iter().for_each(|note| eprintln!("cluster-files: {note}"));
-                Ok(0)
+                let notes = import.notes.iter().chain(&import.overlaps);
+                notes.for_each(|note| eprintln!("cluster-files: {note}"));
+                Ok((!import.overlaps.is_empty()).into())
             }
             Command::Serve => Ok(0),
         }

@@ -13,7 +13,7 @@ use std::fmt::Write;
 use std::io;
 use std::path::Path;
 
-use confdb::cluster::files::{Action, Conflicts, Group, Pattern, Prefix};
+use confdb::cluster::files::{Action, Conflicts, Group, Pattern, Prefix, common_paths};
 use text::printable;
 
 use self::parser::Source;
@@ -50,12 +50,13 @@ struct Configuration {
 
 /// The result of [`import`].
 #[derive(Clone, PartialEq, Eq, Debug)]
-
 pub struct Import {
     /// The element `files` of `cluster.conf`, with the notes as comments.
     pub xml: String,
     /// Statements with another effect here, and warnings. Each is one printable line.
     pub notes: Vec<String>,
+    /// Why a cluster would refuse the result: files that are in two groups.
+    pub overlaps: Vec<String>,
 }
 
 /// Attributes of a group that [`Configuration`] cannot hold: `receive_only` and `conflicts`.
@@ -69,7 +70,18 @@ type Policy = Vec<(&'static str, String)>;
 pub fn import(path: &Path) -> io::Result<Import> {
     let (configuration, policies) = translate(path)?;
     let notes = configuration.notes.iter().map(|note| printable(note).into_owned()).collect();
-    Ok(Import { xml: write_xml(&configuration, &policies), notes })
+    let xml = write_xml(&configuration, &policies);
+    Ok(Import { overlaps: overlaps(&configuration), xml, notes })
+}
+
+fn overlaps(configuration: &Configuration) -> Vec<String> {
+    let Configuration { groups, prefixes, .. } = configuration;
+    let nodes = BTreeSet::from_iter(groups.iter().flat_map(|it| &it.nodes).map(String::as_str));
+    let found = common_paths(groups, prefixes, nodes).into_iter();
+    let texts = found.map(|([one, other], path)| {
+        format!("{path} is in the groups {one} and {other}: exclude it from one of them")
+    });
+    texts.map(|it| printable(&it).into_owned()).collect()
 }
 
 fn translate(path: &Path) -> io::Result<(Configuration, Vec<Policy>)> {

@@ -1,5 +1,7 @@
 //! The problems that `cluster-files` reports.
 
+use std::collections::BTreeMap;
+
 use client::faults::{FaultKind, NodeFaults};
 use health::picture::Picture;
 use health::{Code, Problem};
@@ -26,14 +28,13 @@ pub(crate) fn judge(reply: Result<Reply, crate::Unknown>) -> Vec<Problem> {
 pub(crate) fn problems(groups: &Summary) -> Vec<Problem> {
     let mut found = Vec::new();
     for (name, GroupSummary { problems, edits, .. }) in groups {
+        let mut reasons: BTreeMap<&String, Vec<String>> = BTreeMap::new();
         for (node, why) in problems {
+            reasons.entry(node).or_default().push(format!("{node} {why}"));
+        }
+        for (node, reasons) in reasons {
             let what = format!("the files of the group {name} need attention on {node}");
-            found.push(problem(
-                Code::FilesFailed,
-                vec![node.clone()],
-                what,
-                format!("{node} {why}"),
-            ));
+            found.push(problem(Code::FilesFailed, vec![node.clone()], what, reasons.join("; ")));
         }
         for (node, count) in edits {
             let what = format!("{node} has {count} undistributed changes in the group {name}");

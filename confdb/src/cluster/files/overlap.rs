@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Files, Group};
+use super::{Files, Group, Prefix};
 use crate::cluster::Cluster;
 use crate::cluster::reader::Reader;
 use crate::error::Fault;
@@ -29,7 +29,10 @@ struct Search {
 
 pub(super) fn check(reader: &mut Reader<'_>, files: Handle, settings: &Files, cluster: &Cluster) {
     let mut search = Search::default();
-    let result = cluster.nodes.iter().try_for_each(|node| search.on_node(settings, &node.name));
+    let result = cluster
+        .nodes
+        .iter()
+        .try_for_each(|node| search.on_node(&settings.groups, &settings.prefixes, &node.name));
     let objects = Vec::from_iter(reader.tree().children_named(files, "group"));
     for (group, (other, path)) in search.found {
         let text = format!(
@@ -55,6 +58,22 @@ pub(super) fn check(reader: &mut Reader<'_>, files: Handle, settings: &Files, cl
     }
 }
 
+/// The pairs of groups that a cluster of these nodes refuses, each with a common path.
+#[must_use]
+pub fn common_paths<'g>(
+    groups: &'g [Group],
+    prefixes: &[Prefix],
+    nodes: impl IntoIterator<Item = &'g str>,
+) -> Vec<([&'g str; 2], String)> {
+    let mut search = Search::default();
+    // The cluster ends its search at the same limit.
+    let _ = nodes.into_iter().try_for_each(|node| search.on_node(groups, prefixes, node));
+    let found = search.found.into_iter();
+    let pairs = found.map(|(group, (other, path))| ([&groups[other], &groups[group]], path));
+    let certain = pairs.filter(|(pair, _)| !pair.iter().copied().any(has_complex_exclude));
+    certain.map(|(pair, path)| (pair.map(|it| it.name.as_str()), path)).collect()
+}
+
 /// Whether a group excludes files by a kind of pattern that only `cluster-files` can match.
 fn has_complex_exclude(group: &Group) -> bool {
     let is_complex = |path: &str| ["{", "**", "[[:"].iter().any(|it| path.contains(it));
@@ -62,9 +81,14 @@ fn has_complex_exclude(group: &Group) -> bool {
 }
 
 impl Search {
-    fn on_node(&mut self, settings: &Files, node: &str) -> Result<(), TooMany> {
-        let of = |it: &Group| if it.has_node(node) { patterns(settings, it, node) } else { vec![] };
-        let groups = Vec::from_iter(settings.groups.iter().map(of));
+    fn on_node(
+        &mut self,
+        groups: &[Group],
+        prefixes: &[Prefix],
+        node: &str,
+    ) -> Result<(), TooMany> {
+        let of = |it: &Group| if it.has_node(node) { patterns(prefixes, it, node) } else { vec![] };
+        let groups = Vec::from_iter(groups.iter().map(of));
         let paths = Vec::from_iter(groups.iter().enumerate().flat_map(|(group, patterns)| {
             let paths = patterns.iter().filter(|(path, include)| *include && path.starts_with('/'));
             paths.map(move |(path, _)| (group, path.as_str(), fixed_part(path)))
@@ -110,10 +134,10 @@ fn fixed_part(pattern: &str) -> Vec<&str> {
 }
 
 /// The patterns of a group on a node, and whether each includes files.
-fn patterns(settings: &Files, group: &Group, node: &str) -> Vec<(String, bool)> {
+fn patterns(prefixes: &[Prefix], group: &Group, node: &str) -> Vec<(String, bool)> {
     let expand = |path: &str| {
         let path = path.strip_prefix("%csync2%").unwrap_or(path);
-        let mut prefixes = settings.prefixes.iter().filter(|it| matches(&it.host, node));
+        let mut prefixes = prefixes.iter().filter(|it| matches(&it.host, node));
         let expanded = prefixes.find_map(|it| {
             let rest = path.strip_prefix(&format!("%{}%", it.name))?;
             Some(format!("{}{rest}", it.path.trim_end_matches('/')))

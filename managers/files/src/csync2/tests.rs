@@ -262,3 +262,15 @@ fn a_shared_root_with_many_excludes_has_the_same_files() {
         assert!(!rules.includes(path.as_bytes()), "{path}");
     }
 }
+
+#[test]
+fn groups_with_common_files_are_named() {
+    let overlaps = |inner: &str| {
+        let text = format!(
+            "group a {{ host n1 n2; include /srv/a; }} group b {{ host n1 n2; include {inner}; }}"
+        );
+        with_file(text, super::import).unwrap().overlaps
+    };
+    let expected = "/srv/a/b is in the groups a and b: exclude it from one of them";
+    assert_eq!([overlaps("/srv/a/b"), overlaps("/srv/b")], [vec![expected], vec![]]);
+}

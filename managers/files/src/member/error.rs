@@ -51,7 +51,7 @@ pub(crate) enum MemberError {
     UnknownLink { file: String, link: String },
     #[error(
         "{node} has other files where the group has no version yet. On the node with the right \
-         files, run: cluster files push"
+         files, run: cluster files push --force"
     )]
     NoHistory { node: String },
     #[error("the agreed version has no directory for {file}")]

@@ -79,7 +79,9 @@ impl Member {
         };
         let describe = |path: &Vec<u8>| {
             let remedy = format!("cluster files {command} {}", argument(&scope.local(path)));
-            (store.display(path), format!("is a leftover on {node}. To distribute it: {remedy}"))
+            let what =
+                if store.shares(&scope.local(path)) { "in two groups" } else { "a leftover" };
+            (store.display(path), format!("is {what} on {node}. To distribute it: {remedy}"))
         };
         skipped.iter().filter(|it| !is_covered(it)).map(describe).collect()
     }

@@ -198,8 +198,10 @@ impl Register {
             format!("waits for the upgrade of {nodes}")
         } else if needs.is_empty() || *why == Why::Damaged {
             "waits for the register".to_owned()
+        } else if self.view.has_diverged {
+            format!("has another history than {nodes}")
         } else {
-            format!("may have missed changes, and waits for {nodes}")
+            format!("may have missed changes, and waits for the state of {nodes}")
         };
         Some(format!("{what}: see cluster status"))
     }

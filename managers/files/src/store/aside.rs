@@ -157,6 +157,11 @@ impl Store {
         Ok(())
     }
 
+    /// Whether another group includes a local path too.
+    pub(crate) fn shares(&self, path: &[u8]) -> bool {
+        is_shared(&self.options.groups, path)
+    }
+
     /// The files whose changes this group has seen so far.
     pub(crate) fn coverage(&self) -> Coverage {
         Coverage { scope: Arc::clone(&self.scope), groups: Arc::clone(&self.options.groups) }
@@ -185,10 +190,13 @@ impl Store {
             return Ok(());
         }
         let has_past = self.base().number > 0 && stored.is_some();
+        // Release 0.5 has stored no rules, so any two groups may have shared files.
+        let had_several = stored.as_ref().map_or(!several.is_empty(), |it| it.ends_with(SEVERAL));
+        let may_have_shared = has_past || self.base().number > 0 && had_several;
         let was_unused = has_past && stored.as_ref().is_some_and(String::is_empty);
         let (marks, is_complete) = held.marks();
         let takes_all = was_unused || has_past && (former.is_none() || !is_complete);
-        if has_past || !marks.is_empty() {
+        if may_have_shared || !marks.is_empty() {
             self.rescan();
             let mut found = self.user_edits();
             let is_gained = |it: &Entry| {
@@ -197,15 +205,14 @@ impl Store {
             };
             let was_shared = |it: &Entry| {
                 let local = self.scope.local(&it.path);
-                let may_be = || stored.as_ref().is_some_and(|it| it.ends_with(SEVERAL));
                 // An excluded file only leaves the version.
                 self.scope.includes(&local)
-                    && former.map_or_else(may_be, |old| is_shared(&old.groups, &local))
+                    && former.map_or(had_several, |old| is_shared(&old.groups, &local))
             };
             found.retain(|it| {
                 let is_new = was_unused || self.base().manifest.get(&it.path).is_none();
                 let is_foreign = || takes_all || is_gained(it) || marks.contains(&mark(it));
-                has_past && was_shared(it) || !it.is_missing() && is_new && is_foreign()
+                may_have_shared && was_shared(it) || !it.is_missing() && is_new && is_foreign()
             });
             let leftovers = found.into_iter().map(Arc::unwrap_or_clone).collect();
             self.state.set_foreign(Vec::new(), leftovers)?;

@@ -402,7 +402,9 @@ mod long {
         hosts.until(2, "cluster-files status", |_| hosts.contents("inner/old")[2] == "1\n");
         hosts.write(2, "inner/new", "2\n");
         hosts.until(2, "cluster-files push -n --force --group inner", |ran| {
-            ["old, which is a", "new, which is a"].iter().all(|it| ran.stdout.contains(it))
+            ["old, which is in two", "new, which is in two"]
+                .iter()
+                .all(|it| ran.stdout.contains(it))
         });
         hosts.ok(2, &format!("cluster-files push {}", hosts.path(2, "inner/new")));
         assert_eq!(hosts.contents("inner/new"), ["2\n"; 3]);
@@ -427,9 +429,7 @@ mod long {
         });
     }
 
-    #[test]
-    #[ignore = "root"]
-    fn a_node_that_misses_the_end_of_an_overlap_undoes_no_push() {
+    fn miss_the_end_of_an_overlap(while_down: impl FnOnce(&Hosts)) {
         let inner = "<group name=\"inner\"><include path=\"%root%/etc/inner\"/></group></files>";
         let mut hosts = Hosts::start_with(|it| it.replace("</files>", inner));
         hosts.change(0, "mkdir inner && echo 1 | tee inner/a inner/b inner/c");
@@ -438,12 +438,26 @@ mod long {
         hosts.ok(2, &format!("rm {}", hosts.path(2, "inner/b")));
         hosts.daemons[2] = None;
         hosts.reconfigure(2, "<exclude ", "<exclude path=\"%root%/etc/inner\"/><exclude ");
+        while_down(&hosts);
         hosts.restart(2);
         let edit = format!("date +%N >{} && cluster-files push", hosts.path(2, "inner/c"));
         hosts.until(2, &edit, |_| hosts.contents("inner/c")[0] != "1\n");
         for name in ["inner/a", "inner/b"] {
             assert_eq!(hosts.contents(name)[..2], ["1\n"; 2], "{name}");
         }
+    }
+
+    #[test]
+    #[ignore = "root"]
+    fn a_node_that_misses_the_end_of_an_overlap_undoes_no_push() {
+        miss_the_end_of_an_overlap(|_| ());
+    }
+
+    #[test]
+    #[ignore = "root"]
+    fn a_state_without_stored_rules_undoes_no_push_after_an_overlap() {
+        let forget = "find $CLUSTER_LIB_DIR -name rules -print -delete | grep inner";
+        miss_the_end_of_an_overlap(|hosts| drop(hosts.ok(2, forget)));
     }
 
     #[test]
