@@ -2,11 +2,12 @@
 //! may have more. It needs no quorum.
 //!
 //! The command finds the [`Loss`], and prints it. With `--force`, it then restores the quorum
-//! ([`votes`]), keeps the configuration ([`version`]), begins a new era of the register, and
-//! releases the groups of files and the clones. Each part fails if the side is no longer the one
-//! that was shown, and none stays pending. A failure reports the [`progress`].
+//! ([`votes`]), keeps the configuration ([`version`], [`rival`]), begins a new era of the register,
+//! and releases the groups of files and the clones. Each part fails if the side is no longer the
+//! one that was shown, and none stays pending. A failure reports the [`progress`].
 
 mod progress;
+mod rival;
 mod version;
 mod votes;
 
@@ -25,6 +26,7 @@ use health::picture::{Picture, is_there};
 use text::{printable, quote};
 
 use self::progress::{Part, Progress};
+use self::rival::Kept;
 use self::votes::Override;
 use super::backend::RealCluster;
 use super::command::{Checked, Plan, Status, Step};
@@ -34,8 +36,9 @@ use super::flags::StepOptions;
 use super::host_report::ReportRequest;
 use super::outcome::Outcome;
 use super::remote::Remote;
+use super::source::connect;
 use super::witness::store;
-use super::{EXIT_PROBLEM, NAME, Session, collect, config, node_names};
+use super::{EXIT_PROBLEM, Session, collect, config, node_names};
 use crate::loader::Environment;
 
 /// Time for the register to notice the quorum, and to end its round.
@@ -95,13 +98,10 @@ impl Session<'_, '_, '_> {
             ..Plan::default()
         };
         let mut progress = Progress::default();
-        let overtaken = version::overtaken(&here.name, loss.picture.status.config_version)
-            .filter(|_| loss.replaced_version().is_none());
         // Without a register, nothing shows that a run on another node has not raised the version.
         let is_in_doubt = force && !loss.is_current && !loss.side.absent.is_empty();
         if loss.waits() || progress::is_incomplete(&loss.side) || is_in_doubt {
             loss.require_silence(&remote)?;
-            loss.require_no_other_primary()?;
             let summary = loss.summary();
             if self.options.json {
                 plan.findings.push(Finding::warning([&here.name], summary.join("\n"), ""));
@@ -110,6 +110,9 @@ impl Session<'_, '_, '_> {
                     .iter()
                     .try_for_each(|it| writeln!(self.streams.out, "{}", printable(it)))?;
             }
+            let kept = loss.kept(&conf)?;
+            let is_quorate = loss.picture.status.quorum.quorate;
+            plan.findings.extend(kept.iter().flat_map(|it| it.findings(is_quorate)));
             plan.findings.extend((!force).then(|| loss.question()));
             plan.findings.extend(loss.unknown_copies().into_iter().chain(loss.other_text()));
             plan.result = format!("the loss is accepted, and {} continues", here.name);
@@ -119,22 +122,14 @@ impl Session<'_, '_, '_> {
             if loss.gives_up_hosts() {
                 parts.push(("the configuration".to_owned(), version::steps(&side, &here, &conf)));
             }
-            let replaced = loss.replaced_version();
-            let restore = replaced.map(|it| vec![version::restore(&side, it)]);
-            let mark = replaced.map(|it| version::mark(&side, it));
-            let mut later = loss.into_parts();
-            // The daemon may refuse the text, which must not keep anything else waiting.
-            later.extend(restore.map(|it| ("the earlier configuration".to_owned(), it)));
-            if let Some((_, steps)) = later.first_mut() {
-                steps.splice(..0, mark);
-            }
-            parts.extend(later);
+            parts.extend(
+                kept.map(|it| ("the orders of the other history".to_owned(), it.into_steps())),
+            );
+            parts.extend(loss.into_parts());
             plan.steps = progress.track(&side, parts, dry_run);
         } else if loss.is_current {
             plan.findings.extend(loss.unknown_copies());
         }
-        // It comes last, so that it prevents no other consent.
-        plan.steps.extend(overtaken.map(|it| Step::later(move |_| Err(vec![it]))));
         let (cluster, options) = (RealCluster::new(remote), StepOptions { dry_run, seconds });
         let mut outcome =
             self.with_runner(&cluster, options, progress::COMPLETE, |it| it.carry_out(plan));
@@ -145,10 +140,6 @@ impl Session<'_, '_, '_> {
         }
         Ok(outcome.print(self.options.json, self.streams)?)
     }
-}
-
-fn connect() -> Result<Connection, client::Error> {
-    Connection::open(&Environment::from_env().socket, NAME)
 }
 
 fn managers() -> Managers {
@@ -243,13 +234,8 @@ impl Loss {
     fn waits(&self) -> bool {
         self.votes.is_some()
             || self.register.is_some()
-            || self.replaced_version().is_some()
             || self.files.iter().any(|it| it.needs_consent)
             || self.clones.iter().any(|it| it.needs_consent && it.keeps.is_some())
-    }
-
-    fn why(&self) -> Option<Why> {
-        self.register.as_ref().and_then(reason)
     }
 
     /// Whether this node only sets its own record aside, and gets that of the others.
@@ -283,44 +269,23 @@ impl Loss {
 
     /// The members whose history the consent gives up.
     fn others(&self) -> Option<&BTreeSet<u32>> {
-        let Standing::Waiting { why, needs } = &self.register.as_ref()?.standing else {
-            return None;
-        };
-        (*why == Why::Diverged).then_some(needs)
-    }
-
-    /// Refuses the consent while a copy that it would give up is the primary. It would remain that,
-    /// and the kept copy would follow it.
-    fn require_no_other_primary(&self) -> Result<(), Finding> {
-        let names = self.clones.iter().map(|it| &it.name).chain(&self.unrecorded);
-        let (Some(others), Some(_)) = (self.others(), names.clone().next()) else { return Ok(()) };
-        let view = managers().services();
-        let view = view.map_err(|why| self.side.failure(&format!("rgmanager {why}")))?;
-        for name in names {
-            let primary = view.services.services().get(&format!("service:{name}"));
-            if let Some(id) = primary.and_then(|it| it.owner).filter(|id| others.contains(id)) {
-                let what = format!("it is the primary of {name}, with data that would be given up");
-                let remedy =
-                    format!("until after the consent: cluster service disable {}", quote(name));
-                return Err(Finding::problem([self.name(id)], what, remedy));
-            }
-        }
-        Ok(())
+        let view = self.register.as_ref().filter(|it| it.has_diverged)?;
+        let Standing::Waiting { needs, .. } = &view.standing else { return None };
+        Some(needs)
     }
 
     /// The version of this history that the configuration of the other one has replaced.
     fn replaced_version(&self) -> Option<u64> {
         let is_own_file = !self.is_corosync && !Environment::from_env().uses_directory();
-        let known = self.register.as_ref().and_then(|it| it.replaced_version);
-        let pending = || version::pending(self.picture.status.config_version);
-        known.or_else(pending).filter(|_| is_own_file)
+        self.register.as_ref().and_then(|it| it.replaced_version).filter(|_| is_own_file)
     }
 
-    /// The frozen services, if two histories have met. Their managers have merged the freezes.
-    fn frozen(&self) -> Vec<String> {
-        let view = self.others().and_then(|_| managers().services().ok());
-        let all = view.iter().flat_map(|it| it.services.services());
-        all.filter(|(_, it)| it.frozen).map(|(name, _)| name.clone()).collect()
+    /// The history that stays, if two have met.
+    fn kept(&self, conf: &Configuration) -> Checked<Option<Kept>> {
+        let Some(others) = self.others() else { return Ok(None) };
+        let members = others.iter().filter(|id| self.picture.node(**id).is_some_and(is_there));
+        let rivals = members.map(|id| (*id, self.name(*id))).collect();
+        Kept::find(&self.side, rivals, self.replaced_version(), conf).map(Some)
     }
 
     /// The warning that two sides have taken the same `corosync.conf` when they met.
@@ -345,7 +310,7 @@ impl Loss {
         {
             // A member that was wiped or restored has nothing more.
             let has_more = |id: &&u32| {
-                self.why() == Some(Why::Diverged) || !self.picture.node(**id).is_some_and(is_there)
+                self.others().is_some() || !self.picture.node(**id).is_some_and(is_there)
             };
             hosts.extend(needs.iter().filter(has_more).map(|id| self.name(*id)));
         }
@@ -383,8 +348,6 @@ impl Loss {
         }));
         let any = |name| (format!("service {name}"), "no known copy".to_owned());
         kept.extend(self.unrecorded.iter().map(any));
-        let frozen = self.frozen().into_iter();
-        kept.extend(frozen.map(|name| (name, "frozen, by either history".to_owned())));
         let width = kept.iter().map(|(name, _)| name.len()).max().unwrap_or(0);
         let mut lines = vec![format!("This gives up {lost}. It keeps:")];
         lines.extend(kept.iter().map(|(name, what)| format!("  {name:<width$}  {what}")));

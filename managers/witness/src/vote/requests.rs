@@ -200,7 +200,8 @@ pub(super) fn view(state: &State) -> WitnessView {
         session::Health::Failing(StoreError::Denied(why)) => Health::Denied(why.clone()),
         session::Health::Failing(StoreError::Foreign) => Health::Foreign,
         session::Health::Failing(why @ StoreError::Unsynced(_)) => {
-            Health::Unavailable(format!("{why}, so the witness must move to another store"))
+            let store = "another store, such as cluster-witness serve";
+            Health::Unavailable(format!("{why}, so the witness must move to {store}"))
         }
         session::Health::Failing(why) => Health::Unavailable(why.to_string()),
     };

@@ -89,14 +89,15 @@ fn differs(nodes: &[String], its: &NameAndVersion, usual: &NameAndVersion) -> Fi
         Ordering::Equal => Finding::problem(
             nodes,
             format!("its version {} of the configuration differs from that of the others", its.1),
-            "increment config_version on a node with the right file, and run cman_tool version -r \
+            "put the right file on a member, with a higher version, and run cman_tool version -r \
              there: all others receive it",
         ),
         Ordering::Greater => Finding::problem(
             nodes,
             versions(),
-            "if it is the right one, run cman_tool version -r there; else copy the file of another \
-             node, or the node cannot join after a restart",
+            "if it is the right one, put it on a member, with a version above both, and run \
+             cman_tool version -r there; else copy the file of another node, or the node cannot \
+             join after a restart",
         ),
         Ordering::Less => Finding::warning(
             nodes,

@@ -229,7 +229,7 @@ fn nodes_without_a_configuration_are_replaced_one_after_the_other() {
 fn edited_configuration_is_reported_for_its_own_node() {
     for (edited, remedy) in [
         (conf(1).replace("san", "other"), "cluster replace iscsi1 --overwrite"),
-        (conf(1) + "<!-- -->", "increment config_version on a node with the right file"),
+        (conf(1) + "<!-- -->", "put the right file on a member, with a higher version"),
     ] {
         let mut hosts = hosts();
         hosts.truncate(2);

@@ -59,7 +59,9 @@ pub(super) fn confirm(cluster: &dyn Inspect, facts: &Facts, name: &str) -> Check
     let id = live::node(facts, Some(name)).map(|it| it.id).or_else(|why| removed.ok_or(why))?;
     let Some(node) = view.domain.nodes().get(&id) else {
         let what = "the fence domain has no record of it, because this node has not joined yet";
-        return Err(Finding::problem([name], what, "cluster status shows what is missing").into());
+        let remedy = "in a pair, fenced waits up to 45 s for the other node: repeat this. \
+                      Otherwise cluster status shows what is missing";
+        return Err(Finding::problem([name], what, remedy).into());
     };
     if node.member {
         let remedy = format!("to stop it: {}", Remedy::Fence(name.to_owned()));

@@ -1,28 +1,14 @@
 //! The part of a consent that keeps the configuration of this side. Among nodes that start together
-//! the highest version number wins, so the consent raises it above that of any absent host. If that
-//! of another history has won already, the consent activates the text of this one again.
-
-use std::fmt::Display;
-use std::fs;
-use std::path::PathBuf;
+//! the highest version number wins, so the consent raises it above that of any absent host.
 
 use client::confdb::Edit;
 use confdb::Configuration;
-use control::Operation;
 
-use super::{Side, connect};
-use crate::cluster::CONF;
-use crate::cluster::apply::autostarts;
+use super::Side;
 use crate::cluster::command::Step;
-use crate::cluster::config::with_stored_version;
-use crate::cluster::doubt::{await_probes, check_caveats};
 use crate::cluster::draft::written_file;
-use crate::cluster::edit::Editor;
 use crate::cluster::finding::Finding;
-use crate::cluster::gate::approval::Approval;
-use crate::cluster::gate::failed_stops;
 use crate::cluster::host_report::Host;
-use crate::cluster::live;
 use crate::cluster::witness::corosync;
 use crate::loader::Environment;
 use crate::retry::retry;
@@ -57,109 +43,6 @@ fn raised(version: u32, now: i64) -> u32 {
     // A repeated consent must not get ahead of the clock, or it would outrank a later one.
     let is_repeated = time > 0 && time.abs_diff(version) < MIN_STEP;
     time.max(version.saturating_add(if is_repeated { 1 } else { MIN_STEP }))
-}
-
-fn marker() -> PathBuf {
-    Environment::from_env().lib_dir().join("incomplete_restore")
-}
-
-/// The version that an earlier consent has not restored, and the one that was in use then.
-fn marked() -> Option<(u64, u64)> {
-    let text = fs::read_to_string(marker()).ok()?;
-    let (version, given_up) = text.split_once(' ')?;
-    version.parse().ok().zip(given_up.parse().ok())
-}
-
-/// The version that is still to be restored, unless that would undo a later change.
-pub(super) fn pending(in_use: u64) -> Option<u64> {
-    marked().filter(|(_, given_up)| *given_up == in_use).map(|(version, _)| version)
-}
-
-/// The refusal to call a consent complete whose restore a later change has overtaken.
-pub(super) fn overtaken(here: &str, in_use: u64) -> Option<Finding> {
-    let (version, _) = marked().filter(|(_, given_up)| *given_up != in_use)?;
-    let what = format!(
-        "an earlier consent has not restored version {version} of the configuration, and the other \
-         history's text has been changed since"
-    );
-    let marker = text::quote(&marker().display().to_string()).to_string();
-    let remedy = format!(
-        "unless you keep that text, run cluster config restore {version}, and disable the services \
-         that it disables; then: rm {marker}"
-    );
-    Some(Finding::problem([here], what, remedy))
-}
-
-/// The step that marks `version` as pending, because the register forgets it with its consent.
-pub(super) fn mark(side: &Side, version: u64) -> Step {
-    side.call(format!("note that version {version} is to be restored"), move |daemon| {
-        let in_use = daemon.status().map_err(|why| why.to_string())?.config_version;
-        // A full disk must not prevent a consent.
-        let _ = fs::write(marker(), format!("{version} {in_use}"));
-        Ok(())
-    })
-}
-
-/// The step that brings back the text of this `version`, unless it is in use. The text comes last,
-/// since its new number ends the mark.
-pub(super) fn restore(side: &Side, version: u64) -> Step {
-    let here = side.here.clone();
-    Step::call(format!("restore version {version} of the configuration"), move || {
-        let editor = with_stored_version(version, &here)
-            .map_err(|why| not_restored(&here, version, &why.what))?;
-        if !editor.is_changed() {
-            let _ = fs::remove_file(marker());
-            return Ok(Vec::new());
-        }
-        let (starting, disabled) = changed_autostarts(&editor);
-        let mut steps = Vec::from_iter(disabled.iter().cloned().map(disable));
-        steps.push(Step::later(move |_| {
-            let failure = |why: &dyn Display| not_restored(&here, version, why);
-            let approval = Approval::of_replaced(editor.tree());
-            let mut daemon = connect().map_err(|why| failure(&why))?;
-            editor.with_approval(approval).activate(&mut daemon).map_err(|why| failure(&why))?;
-            let _ = fs::remove_file(marker());
-            let copies = disabled.into_iter().map(|id| check_caveats(id, Operation::Disable));
-            Ok(starting.iter().map(|id| stays_disabled(&here, id)).chain(copies).collect())
-        }));
-        Ok(steps)
-    })
-}
-
-fn not_restored(here: &str, version: u64, why: &dyn Display) -> Finding {
-    let copy = format!("{}.{version}", Environment::from_env().file().display());
-    let remedy = format!(
-        "the other history's text is still in use; correct {copy}, or copy it from another node, \
-         and repeat the command"
-    );
-    Finding::problem([here], why.to_string(), remedy)
-}
-
-/// The services that only the restored text starts, and those that only it disables.
-fn changed_autostarts(editor: &Editor) -> (Vec<String>, Vec<String>) {
-    let given_up = autostarts(&confdb::load::parse(CONF, editor.original()).tree);
-    let mut changed = autostarts(editor.tree());
-    changed.retain(|id, starts| given_up.get(id).is_some_and(|it| it != starts));
-    changed.keys().cloned().partition(|id| changed[id])
-}
-
-/// Disables a service or a clone, without a change of the configuration.
-fn disable(id: String) -> Step {
-    Step::later(move |cluster| {
-        let facts = cluster.facts()?;
-        let view = live::services(&facts)?;
-        let names = Vec::from_iter(live::parts(view, &id).map(|(name, _)| name.clone()));
-        let mut steps = failed_stops::before_disable(view, &names, false);
-        steps.push(Step::Operate(names.clone(), Operation::Disable));
-        steps.push(await_probes(names));
-        Ok(steps)
-    })
-}
-
-fn stays_disabled(here: &str, id: &str) -> Step {
-    let what = format!("{id} stays disabled, although the restored text starts it");
-    let remedy = format!("cluster service enable {}", text::quote(id));
-    Step::Warn(Finding::warning([here], what, remedy))
 }
 
 /// The steps that raise the version. An LDAP directory has only one history, and needs none.

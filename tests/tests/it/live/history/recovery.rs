@@ -109,7 +109,7 @@ pub(super) fn give_up_first_host(site: &Site<'_>, changes: u32) {
 }
 
 mod long {
-    use super::super::site::{PAIR, THREE, WITNESSED_PAIR, with_site};
+    use super::super::site::{PAIR, Site, THREE, WITNESSED_PAIR, with_site};
     use super::{
         follow, give_up_first_host, has_token, push, run_section, set_token, until_primary,
     };
@@ -341,71 +341,153 @@ mod long {
             site.off(1);
             site.on(0);
             push(site, 0, "kept");
-            let add = |host, on: &str, off: &str| {
-                let services =
-                    format!("<service name='{on}'/><service name='{off}' autostart='0'/>");
-                let editor = site.path("editor");
-                std::fs::write(&editor, format!("sed -i \"s,<rm>,&{services},\" \"$1\"")).unwrap();
-                site.until(
-                    host,
-                    &format!("EDITOR='sh {}' cluster config edit -f", editor.display()),
-                );
-            };
-            add(0, "a", "b");
+            add_services(site, 0, "a", "b");
             site.off(0);
             site.on(1);
             until_primary(site, 1);
-            add(1, "b", "a");
+            add_services(site, 1, "b", "a");
             site.until_complete();
             site.until(0, "cluster service enable b");
-            site.until(0, "cluster accept-loss 2>&1 | grep 'cluster service disable db'");
+            site.until(0, "cluster accept-loss 2>&1 | grep 'cluster service disable service:db'");
             assert_eq!(site.run(0, "cluster accept-loss --force").code, Some(3));
-            site.until(0, "cluster service disable db && cluster service freeze b");
-            site.until(0, "cluster accept-loss | grep 'service:b  *frozen'");
-            site.until(0, "cluster accept-loss -f 2>&1 | grep 'applied to the earlier config'");
+            site.until(0, "cluster service disable db && cluster service disable a");
+            site.until(0, "cluster service freeze b");
+            site.until(0, "cluster accept-loss 2>&1 | grep 'unfreeze it, or end the maintenance'");
             site.until(0, "cluster service unfreeze b");
+            disable_as_advised(site, 0, "b");
+            site.until(0, "cluster service freeze a");
             let ran = site.run(0, "cluster accept-loss --force");
             let shown = &ran.stdout;
             assert_eq!(ran.code, Some(0), "{ran:?}");
             assert!(shown.contains("version 2, from before the histories met"), "{shown}");
             assert!(shown.contains("are undone: autostart"), "{shown}");
             site.until(0, "cluster service show b | grep disabled");
-            site.until(0, "cluster service enable a && cluster service enable db");
+            let remedies = ran.stderr.lines().filter_map(|it| it.split_once("afterwards: "));
+            remedies.for_each(|(_, remedy)| site.until(0, remedy));
+            site.until(0, "cluster service show a | grep started");
             until_primary(site, 0);
+        });
+    }
+
+    /// Adds a service that starts by itself, and one that does not.
+    fn add_services(site: &Site<'_>, host: usize, on: &str, off: &str) {
+        let services = format!("<service name='{on}'/><service name='{off}' autostart='0'/>");
+        let editor = site.path("editor");
+        let script = format!("sed -i \"s,<rm>,&{services},\" \"$1\"");
+        std::fs::write(&editor, script).expect("the lab owns it");
+        site.until(host, &format!("EDITOR='sh {}' cluster config edit -f", editor.display()));
+    }
+
+    /// The consent must be refused for this service, with a remedy that works.
+    fn disable_as_advised(site: &Site<'_>, host: usize, name: &str) {
+        let remedy = format!("cluster service disable service:{name}");
+        site.until(host, &format!("cluster accept-loss 2>&1 | grep 'the consent: {remedy}'"));
+        assert_eq!(site.run(host, "cluster accept-loss --force").code, Some(3));
+        site.until(host, &remedy);
+    }
+
+    #[test]
+    #[ignore = "root"]
+    fn a_service_of_a_given_up_history_with_the_lower_version_stops() {
+        with_site("lower-version", PAIR, |site| {
+            super::leave_second_host_behind(site, 0);
+            follow(site, 1, "no quorum here", "The survivor is outdated");
+            add_services(site, 1, "a", "b");
+            site.off(1);
+            site.on(0);
+            push(site, 0, "forked");
+            add_services(site, 0, "b", "a");
+            site.off(0);
+            site.on(1);
+            site.until(1, "cluster wait -t 2 --register iscsi2");
+            site.until_complete();
+            // The managers continue the state of either side.
+            site.until(1, "clusvcadm -e b; cluster service show b | grep started");
+            disable_as_advised(site, 1, "b");
+            follow(site, 1, "has another history than iscsi1", "Two histories meet");
+            site.until(0, "cluster service show b | grep disabled");
+            push(site, 1, "later");
+        });
+    }
+
+    /// The first host meets the history of the two others, which has the higher version and runs
+    /// the service `b`. Then these are switched off.
+    fn leave_first_host_alone(site: &Site<'_>) {
+        site.set_up(1);
+        push(site, 0, "common");
+        add_services(site, 0, "a", "b");
+        (1..3).for_each(|host| site.off(host));
+        follow(site, 0, "no quorum here", "The majority is lost");
+        push(site, 0, "kept");
+        site.off(0);
+        (1..3).for_each(|host| site.on(host));
+        push(site, 1, "forked");
+        site.until(1, "cluster service enable b");
+        let raise = "s/config_version=.[0-9]*./config_version=\"2000000000\"/";
+        site.until(1, &format!("sed -i '{raise}' $CLUSTER_CONF && cman_tool version -r"));
+        site.until(1, &set_token(1200));
+        site.hosts().for_each(|host| site.off(host));
+        site.until_complete();
+        site.until(0, "cluster status --full | grep 'has another history'");
+        site.until(0, "cluster service show b | grep started");
+        (1..3).for_each(|host| site.off(host));
+    }
+
+    #[test]
+    #[ignore = "root"]
+    fn a_history_is_kept_with_its_configuration_by_a_node_without_quorum() {
+        with_site("lonely-history", THREE, |site| {
+            leave_first_host_alone(site);
+            site.until(0, "cluster accept-loss | grep 'The expected votes become 1'");
+            let ran = site.run(0, "cluster accept-loss --force");
+            let remedy = "cluster service disable service:b";
+            assert!(ran.code == Some(1) && ran.stderr.contains(remedy), "{ran:?}");
+            site.until(0, remedy);
+            site.until(0, "cluster accept-loss --force");
+            assert!(has_token(site, 0, 1000));
+            push(site, 0, "later");
+            assert_eq!(Vec::from_iter(site.files(0)), ["common", "kept", "later"]);
         });
     }
 
     #[test]
     #[ignore = "root"]
-    fn a_configuration_that_cannot_be_restored_is_named_and_delays_no_consent() {
-        with_site("unrestored", PAIR, |site| {
-            super::leave_second_host_behind(site, 0);
-            follow(site, 1, "no quorum here", "The survivor is outdated");
-            site.off(1);
-            site.on(0);
-            push(site, 0, "kept");
-            site.off(0);
-            site.on(1);
-            until_primary(site, 1);
-            site.until_complete();
-            site.until(0, "cluster service disable db");
-            let ran =
-                site.run(0, "mv $CLUSTER_CONF.1 $CLUSTER_CONF.x; cluster accept-loss -f 2>&1");
-            let has_remedy = ran.stdout.contains("cluster.conf.1, or copy it");
-            assert!(ran.code == Some(1) && has_remedy, "{ran:?}");
-            push(site, 0, "later");
-            assert_eq!(site.run(0, "cluster accept-loss --force").code, Some(1));
-            site.until(0, "cp $CLUSTER_CONF.x $CLUSTER_CONF.1 && cluster service enable db");
-            let editor = site.path("editor");
-            std::fs::write(&editor, "sed -i \"s,<rm>,&<service name='a'/>,\" \"$1\"").unwrap();
-            site.until(0, &format!("EDITOR='sh {}' cluster config edit -f", editor.display()));
-            let ran = site.run(0, "cluster accept-loss -f 2>&1");
-            assert!(ran.code != Some(0) && ran.stdout.contains("config restore 1"), "{ran:?}");
-            site.until(0, "cluster config restore 1");
-            site.until(0, "rm ${CLUSTER_LIB_DIR:-/var/lib/cluster}/incomplete_restore");
-            site.until(0, "cluster accept-loss | grep 'nothing waits'");
-            until_primary(site, 0);
-        });
+    fn a_configuration_that_cannot_be_restored_is_corrected_or_given_up() {
+        for keeps_own in [true, false] {
+            with_site("unrestored", PAIR, |site| {
+                super::leave_second_host_behind(site, 0);
+                follow(site, 1, "no quorum here", "The survivor is outdated");
+                site.until(1, &set_token(1200));
+                site.off(1);
+                site.on(0);
+                push(site, 0, "kept");
+                site.off(0);
+                site.on(1);
+                until_primary(site, 1);
+                site.until_complete();
+                site.until(0, "cluster service disable db && mv $CLUSTER_CONF.1 $CLUSTER_CONF.x");
+                let refused = site.run(0, "cluster accept-loss --force 2>&1").stdout;
+                let remedy = refused.lines().find_map(|it| it.split_once("text instead: "));
+                let remedy = remedy.expect(&refused).1;
+                if keeps_own {
+                    // The daemon refuses a text without this node.
+                    site.until(0, "sed s/iscsi1/iscsi3/ $CLUSTER_CONF.x >$CLUSTER_CONF.1");
+                    for _ in 0..2 {
+                        let ran = site.run(0, "cluster accept-loss --force");
+                        assert!(ran.code != Some(0) && ran.stderr.contains(remedy), "{ran:?}");
+                    }
+                }
+                site.until(
+                    0,
+                    if keeps_own { "mv $CLUSTER_CONF.x $CLUSTER_CONF.1" } else { remedy },
+                );
+                follow(site, 0, "has another history than iscsi2", "Two histories meet");
+                assert_eq!(has_token(site, 0, 1000), keeps_own);
+                site.until(0, "cluster service enable db");
+                push(site, 0, "later");
+                until_primary(site, 0);
+            });
+        }
     }
 
     #[test]

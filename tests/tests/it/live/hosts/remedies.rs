@@ -88,14 +88,14 @@ const CONFIGURATIONS: [Fault; 5] = [
         THERE,
         set_version!("50"),
         "it has version 50 of the configuration, the others have 1",
-        "if it is the right one, run {} there; else copy the file of another node, or the node \
-         cannot join after a restart",
+        "if it is the right one, put it on a member, with a version above both, and run {} \
+         there; else copy the file of another node, or the node cannot join after a restart",
     ),
     Fault {
         cause: "sed -i 's/wait_for_all=\"1\"//' /etc/cluster/cluster.conf",
         finding: "PROBLEM node2: its version 50 of the configuration differs from that of the \
                   others",
-        remedy: "increment config_version on a node with the right file, and run {} there: all \
+        remedy: "put the right file on a member, with a higher version, and run {} there: all \
                  others receive it",
         typed: concat!(set_version!("51"), " && {}"),
         host: HERE,

@@ -53,7 +53,11 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
     ),
     (
         "another_machine_with_the_key_joins_only_after_a_proof",
-        &[("shell/report.rs", "cluster fence confirm")],
+        &[("shell/report.rs", "cluster fence confirm"), ("health/src/faults.rs", "cluster fence")],
+    ),
+    (
+        "a_version_that_is_taken_back_leaves_its_new_node_without_the_key",
+        &[("health/src/faults.rs", "cluster config restore")],
     ),
     (
         "a_key_file_that_was_replaced_on_all_nodes_applies_with_the_next_version",
@@ -122,11 +126,7 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
     ),
     (
         "the_primary_of_a_history_stops_before_that_is_given_up",
-        &[("cluster/loss.rs", "cluster service disable"), ("loss/version.rs", "cluster service")],
-    ),
-    (
-        "a_configuration_that_cannot_be_restored_is_named_and_delays_no_consent",
-        &[("loss/version.rs", "cluster config restore")],
+        &[("loss/rival.rs", "cluster service")],
     ),
     ("a_lost_majority_is_removed_for_good", &[("plan/change.rs", "or: cluster remove")]),
     (
