@@ -309,7 +309,7 @@ impl Session<'_> {
         let is_different = match reply {
             Reply::Conflict { .. } | Reply::Refused(_) => return Ok(EXIT_REFUSED),
             Reply::Status(status) => status.groups.iter().any(show::is_different),
-            Reply::Pushed(pushed) => !pushed.problems.is_empty() || pushed.stopped.is_some(),
+            Reply::Pushed(pushed) => !pushed.is_complete(),
             Reply::Compared { files, .. } => !files.is_empty(),
             Reply::File { .. }
             | Reply::Adopted(_)

@@ -162,6 +162,13 @@ pub(crate) struct Pushed {
     pub(crate) stopped: Option<(String, Box<Reply>)>,
 }
 
+impl Pushed {
+    /// Whether all present nodes have all changes. An unreadable file may be one.
+    pub(crate) fn is_complete(&self) -> bool {
+        self.problems.is_empty() && self.stopped.is_none() && self.unreadable.is_empty()
+    }
+}
+
 /// A version in the history.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]

@@ -213,6 +213,7 @@ mod tests {
             assert!(!text.contains(char::is_control), "{text}");
             assert_eq!(parse(&text), path, "{text}");
         }
+        assert_eq!(display("/a\u{202e}".as_bytes()), r"/a\xe2\x80\xae");
     }
 
     #[test]

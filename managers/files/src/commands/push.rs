@@ -110,14 +110,7 @@ impl Session<'_> {
         let is_empty =
             pushed.files.is_empty() && pushed.replaced_count + pushed.excluded_count == 0;
         if is_empty && pushed.stopped.is_none() {
-            let text = if push.revert.is_some() && !pushed.problems.is_empty() {
-                "The newest version has these files already."
-            } else if push.revert.is_some() {
-                "The files have that version already."
-            } else {
-                "This node has not changed any file."
-            };
-            writeln!(self.out, "{text}")?;
+            writeln!(self.out, "{}", why_empty(pushed, push))?;
         }
         for (files, count, done) in [
             (changed, pushed.changed_count, "distributed"),
@@ -161,7 +154,20 @@ impl Session<'_> {
             };
             self.print_refusal(&result, *refusal, push)?;
         }
-        Ok(if pushed.problems.is_empty() && pushed.stopped.is_none() { 0 } else { EXIT_DIFFERENT })
+        Ok(if pushed.is_complete() { 0 } else { EXIT_DIFFERENT })
+    }
+}
+
+/// The result of a push that has changed nothing.
+fn why_empty(pushed: &Pushed, push: &Push) -> &'static str {
+    if push.revert.is_some() && !pushed.problems.is_empty() {
+        "The newest version has these files already."
+    } else if push.revert.is_some() {
+        "The files have that version already."
+    } else if !pushed.unreadable.is_empty() {
+        "No readable file has changed."
+    } else {
+        "This node has not changed any file."
     }
 }
 

@@ -13,6 +13,7 @@ use crate::lineage::Stamp;
 use crate::manifest::{Format, Manifest};
 use crate::place::split;
 use crate::rules::is_below;
+use crate::scan::Scope;
 use crate::selection::{self, is_named};
 use crate::store::{Contest, Store};
 use crate::table::{Change, Command, Replaces};
@@ -95,6 +96,25 @@ impl Plan {
     }
 }
 
+/// The files that the search for the entries has passed over, with the reasons.
+#[derive(Default)]
+pub(super) struct Omitted {
+    pub(super) left_out: BTreeMap<String, String>,
+    pub(super) unreadable: BTreeMap<String, String>,
+}
+
+impl Omitted {
+    fn add_to(self, plan: &mut Plan, has_own_edits: bool) {
+        if !has_own_edits {
+            // Files that this host protects or cannot read do not concern the edits of another one.
+            plan.left_out.clear();
+            plan.unreadable.clear();
+        }
+        plan.left_out.extend(self.left_out);
+        plan.unreadable.extend(self.unreadable);
+    }
+}
+
 impl Member {
     /// Selects the files of a request, and offers them to the other nodes unless it is a dry run.
     pub(crate) fn propose(
@@ -109,10 +129,10 @@ impl Member {
                 self.store.rescan_paths(&request.files);
             }
         }
-        let mut left_out = BTreeMap::new();
+        let mut omitted = Omitted::default();
         let mut entries = match request.version {
-            Some(version) => self.reverted(request, version, network, &mut left_out)?,
-            None => self.edited(request, network, &mut left_out)?,
+            Some(version) => self.reverted(request, version, network, &mut omitted)?,
+            None => self.edited(request, network, &mut omitted)?,
         };
         selection::leave_out(&self.store, &mut entries, request.without.clone());
         self.settle_orphans(&mut entries, request, network)?;
@@ -140,9 +160,7 @@ impl Member {
         let stamp = Stamp::of(base.number + 1, &result);
         let result = Version { number: base.number + 1, digest };
         let mut plan = Plan { base, result, stamp, ..self.left_out(request, &entries) };
-        // Files that this host protects do not concern the edits of another one.
-        plan.left_out.retain(|_, _| request.source == network.me);
-        plan.left_out.append(&mut left_out);
+        omitted.add_to(&mut plan, request.source == network.me);
         plan.waiting = self.waiting(request, &withheld);
         (plan.large_removal, plan.withheld) = (large_removal, withheld);
         let details = Details { is_revert: request.version.is_some(), ..request.details.clone() };
@@ -163,12 +181,12 @@ impl Member {
     }
 
     /// The edits of the source, which is another node of the group. It must be able to read the
-    /// named paths. Unreadable files below them are added to `left_out`.
+    /// named paths. Unreadable files below them are added to `unreadable`.
     fn edits_of(
         &self,
         request: &Request,
         network: &Network<'_>,
-        left_out: &mut BTreeMap<String, String>,
+        unreadable: &mut BTreeMap<String, String>,
     ) -> Result<Vec<Arc<Entry>>, MemberError> {
         let (node, group) = (self.roles.name(request.source).to_owned(), network.group);
         let Some(version) = network.table.installed(request.source, group) else {
@@ -188,7 +206,7 @@ impl Member {
                     why: why.to_string(),
                 });
             } else if is_named(self.store.scope(), &request.files, &path) {
-                left_out.insert(display(&local), format!("{node} cannot read: {why}"));
+                unreadable.insert(display(&local), format!("on {node}, {why}"));
             }
         }
         // Without the complete list, only an edit proves that a file was readable.
@@ -301,7 +319,7 @@ impl Member {
         &self,
         request: &Request,
         network: &Network<'_>,
-        left_out: &mut BTreeMap<String, String>,
+        omitted: &mut Omitted,
     ) -> Result<Vec<Arc<Entry>>, MemberError> {
         let (store, is_own) = (&self.store, request.source == network.me);
         let edits = if is_own {
@@ -309,7 +327,7 @@ impl Member {
         } else if !store.scope().overlaps(&request.files) {
             return Ok(Vec::new());
         } else if self.roles.nodes.iter().any(|(id, _)| *id == request.source) {
-            self.edits_of(request, network, left_out)?
+            self.edits_of(request, network, &mut omitted.unreadable)?
         } else if request.files.iter().any(|it| store.scope().includes(it)) {
             return Err(MemberError::NotInGroup { group: network.group.to_owned() });
         } else {
@@ -317,7 +335,7 @@ impl Member {
         };
         let mut entries = selection::named(store, &request.files, edits);
         let skipped = self.skip_leftovers(request, &mut entries, network)?;
-        left_out.append(&mut self.describe_leftovers(&skipped, request.source, network.me));
+        omitted.left_out.append(&mut self.describe_leftovers(&skipped, request.source, network.me));
         let contest = Contest { rule: self.roles.policy.conflicts, order: None };
         // The files of an installer are often younger than those of the cluster.
         let wins = |edit: &Entry| {
@@ -399,8 +417,7 @@ impl Member {
                 plan.unmatched.insert(display(file), why.unwrap_or_default());
             }
         }
-        let unknown =
-            store.scan().unknown.iter().filter(|(path, _)| is_named(scope, &request.files, path));
+        let unknown = store.scan().unknown.iter().filter(|(path, _)| hides(scope, request, path));
         plan.unreadable = unknown.map(|(path, why)| (store.display(path), why.clone())).collect();
         let protected =
             store.found().protected.iter().filter(|it| is_named(scope, &request.files, it));
@@ -425,4 +442,10 @@ fn check_directories(
         return Err(MemberError::NoDirectory { file: store.display(&entry.path) });
     }
     Ok(())
+}
+
+/// Whether an unreadable path is among the files of a request, or above one.
+pub(super) fn hides(scope: &Scope, request: &Request, path: &[u8]) -> bool {
+    is_named(scope, &request.files, path)
+        || request.files.iter().any(|it| is_below(it, &scope.local(path)))
 }

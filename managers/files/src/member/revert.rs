@@ -5,6 +5,7 @@ use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
+use super::propose::{Omitted, hides};
 use super::{Member, MemberError, Network, Request};
 use crate::disk::{self, Sparse};
 use crate::entry::{Entry, Kind, as_path};
@@ -21,7 +22,7 @@ impl Member {
         request: &Request,
         version: u64,
         network: &Network<'_>,
-        left_out: &mut BTreeMap<String, String>,
+        omitted: &mut Omitted,
     ) -> Result<Vec<Arc<Entry>>, MemberError> {
         let (store, base) = (&self.store, self.store.base());
         if version == 0 || version > base.number {
@@ -38,19 +39,25 @@ impl Member {
             let edits = if node == network.me {
                 store.user_edits()
             } else {
-                let edits = (network.connect)(node).and_then(|mut peer| peer.edits());
-                edits
-                    .map_err(|source| MemberError::UnknownEdits { node: name.to_owned(), source })?
-                    .into_iter()
-                    .map(Arc::new)
-                    .collect()
+                let found = (network.connect)(node).and_then(|mut peer| peer.differences());
+                let found = found.map_err(|source| MemberError::UnknownEdits {
+                    node: name.to_owned(),
+                    source,
+                })?;
+                for it in
+                    found.unreadable.iter().filter(|it| hides(store.scope(), request, &it.path))
+                {
+                    let why = format!("on {name}, {}", text::printable(&it.why));
+                    omitted.unreadable.insert(store.display(&it.path), why);
+                }
+                found.edits.into_iter().map(Arc::new).collect()
             };
             for edit in edits.iter().filter(|it| is_named(store.scope(), &request.files, &it.path))
             {
                 entries.extend(old.get_shared(&edit.path).cloned());
                 if old.get(&edit.path).or(base.manifest.get(&edit.path)).is_none() {
                     let why = format!("is a new file on {name}, and in no version");
-                    left_out.insert(store.display(&edit.path), why);
+                    omitted.left_out.insert(store.display(&edit.path), why);
                 }
             }
         }

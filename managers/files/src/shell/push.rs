@@ -102,7 +102,7 @@ async fn carry_out(
     if !plan.proposal.entries.is_empty() && context.export(name).number > plan.base.number {
         plan = propose(context, name, request).await.map_err(|why| why.in_group(name))?;
     }
-    add_left_out(push, &plan, pushed);
+    add_left_out(&plan, pushed);
     let affected = Affected::find(context, name, request, &plan).await;
     let (export, max) = (context.export(name), push.max_listed.unwrap_or(usize::MAX));
     let listing = Listing { group: name, export, request, affected, max };
@@ -121,7 +121,7 @@ async fn carry_out(
         finish_idle(context, group, pushed).await;
     }
     // A file may have been readable for the first plan only.
-    add_left_out(push, &plan, pushed);
+    add_left_out(&plan, pushed);
     let before = pushed.replaced.len();
     listing.add(context, &plan, pushed);
     for (node, file) in &pushed.replaced[before..] {
@@ -130,12 +130,9 @@ async fn carry_out(
     Ok(())
 }
 
-/// Adds the files that a plan does not distribute. Those that this node cannot read do not concern
-/// the edits of another one.
-fn add_left_out(push: &Push, plan: &Plan, pushed: &mut Pushed) {
-    if push.from.is_none() {
-        pushed.unreadable.extend(plan.unreadable.clone());
-    }
+/// Adds the files that a plan does not distribute.
+fn add_left_out(plan: &Plan, pushed: &mut Pushed) {
+    pushed.unreadable.extend(plan.unreadable.clone());
     pushed.left_out.extend(plan.left_out.clone());
 }
 

@@ -134,10 +134,11 @@ fn push_and_compare(hosts: &Hosts) {
         let pushed = push.wait(Some(Instant::now() + PUSH_TIMEOUT));
         ends.store(true, Ordering::Relaxed);
         let printed = fs::read_to_string(&output).unwrap_or_default();
-        assert!(matches!(pushed, Ok(Some(it)) if it.success()), "{pushed:?}: {printed}");
         // The writer may pause long enough for a whole transfer.
         let is_distributed = hosts.file(1, "busy.log").exists();
         assert!(is_distributed || printed.contains("busy.log, which cannot be read"), "{printed}");
+        let code = Some(printed.contains("cannot be read").into());
+        assert!(matches!(pushed, Ok(Some(it)) if it.code() == code), "{pushed:?}: {printed}");
     });
     let _ = hosts.ok(0, "cluster-files push");
     let expected = tree(&etc);

@@ -86,7 +86,7 @@ fn an_unmounted_disk_removes_nothing_and_large_removals_need_consent() {
     hosts.ok(0, "cluster-files push");
     hosts.beside(0, &format!("umount {disk}"));
     hosts.write(0, "other", "1\n");
-    let pushed = hosts.expect(0, "cluster-files push --force", 0, "is not mounted");
+    let pushed = hosts.expect(0, "cluster-files push --force", 1, "is not mounted");
     assert_eq!(hosts.contents("disk/data"), ["", "data\n", "data\n"]);
     let remedy = pushed.stdout.split_once("other nodes: cluster files").expect("it has one").1;
     hosts.ok(0, &format!("cluster-files {}", remedy.lines().next().unwrap_or_default()));
@@ -201,7 +201,7 @@ mod long {
         hosts.ok(0, "cluster-files push");
         hosts.beside(0, &format!("cd {root} && umount above point"));
         hosts.write(0, "other", "1\n");
-        let pushed = hosts.expect(0, "cluster-files push", 0, "1 file distributed");
+        let pushed = hosts.expect(0, "cluster-files push", 1, "1 file distributed");
         assert_eq!(pushed.stdout.matches("is not mounted").count(), 2, "{pushed:?}");
         for name in ["../above/www/a", "../point/a"] {
             assert_eq!(hosts.contents(name), ["", "1\n", "1\n"], "{name}");
@@ -416,5 +416,5 @@ fn a_long_message_and_large_extended_attributes_are_refused() {
     let set = format!(r#"import os; os.setxattr(\"{disk}/big\", \"user.a\", bytes(48 << 10))"#);
     let create = format!("mount -t tmpfs test {disk} && : >{disk}/big && python3 -c \"{set}\"");
     hosts.beside(0, &format!("mkdir {disk} && {create}"));
-    hosts.expect(0, "cluster-files push", 0, "big, which cannot be read: its extended attributes");
+    hosts.expect(0, "cluster-files push", 1, "big, which cannot be read: its extended attributes");
 }

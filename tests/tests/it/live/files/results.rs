@@ -67,7 +67,11 @@ fn a_new_xfs_on_the_same_device_removes_nothing() {
     // The open descriptor keeps the loop device.
     let device = format!("device=$(findmnt -no SOURCE {disk}) && exec 3<$device && umount {disk}");
     hosts.beside(0, &format!("{device} && mkfs.xfs -qf $device && mount $device {disk}"));
-    hosts.expect(0, "cluster-files push", 0, "cluster files refill");
+    hosts.expect(0, "cluster-files push", 1, "cluster files refill");
+    for line in ["push --json", "revert 1", &format!("revert 1 {disk}/data")] {
+        hosts.expect(0, &format!("cluster-files {line}"), 1, "cluster files refill");
+    }
+    hosts.expect(1, "cluster-files revert 1", 1, "which cannot be read: on iscsi1");
     assert_eq!(hosts.contents("disk/data")[1], "1\n");
 }
 
@@ -158,7 +162,7 @@ mod long {
         let accept = |name| format!("cluster-files accept iscsi2 {}", hosts.path(0, name));
         hosts.beside(1, &format!("mount -t tmpfs test {}", hosts.path(1, "disk")));
         hosts.expect(0, &accept("disk/b"), 3, "iscsi2 cannot read");
-        hosts.expect(0, &accept(""), 0, "disk, which iscsi2 cannot read");
+        hosts.expect(0, &accept(""), 1, "disk, which cannot be read: on iscsi2");
         hosts.write(1, "a", "2\n");
         hosts.ok(1, &format!("truncate -s 1T {}", hosts.path(1, "large")));
         hosts.expect(0, &accept(""), 3, "the edits of iscsi2 are unknown");
@@ -179,7 +183,7 @@ mod long {
         let second = hosts.path(0, "").replace("/etc", "/second");
         let line = format!("cluster-files accept iscsi2 {} {second}", hosts.path(0, "a"));
         thread::scope(|scope| {
-            scope.spawn(|| hosts.expect(0, &line, 0, "disk, which iscsi2 cannot read"));
+            scope.spawn(|| hosts.expect(0, &line, 1, "disk, which cannot be read: on iscsi2"));
             hosts.until(1, "true", |_| hosts.contents("a") == ["2\n"; 3]);
             hosts.beside(1, &format!("mount -t tmpfs test {disk}"));
             hosts.until(1, "cluster-files status", |it| it.stdout.contains("cannot read"));

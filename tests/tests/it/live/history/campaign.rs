@@ -307,7 +307,7 @@ impl<'s> Life<'s> {
             // A file that precedes the first version on a host is a leftover.
             Some(0 | 1) if output.contains(&format!("Left out: /mnt/files/{added},")) => None,
             // A host that waits for its refill reads no file.
-            Some(0 | 1) if output.contains("Left out: /mnt/files,") => None,
+            Some(1) if output.contains("Left out: /mnt/files,") => None,
             Some(1) if output.contains("keeps its own edit") => Some(0),
             Some(1) if output.contains("no daemon") => REFUSED,
             other => other,
