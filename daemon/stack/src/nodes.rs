@@ -25,7 +25,7 @@ use bytes::Bytes;
 use quorum::{Quorum, State};
 use totem::{Configuration, Instant, Kind, NodeId, NodeSet, RingId};
 
-use self::entry::Entry;
+use self::entry::{Entry, HostVerdict};
 use self::hello::{Cluster, Hello};
 use self::hosts::{Holder, HostId, Unproven};
 use self::kill::Kills;
@@ -168,7 +168,7 @@ impl Nodes {
                 entry.depart(configuration.previous, evidence.get(&id).copied());
             }
             if configuration.members.contains(&id) && !entry.is_on_ring() {
-                entry.state = NodeState::Joining;
+                (entry.state, entry.host) = (NodeState::Joining, HostVerdict::Pending);
             }
             // The node that was responsible for killing it may be lost.
             entry.reported = None;

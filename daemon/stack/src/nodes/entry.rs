@@ -31,8 +31,16 @@ pub(crate) struct Entry {
     pub(super) killed_on: Option<(RingId, KillReason)>,
     /// The last report about this disallowed node.
     pub(super) reported: Option<Disallowed>,
-    /// Whether another host is on the ring under this id, and is refused.
-    pub(super) is_other_host: bool,
+    pub(super) host: HostVerdict,
+}
+
+/// Whether the host that is on the ring under an id may have that id.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum HostVerdict {
+    /// The state exchange has not ended. A host that refuses itself can leave before that.
+    Pending,
+    Accepted,
+    Refused,
 }
 
 impl Entry {
@@ -50,7 +58,7 @@ impl Entry {
             last_on: None,
             killed_on: None,
             reported: None,
-            is_other_host: false,
+            host: HostVerdict::Accepted,
         }
     }
 
@@ -88,8 +96,13 @@ impl Entry {
     /// Marks the node as dead. `ring` is the last one that it was on, and `evidence` is how its
     /// departure was detected.
     pub(super) fn depart(&mut self, ring: Option<RingId>, evidence: Option<Evidence>) {
-        // The departure of a refused host proves nothing about the last member.
-        if !std::mem::take(&mut self.is_other_host) {
+        // The departure of another host proves nothing about the last member.
+        let counts = match self.host {
+            HostVerdict::Accepted => true,
+            HostVerdict::Pending => evidence != Some(Evidence::Left),
+            HostVerdict::Refused => false,
+        };
+        if counts {
             self.last_on = ring;
             let left = self.leave.map(|_| Evidence::Left);
             let killed = self.killed.map(Departure::Killed);

@@ -30,6 +30,7 @@ use super::super::effect::{Departure, Exit, Report};
 use super::super::outbox::Outbox;
 use super::super::sync::States;
 use super::super::wire::{MessageError, Reader, ServiceId};
+use super::entry::HostVerdict;
 use super::hello::Hello;
 use super::{Entry, Nodes};
 
@@ -183,7 +184,8 @@ impl Nodes {
             let is_fresh = hello.flags.fresh;
             let is_other = applies
                 && if is_fresh { announced.is_early(id) } else { announced.is_replaced(id) };
-            self.entries.entry(id).and_modify(|entry| entry.is_other_host = is_other);
+            let verdict = if is_other { HostVerdict::Refused } else { HostVerdict::Accepted };
+            self.entries.entry(id).and_modify(|entry| entry.host = verdict);
             if is_other {
                 self.other_hosts.insert(id);
                 outbox.report(Report::OtherHost { node: id, is_replaced: !is_fresh });

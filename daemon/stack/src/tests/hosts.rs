@@ -215,3 +215,17 @@ fn a_node_whose_file_lacks_an_id_does_not_record_a_refused_host() {
     assert!(world.has(2, |it| matches!(it, Effect::Report(Report::OtherHost { .. }))));
     assert!(!world.admits(NEW));
 }
+
+#[test]
+fn a_host_that_leaves_before_its_verdict_frees_no_id() {
+    let mut world = with_lost_node(&Unproven::UnlessLeft);
+    world.boot(3, NEW);
+    let is_joining =
+        |world: &mut World| world.stacks[&node(1)].nodes()[2].state == NodeState::Joining;
+    world.until("a ring with the new host", is_joining);
+    world.ask(3, Command::Stop);
+    world.until("its end", |world| world.has(3, |it| matches!(it, Effect::Exit(_))));
+    world.kill(3);
+    world.wait_for_ring(&[1, 2]);
+    assert!(!world.admits(NEW));
+}

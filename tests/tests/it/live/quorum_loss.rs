@@ -42,6 +42,7 @@ fn adding_a_node_that_would_cost_quorum_needs_force() {
         lab.start(0, &[]);
         lab.start(1, &[]);
         lab.agree(&[0, 1]);
+        lab.await_key(&[0, 1]);
         lab.watch(0)
     };
     lab.kill(1);
@@ -59,9 +60,10 @@ fn adding_a_node_that_would_cost_quorum_needs_force() {
     let remedy = "cluster config restore 1\n";
     assert!(refused.contains(remedy), "{refused}");
     let restored = lab.run(0, remedy);
-    let done = "cluster.conf has version 1 again, which is in use\n";
+    // A new version ends the time in which the third node could get the key.
+    let done = "version 2 has that text again, and awaits no new node\n";
     assert!(restored.stdout.ends_with(done), "{restored:?}");
-    assert_eq!(fs::read_to_string(lab.home(0).dir().join("cluster.conf")).unwrap(), text(1, 2));
+    assert_eq!(fs::read_to_string(lab.home(0).dir().join("cluster.conf")).unwrap(), text(2, 2));
     assert_eq!(quorum(&lab), "Quorum: 1  \n");
     let force = |version| {
         edit(&lab, 0, &text(version, 3));
@@ -78,14 +80,14 @@ fn adding_a_node_that_would_cost_quorum_needs_force() {
         assert_eq!((ran.code, ran.stderr.as_str()), (Some(0), ""), "{}", lab.log(0));
         assert_eq!(quorum(&lab), "Quorum: 1  \n");
     };
-    force(2);
-    continues(revert(3));
-    force(4);
+    force(3);
+    continues(revert(4));
+    force(5);
     continues("cman_tool expected -e 1");
-    continues(revert(5));
+    continues(revert(6));
     // Or the new node joins: nobody waits for the one that died.
-    force(6);
-    edit(&lab, 2, &text(6, 3));
+    force(7);
+    edit(&lab, 2, &text(7, 3));
     lab.start(2, &[]);
     watch.members(&[0, 2]);
     lab.agree(&[0, 2]);
