@@ -127,11 +127,11 @@ async fn all_nodes_store_a_change_of_the_voters() {
         limited(async { while first.add_voter(3, &host(6, 3)).await.is_err() {} }).await;
         limited(first.leave()).await;
         limited(second.leave()).await;
+        let alone = start(1).await.unwrap();
+        until_members(&mut alone.views(), 1).await;
+        assert_eq!(alone.views().next().await.unwrap().voters.len(), 3);
+        limited(alone.leave()).await;
     }
-    let first = start(1).await.unwrap();
-    let mut views = first.views();
-    until_members(&mut views, 1).await;
-    assert_eq!(first.views().next().await.unwrap().voters.len(), 3);
 }
 
 #[tokio::test]

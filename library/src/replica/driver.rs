@@ -164,7 +164,8 @@ impl<M: Machine> Driver<M> {
 
     pub(super) async fn run(mut self) {
         let Err(why) = self.serve().await;
-        if why != Error::Stopped {
+        let has_failed = why != Error::Stopped;
+        if has_failed {
             error!(group = self.place.group, "the replica has stopped: {why}");
         }
         lock(&self.shared.status).stopped = Some(why);
@@ -172,9 +173,27 @@ impl<M: Machine> Driver<M> {
         self.mesh.close();
         self.background.close().await;
         // The next replica under this name must find the final state on the disk.
-        if let Some(write) = self.write.take() {
-            let _ = write.await;
+        if self.finish_write().await && !has_failed {
+            self.store_commit().await;
         }
+    }
+
+    /// Waits for the write in progress. Returns `false` if that fails.
+    async fn finish_write(&mut self) -> bool {
+        let Some(write) = self.write.take() else { return true };
+        write.await.map(|()| self.core.handle(Input::Written)).is_ok()
+    }
+
+    /// Stores which entries are committed, so that the next start has them without a majority. The
+    /// list of the voters is among them.
+    async fn store_commit(&mut self) {
+        self.core.handle(Input::Idle);
+        while let Some(output) = self.core.poll() {
+            if matches!(output, Output::Discard(_) | Output::Write(_)) {
+                self.execute(output);
+            }
+        }
+        self.finish_write().await;
     }
 
     async fn serve(&mut self) -> Result<std::convert::Infallible, Error> {

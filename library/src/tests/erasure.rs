@@ -137,3 +137,18 @@ fn a_node_sets_aside_a_write_whose_commit_it_has_not_stored() {
     });
     assert!(log.contains("moving them to replicas.discarded"), "{log}");
 }
+
+#[test]
+fn a_node_that_leaves_stores_the_commit_of_its_last_write() {
+    Simulation::new(3).durable().run(async |cluster| {
+        let [a, _b, _c] = open_all(cluster).await;
+        for number in [10, 11] {
+            a.put(1, number).await.unwrap();
+        }
+        cluster.node(1).leave().await;
+        (1..=3).for_each(|id| cluster.crash(id));
+        let alone = restart(cluster, 1).await;
+        sleep(SECOND).await;
+        assert_eq!(alone.get_local(&1).unwrap().value, 11);
+    });
+}
