@@ -53,6 +53,22 @@ fn paste(lab: &Lab, dir: &str, view: &str, intro: &str) {
 
 #[test]
 #[ignore = "root"]
+fn a_line_break_in_a_name_begins_no_line() {
+    let conf = conf("/bin/true").replace("name=\"www\"", "name=\"a&#10;b\"");
+    let lab = Lab::new(&Setup::new(&conf, 3));
+    let rack = Rack::new(&lab);
+    for host in 0..2 {
+        fs::write(lab.home(host).dir().join("also"), "rgmanager &\n").expect("the test owns it");
+    }
+    rack.on(&[0, 1]);
+    succeed(&lab, 0, "until clustat | grep service:a; do sleep 0.1; done 2>&1");
+    for view in ["clustat", "clustat -l"] {
+        assert!(shown(&lab, view).contains("service:a\\nb"), "{view}");
+    }
+}
+
+#[test]
+#[ignore = "root"]
 fn names_and_the_output_of_agents_stay_text() {
     let scratch = Scratch::new("names").expect("the temporary directory is writable");
     let (script, broken) = (scratch.path().join("script"), scratch.path().join("broken"));
