@@ -15,7 +15,7 @@ use tokio::time::timeout;
 use crate::capture::Capture;
 use crate::leftovers::note;
 use crate::output::{Output, reason};
-use crate::secrets::{Secrets, WITHHELD, may_print_unknown_secret};
+use crate::secrets::Secrets;
 
 /// Time between SIGTERM and SIGKILL after a timeout.
 const KILL_DELAY: Duration = Duration::from_secs(2);
@@ -165,10 +165,6 @@ pub async fn run(call: &Call) -> Outcome {
     let secrets = Secrets::of(call);
     stdout.hide(&secrets);
     stderr.hide(&secrets);
-    if may_print_unknown_secret(call) {
-        stderr = Output::new(call.keep);
-        stderr.push(WITHHELD.as_bytes());
-    }
     Outcome { ended, stdout, stderr, took: started.elapsed() }
 }
 

@@ -19,19 +19,6 @@ pub fn is_secret(name: &str) -> bool {
     is_secret_name(name.strip_prefix("OCF_RESKEY_").unwrap_or(name))
 }
 
-/// Takes the place of the messages of an agent that [`may_print_unknown_secret`].
-pub(crate) const WITHHELD: &str =
-    "its messages are withheld, because with verbose they may have the password from its script";
-
-/// Whether a fence agent gets a password from a script, and prints what it sends.
-pub(crate) fn may_print_unknown_secret(call: &Call) -> bool {
-    let input = String::from_utf8_lossy(&call.input);
-    let names = input.lines().filter_map(|line| Some(line.split_once('=')?.0.replace('-', "_")));
-    let names = Vec::from_iter(names);
-    names.iter().any(|it| it.trim().strip_suffix("_script").is_some_and(is_secret))
-        && names.iter().any(|it| it.trim().starts_with("verbose"))
-}
-
 /// All spellings of the secrets of one call, the longest first.
 pub(crate) struct Secrets(Vec<Vec<u8>>);
 

@@ -214,9 +214,17 @@ impl Device {
             format!("{key}={value}\n")
         };
         let arguments = self.arguments.iter().map(|(key, value)| (key.as_str(), value.as_str()));
-        let arguments = arguments.filter(|(key, _)| !OWN_ATTRIBUTES.contains(key));
+        // A verbose agent prints and logs its password, which cannot be hidden if it is unknown.
+        let has_script = self.arguments.iter().any(|(key, _)| is_password_script(key));
+        let is_dropped =
+            |key: &str| OWN_ATTRIBUTES.contains(&key) || has_script && key.starts_with("verbose");
+        let arguments = arguments.filter(|(key, _)| !is_dropped(key));
         arguments.chain(action.map(|action| ("action", action))).map(line).collect()
     }
+}
+
+fn is_password_script(key: &str) -> bool {
+    key.replace('-', "_").strip_suffix("_script").is_some_and(text::secrets::is_secret_name)
 }
 
 fn attributes(tree: &Tree, object: Handle) -> Vec<(String, String)> {

@@ -22,18 +22,6 @@ async fn secrets_in_the_input_of_a_fence_agent_are_hidden() {
 }
 
 #[tokio::test]
-async fn a_verbose_agent_shows_no_password_from_a_script() {
-    for (input, expected) in [
-        ("passwd_script=/root/ask\nverbose=1\n", super::WITHHELD),
-        ("verbose_level=2\nsnmp-priv-passwd-script=/root/ask\n", super::WITHHELD),
-        ("passwd_script=/root/ask\n", "sent hunter2"),
-        ("verbose=1\n", "sent hunter2"),
-    ] {
-        assert_eq!(output("echo sent hunter2 >&2", input, &[], 4096).await, expected, "{input}");
-    }
-}
-
-#[tokio::test]
 async fn secrets_of_a_resource_agent_are_hidden_in_the_trace_of_its_shell() {
     let variables = [
         ("OCF_RESKEY_db_passwd", "it's $ecret"),

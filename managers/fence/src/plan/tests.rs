@@ -30,6 +30,18 @@ fn agent_input_equals_that_of_cman() {
 }
 
 #[test]
+fn an_agent_with_a_password_from_a_script_is_not_verbose() {
+    for (password, is_verbose) in
+        [("passwd", true), ("passwd_script", false), ("snmp-priv-passwd-script", false)]
+    {
+        let verbose = format!("verbose=\"1\" verbose_level=\"2\" {password}=");
+        let plan = plan(&TWO.replace("passwd=", &verbose));
+        let input = plan.by_id(1).expect("it is configured").methods[0].devices[0].input(None);
+        assert!(input.contains(password) && input.contains("verbose") == is_verbose, "{input}");
+    }
+}
+
+#[test]
 fn the_old_attribute_option_sets_the_action() {
     let plan = plan(TWO);
     let node = plan.by_id(1).expect("the node is configured");
