@@ -90,23 +90,24 @@ impl Entry {
         self.state = if leaving { NodeState::Leaving } else { NodeState::Member };
         self.incarnation = ring.seq.get();
         self.joined = Some(now);
-        self.departure = None;
+        (self.departure, self.host) = (None, HostVerdict::Accepted);
     }
 
     /// Marks the node as dead. `ring` is the last one that it was on, and `evidence` is how its
     /// departure was detected.
     pub(super) fn depart(&mut self, ring: Option<RingId>, evidence: Option<Evidence>) {
-        // The departure of another host proves nothing about the last member.
-        let counts = match self.host {
-            HostVerdict::Accepted => true,
-            HostVerdict::Pending => evidence != Some(Evidence::Left),
-            HostVerdict::Refused => false,
+        let evidence = evidence.or(self.leave.map(|_| Evidence::Left));
+        // The departure of another host says nothing about the last member.
+        let counted = match self.host {
+            HostVerdict::Accepted => Some(evidence),
+            HostVerdict::Pending if evidence != Some(Evidence::Left) => {
+                Some(evidence.map(|_| Evidence::Silent))
+            }
+            HostVerdict::Pending | HostVerdict::Refused => None,
         };
-        if counts {
+        if let Some(evidence) = counted {
             self.last_on = ring;
-            let left = self.leave.map(|_| Evidence::Left);
-            let killed = self.killed.map(Departure::Killed);
-            self.departure = killed.or(evidence.or(left).map(Departure::Found));
+            self.departure = self.killed.map(Departure::Killed).or(evidence.map(Departure::Found));
         }
         self.state = NodeState::Dead;
         self.joined = None;
