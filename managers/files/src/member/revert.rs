@@ -50,6 +50,10 @@ impl Member {
                     let why = format!("on {name}, {}", text::printable(&it.why));
                     omitted.unreadable.insert(store.display(&it.path), why);
                 }
+                if found.is_truncated() {
+                    let why = format!("on {name}, too many paths are unreadable to list them");
+                    omitted.unreadable.insert("any further file".to_owned(), why);
+                }
                 found.edits.into_iter().map(Arc::new).collect()
             };
             for edit in edits.iter().filter(|it| is_named(store.scope(), &request.files, &it.path))
