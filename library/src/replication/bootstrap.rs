@@ -24,6 +24,9 @@ pub(crate) enum Rule {
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Bootstrap {
     pub(super) first_start: Option<FirstStart>,
+    /// Whether this founder has forced a first start with its present permission. The others may
+    /// have begun a cluster with that, although this replica has not.
+    pub(super) has_forced: bool,
     /// Until this time, a founder waits for a running cluster.
     pub(super) listens_until: Duration,
     /// Among daemons, no program has its own list of voters, and a host may never run the program.

@@ -173,6 +173,7 @@ impl Consensus {
     pub(super) fn set_first_start(&mut self, first_start: Option<FirstStart>) {
         let was_founder = self.is_founder();
         self.bootstrap.first_start = first_start;
+        self.bootstrap.has_forced &= self.is_founder();
         self.ballots.must_report |= was_founder != self.is_founder();
     }
 

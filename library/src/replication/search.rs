@@ -279,6 +279,13 @@ fn all_faults_together() {
     Scope { voters: 0, depth: 2, ..ALL_FAULTS }.expect_safety();
 }
 
+#[test]
+#[ignore = "slow"]
+fn one_permission_founds_one_cluster() {
+    Scope { voters: 0, disks: 1, tears: 1, tear_at: &[Tear::Force], depth: 3, ..THREE }
+        .expect_safety();
+}
+
 /// Larger scopes. They need the optimised build of `tests/campaign`.
 mod long {
     use super::{ADDED, ALL_FAULTS, DIRECT, OLD_COPY, PAIR, Scope};

@@ -202,6 +202,7 @@ impl Consensus {
         } else {
             self.may_promise(election, is_on_ring).then(|| Body::Promise(self.promise()))
         }?;
+        self.bootstrap.has_forced |= self.is_founder() && matches!(message, Body::Force(_));
         if let Role::Electing(election) = &mut self.role {
             election.has_forced = std::mem::replace(&mut election.has_promised, true);
         }
@@ -312,7 +313,9 @@ impl Consensus {
         // The other voters may be about to open the name, and would then need no change of seats.
         let has_waited = self.now() >= election.since + REPORT_TIMEOUT;
         // The host of a daemon may never run the program, and the operator has asked for this.
-        let is_requested = self.bootstrap.has_daemons && (is_restored || self.is_founder());
+        // A second attempt needs all voters, because an absent one may have the first cluster.
+        let is_first_attempt = self.is_founder() && !self.bootstrap.has_forced;
+        let is_requested = self.bootstrap.has_daemons && (is_restored || is_first_attempt);
         let is_enough = is_complete || (is_requested && has_waited);
         let Some(first_start) = self.first_start() else {
             return is_enough && (is_restored || planted(Bug::AlwaysFounds));

@@ -17,7 +17,7 @@ impl Consensus {
             local: _,
         } = self;
         store.add_to(digest);
-        digest.add(bootstrap.first_start.is_some());
+        digest.add((bootstrap.first_start.is_some(), bootstrap.has_forced && self.is_founder()));
     }
 
     pub(in crate::replication) fn add_ballot_to(&self, digest: &mut Digest, is_direct: bool) {
