@@ -38,6 +38,9 @@ const SCHEMES: [&str; 3] = ["basic", "bearer", "token"];
 const HARMLESS_ENDINGS: [&str; 9] =
     ["script", "file", "path", "dir", "type", "timeout", "bypass", "keyword", "prompt"];
 
+/// The fence agents print a whole command line behind these words.
+const FAILED_COMMAND: [&str; 2] = ["Unable to run ", "Cannot run command "];
+
 /// Digits of the longest timeout of the ring.
 const MAX_TIMEOUT_DIGITS: usize = 8;
 
@@ -164,6 +167,15 @@ pub fn inside(value: &str) -> Vec<String> {
     found
 }
 
+/// The arguments of the commands that a fence agent could not run. They have its password, also one
+/// from a script, which nothing else shows.
+pub fn failed_commands(output: &str) -> impl Iterator<Item = &str> {
+    let commands = output
+        .lines()
+        .filter_map(|line| FAILED_COMMAND.iter().find_map(|words| Some(line.split_once(words)?.1)));
+    commands.filter_map(|it| Some(it.split_once(' ')?.1.trim())).filter(|it| has_option(it))
+}
+
 /// Shorter values are removed only behind their name: they could be part of any word.
 const MIN_LEN: usize = 4;
 
@@ -192,8 +204,12 @@ impl Secrets {
     /// The text without any secret.
     #[must_use]
     pub fn hide(&self, text: &str) -> String {
+        let hide_commands = |line: &str| {
+            failed_commands(line).fold(line.to_owned(), |it, all| it.replace(all, HIDDEN))
+        };
+        let text: String = text.split_inclusive('\n').map(hide_commands).collect();
         // An attribute in a comment may span lines, so attributes come first.
-        let text = hide_comments(&hide_attributes(&hide_entities(text), &mut |_| {}));
+        let text = hide_comments(&hide_attributes(&hide_entities(&text), &mut |_| {}));
         let mut text = scan_file(&text, &mut |_| {});
         // The longest first: one secret may contain another one.
         let mut secrets: Vec<&String> = self.0.iter().collect();

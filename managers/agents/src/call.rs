@@ -162,7 +162,7 @@ pub async fn run(call: &Call) -> Outcome {
         }
         Children::Stay(file) => captured(call, file, &mut stderr).await,
     };
-    let secrets = Secrets::of(call);
+    let secrets = Secrets::of(call, &stderr.raw_text());
     stdout.hide(&secrets);
     stderr.hide(&secrets);
     Outcome { ended, stdout, stderr, took: started.elapsed() }

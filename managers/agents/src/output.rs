@@ -55,6 +55,11 @@ impl Output {
         self.tail = tail.into();
     }
 
+    /// The kept bytes without escapes, for the search for secrets.
+    pub(crate) fn raw_text(&self) -> String {
+        String::from_utf8_lossy(&Vec::from_iter(self.head.iter().chain(&self.tail).copied())).into()
+    }
+
     /// Number of dropped bytes.
     #[must_use]
     pub const fn dropped(&self) -> usize {

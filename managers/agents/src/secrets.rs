@@ -19,17 +19,18 @@ pub fn is_secret(name: &str) -> bool {
     is_secret_name(name.strip_prefix("OCF_RESKEY_").unwrap_or(name))
 }
 
-/// All spellings of the secrets of one call, the longest first.
+/// All spellings of the secrets of one call and of its messages, the longest first.
 pub(crate) struct Secrets(Vec<Vec<u8>>);
 
 impl Secrets {
-    pub(crate) fn of(call: &Call) -> Self {
+    pub(crate) fn of(call: &Call, messages: &str) -> Self {
         let input = String::from_utf8_lossy(&call.input);
         let lines = input.lines().filter_map(|line| line.split_once('='));
         let variables = call.variables.iter().map(|(name, value)| (name.as_str(), value.as_str()));
         let values = lines.chain(variables).flat_map(|(name, value)| secret_values(name, value));
         let arguments = call.arguments.iter().flat_map(|it| secrets::inside(&it.to_string_lossy()));
-        let values: Vec<String> = values.chain(arguments).collect();
+        let commands = secrets::failed_commands(messages).map(str::to_owned);
+        let values: Vec<String> = values.chain(arguments).chain(commands).collect();
         let values = values.iter().flat_map(|it| it.lines()).map(str::trim);
         let values = values.filter(|value| !value.is_empty());
         let mut all: Vec<Vec<u8>> = values.flat_map(spellings).map(String::into_bytes).collect();

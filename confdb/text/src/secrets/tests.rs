@@ -17,6 +17,7 @@ fn secrets_of_all_sources_are_hidden() {
         r#"<check_command command="redis-cli -a S3cret ping"/><heuristic program="a S3cret"/>"#,
         r#"<alert user="a" url="https://chat.example/hooks/S3cret"/>"#,
         "failed: load --password S3cret\n",
+        "fence_apc_snmp[7]: Cannot run command /usr/bin/snmpget -m '' -A 'S3cret' pdu\n",
         "<!-- key: -----BEGIN PRIVATE KEY-----\nS3cret\n-----END PRIVATE KEY-----\n-->",
         r#"<!DOCTYPE a [<!ENTITY db "S3cret"><!ENTITY % b 'a">S3cret'>]><a b="mysql -p&db;"/>"#,
         "totem {\n  key: S3cret\n}\n",

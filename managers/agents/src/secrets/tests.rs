@@ -22,6 +22,17 @@ async fn secrets_in_the_input_of_a_fence_agent_are_hidden() {
 }
 
 #[tokio::test]
+async fn a_command_that_cannot_run_shows_no_password_from_a_script() {
+    for words in ["Unable to run", "Cannot run command"] {
+        let script = format!("echo \"ERROR: {words} /bin/tool -U me -A 'hunter2'\" >&2");
+        let expected = format!("ERROR: {words} /bin/tool (hidden)");
+        assert_eq!(output(&script, "passwd_script=/root/ask\n", &[], 4096).await, expected);
+    }
+    let prose = "Unable to run the test now";
+    assert_eq!(output(&format!("echo {prose} >&2"), "", &[], 4096).await, prose);
+}
+
+#[tokio::test]
 async fn secrets_of_a_resource_agent_are_hidden_in_the_trace_of_its_shell() {
     let variables = [
         ("OCF_RESKEY_db_passwd", "it's $ecret"),
