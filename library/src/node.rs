@@ -13,7 +13,7 @@ mod voters;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, OnceLock, Weak};
+use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 use tokio::sync::oneshot;
@@ -74,7 +74,7 @@ struct Inner {
     /// Held during a change of the voters.
     changing: Arc<tokio::sync::Mutex<()>>,
     /// The random code that the tool must name to found a cluster. It ends with the process.
-    founding_code: OnceLock<String>,
+    founding_code: Mutex<Option<String>>,
 }
 
 type Locks = BTreeMap<String, Weak<tokio::sync::Mutex<()>>>;
@@ -213,7 +213,7 @@ impl Node {
             options,
             checked_lease,
             changing,
-            founding_code: OnceLock::new(),
+            founding_code: Mutex::default(),
         })))
     }
 

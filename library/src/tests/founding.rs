@@ -35,6 +35,19 @@ fn an_empty_voter_beside_a_survivor_offers_no_code() {
 }
 
 #[test]
+fn a_code_is_used_up_by_a_call_that_fails() {
+    Simulation::new(2).durable().run(async |cluster| {
+        (1..=2).for_each(|id| cluster.wipe(id));
+        let node = cluster.start(1).await;
+        let code = node.founding_code().unwrap();
+        assert_eq!(node.found_with(&code).await, Err(Error::Unavailable(Wait::Majority)));
+        cluster.start(2).await;
+        assert!(matches!(node.found_with(&code).await, Err(Error::Invalid(_))));
+        node.found_with(&node.founding_code().unwrap()).await.unwrap();
+    });
+}
+
+#[test]
 fn the_tool_founds_one_cluster_and_leaves_no_permission() {
     Simulation::new(2).durable().run(async |cluster| {
         (1..=2).for_each(|id| cluster.wipe(id));
