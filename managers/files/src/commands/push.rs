@@ -160,12 +160,12 @@ impl Session<'_> {
 
 /// The result of a push that has changed nothing.
 fn why_empty(pushed: &Pushed, push: &Push) -> &'static str {
-    if push.revert.is_some() && !pushed.problems.is_empty() {
+    if !pushed.unreadable.is_empty() {
+        "No readable file has changed."
+    } else if push.revert.is_some() && !pushed.problems.is_empty() {
         "The newest version has these files already."
     } else if push.revert.is_some() {
         "The files have that version already."
-    } else if !pushed.unreadable.is_empty() {
-        "No readable file has changed."
     } else {
         "This node has not changed any file."
     }

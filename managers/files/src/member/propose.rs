@@ -180,6 +180,23 @@ impl Member {
         Ok(plan)
     }
 
+    /// Whether a truncated list of unreadable paths may hide an edit of the requested files. Only
+    /// an edit then proves that a file was readable.
+    pub(super) fn may_lack_edits(
+        &self,
+        request: &Request,
+        edits: &[Entry],
+        is_truncated: bool,
+    ) -> bool {
+        let scope = self.store.scope();
+        let is_read = |file: &Vec<u8>| {
+            let path = scope.common(file);
+            edits.iter().any(|it| it.path == path && it.kind() != Kind::Directory)
+        };
+        let mut named = request.files.iter().filter(|it| scope.overlaps(from_ref(it)));
+        is_truncated && (request.files.is_empty() || !named.all(is_read))
+    }
+
     /// The edits of the source, which is another node of the group. It must be able to read the
     /// named paths. Unreadable files below them are added to `unreadable`.
     fn edits_of(
@@ -209,13 +226,7 @@ impl Member {
                 unreadable.insert(display(&local), format!("on {node}, {why}"));
             }
         }
-        // Without the complete list, only an edit proves that a file was readable.
-        let is_read = |file: &Vec<u8>| {
-            let path = self.store.scope().common(file);
-            found.edits.iter().any(|it| it.path == path && it.kind() != Kind::Directory)
-        };
-        let mut named = request.files.iter().filter(|it| self.store.scope().overlaps(from_ref(it)));
-        if is_truncated && (request.files.is_empty() || !named.all(is_read)) {
+        if self.may_lack_edits(request, &found.edits, is_truncated) {
             return Err(MemberError::TooManyUnreadable { node, group: group.to_owned() });
         }
         Ok(found.edits.into_iter().map(Arc::new).collect())

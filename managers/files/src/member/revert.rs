@@ -50,7 +50,7 @@ impl Member {
                     let why = format!("on {name}, {}", text::printable(&it.why));
                     omitted.unreadable.insert(store.display(&it.path), why);
                 }
-                if found.is_truncated() {
+                if self.may_lack_edits(request, &found.edits, found.is_truncated()) {
                     let why = format!("on {name}, too many paths are unreadable to list them");
                     omitted.unreadable.insert("any further file".to_owned(), why);
                 }
