@@ -131,8 +131,10 @@ impl<M: Machine> Background<M> {
         }));
     }
 
-    /// Stops the repetition of failed writes, and waits for the file that is being written.
+    /// Refuses further backups, stops the repetition of failed writes, and waits for the file that
+    /// is being written.
     pub(super) async fn close(&mut self) {
+        self.orders.close();
         self.storage.iter().for_each(|storage| storage.close());
         if let Some(staging) = self.staging.take() {
             let _ = staging.await;
