@@ -21,12 +21,22 @@ pub(crate) enum Rule {
     Majority,
 }
 
+/// The first start that a founder has forced with its present permission.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
+pub(super) enum Attempt {
+    /// There was none, or it came too late for its election on all nodes.
+    #[default]
+    None,
+    Sent,
+    /// The members have changed before its delivery. The others may have begun a cluster with it,
+    /// so the permission is used up.
+    Unknown,
+}
+
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Bootstrap {
     pub(super) first_start: Option<FirstStart>,
-    /// Whether this founder has forced a first start with its present permission. The others may
-    /// have begun a cluster with that, although this replica has not.
-    pub(super) has_forced: bool,
+    pub(super) attempt: Attempt,
     /// Until this time, a founder waits for a running cluster.
     pub(super) listens_until: Duration,
     /// Among daemons, no program has its own list of voters, and a host may never run the program.

@@ -14,7 +14,7 @@ pub(super) use self::election::RETRY_INTERVAL;
 use self::election::{Ballots, Election};
 pub(crate) use self::seats::{Identity, Seating};
 use super::Setup;
-use super::bootstrap::{Bootstrap, FirstStart, Rule};
+use super::bootstrap::{Attempt, Bootstrap, FirstStart, Rule};
 use super::epoch::{Epoch, is_majority};
 use super::group::Group;
 use super::log::Log;
@@ -155,6 +155,9 @@ impl Consensus {
 
     pub(super) fn set_members(&mut self, members: Vec<u32>) {
         self.group.set_members(members);
+        if self.bootstrap.attempt == Attempt::Sent {
+            self.bootstrap.attempt = Attempt::Unknown;
+        }
     }
 
     pub(super) fn on_disconnected(&mut self) {
@@ -173,7 +176,9 @@ impl Consensus {
     pub(super) fn set_first_start(&mut self, first_start: Option<FirstStart>) {
         let was_founder = self.is_founder();
         self.bootstrap.first_start = first_start;
-        self.bootstrap.has_forced &= self.is_founder();
+        if !self.is_founder() {
+            self.bootstrap.attempt = Attempt::None;
+        }
         self.ballots.must_report |= was_founder != self.is_founder();
     }
 

@@ -282,8 +282,8 @@ fn all_faults_together() {
 #[test]
 #[ignore = "slow"]
 fn one_permission_founds_one_cluster() {
-    Scope { voters: 0, disks: 1, tears: 1, tear_at: &[Tear::Force], depth: 3, ..THREE }
-        .expect_safety();
+    let scope = Scope { voters: 0, changes: 1, disks: 1, tears: 1, depth: 3, ..THREE };
+    Scope { tear_at: &[Tear::Force], ..scope }.expect_safety();
 }
 
 /// Larger scopes. They need the optimised build of `tests/campaign`.

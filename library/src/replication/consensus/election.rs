@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::super::bootstrap::Rule;
+use super::super::bootstrap::{Attempt, Rule};
 use super::super::epoch::{Epoch, Promises, is_given_up, is_majority};
 use super::super::reports::Reports;
 use super::super::wire::{Alone, Ballot, Body, Entry, Force, Opening, Position, Promise, Report};
@@ -180,7 +180,10 @@ impl Consensus {
         Epoch::start(ballot, &election.promises)
     }
 
-    pub(in crate::replication) fn on_force(&self, force: &Force) -> Option<(Epoch, Entry)> {
+    pub(in crate::replication) fn on_force(&mut self, force: &Force) -> Option<(Epoch, Entry)> {
+        if self.bootstrap.attempt == Attempt::Sent {
+            self.bootstrap.attempt = Attempt::None;
+        }
         let Role::Electing(election) = &self.role else { return None };
         Epoch::force(self.promised(), &election.promises, force)
     }
@@ -202,7 +205,9 @@ impl Consensus {
         } else {
             self.may_promise(election, is_on_ring).then(|| Body::Promise(self.promise()))
         }?;
-        self.bootstrap.has_forced |= self.is_founder() && matches!(message, Body::Force(_));
+        if matches!(message, Body::Force(_)) && self.is_founder() {
+            self.bootstrap.attempt = Attempt::Sent;
+        }
         if let Role::Electing(election) = &mut self.role {
             election.has_forced = std::mem::replace(&mut election.has_promised, true);
         }
@@ -307,15 +312,14 @@ impl Consensus {
     /// Whether this replica may force a first start, without or with all voters.
     fn may_start(&self, election: &Election, is_complete: bool) -> bool {
         let is_restored = self.any_report(Report::has_state);
-        if is_restored && !self.any_report(Report::has_whole_seed) {
+        let may_exist = self.is_founder() && self.bootstrap.attempt != Attempt::None;
+        if may_exist || (is_restored && !self.any_report(Report::has_whole_seed)) {
             return false;
         }
         // The other voters may be about to open the name, and would then need no change of seats.
         let has_waited = self.now() >= election.since + REPORT_TIMEOUT;
         // The host of a daemon may never run the program, and the operator has asked for this.
-        // A second attempt needs all voters, because an absent one may have the first cluster.
-        let is_first_attempt = self.is_founder() && !self.bootstrap.has_forced;
-        let is_requested = self.bootstrap.has_daemons && (is_restored || is_first_attempt);
+        let is_requested = self.bootstrap.has_daemons && (is_restored || self.is_founder());
         let is_enough = is_complete || (is_requested && has_waited);
         let Some(first_start) = self.first_start() else {
             return is_enough && (is_restored || planted(Bug::AlwaysFounds));

@@ -17,7 +17,8 @@ impl Consensus {
             local: _,
         } = self;
         store.add_to(digest);
-        digest.add((bootstrap.first_start.is_some(), bootstrap.has_forced && self.is_founder()));
+        digest
+            .add((bootstrap.first_start.is_some(), self.is_founder().then_some(bootstrap.attempt)));
     }
 
     pub(in crate::replication) fn add_ballot_to(&self, digest: &mut Digest, is_direct: bool) {
