@@ -97,7 +97,9 @@ async fn prepare(
         let change = shared.change(group);
         let waiting: Vec<u32> =
             change.iter().flat_map(|it| it.waiting.clone()).chain(shared.silent()).collect();
-        context.report(format!("{} to copy the files", context.list(&waiting)));
+        if !waiting.is_empty() {
+            context.report(format!("{} to copy the files", context.list(&waiting)));
+        }
         probe(context, group, &waiting, &mut probes, &mut next_probe);
         return Err(match probes.try_join_next() {
             Some(Ok((node, Err(why)))) if waiting.contains(&node) => {
