@@ -50,6 +50,13 @@ promote)
     [ "$(number "$home/data/term")" -ge "$term" ] || [ -e "$dir/consent" ] ||
         echo "$(hostname) was promoted, and has missed term $term" >>"$dir/violations"
     running 8 | grep -vx "$home" | sed "s/^/$(hostname) was promoted beside /" >>"$dir/violations"
+    # No node can notice a loss within the token timeout, so these instances are still listed.
+    # Synchronous replication would hold each write back for them.
+    for other in "$dir"/iscsi*; do
+        [ -n "$(find "$other" -maxdepth 1 -name power -newermt '-1 second')" ] || continue
+        grep -qsx off "$other/power" && grep -qsx 0 "$other/role" || continue
+        [ "$(number "$other/data/term")" != "$term" ] || store "$other/data/term" $((term + 1))
+    done
     begin_term
     store "$home/role" 8
     ;;
