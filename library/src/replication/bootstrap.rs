@@ -24,7 +24,7 @@ pub(crate) enum Rule {
 /// The first start that a founder has forced with its present permission.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(super) enum Attempt {
-    /// There was none, or it came too late for its election on all nodes.
+    /// There was none, or this replica has seen its result, which is that of all.
     #[default]
     None,
     Sent,

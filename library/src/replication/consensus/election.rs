@@ -181,10 +181,11 @@ impl Consensus {
     }
 
     pub(in crate::replication) fn on_force(&mut self, force: &Force) -> Option<(Epoch, Entry)> {
+        // This replica may have left the election alone, so its attempt stays open.
+        let Role::Electing(election) = &self.role else { return None };
         if self.bootstrap.attempt == Attempt::Sent {
             self.bootstrap.attempt = Attempt::None;
         }
-        let Role::Electing(election) = &self.role else { return None };
         Epoch::force(self.promised(), &election.promises, force)
     }
 
