@@ -54,6 +54,8 @@ promote)
     # Synchronous replication would hold each write back for them.
     for other in "$dir"/iscsi*; do
         [ -n "$(find "$other" -maxdepth 1 -name power -newermt '-1 second')" ] || continue
+        # A device writes both files, also for a host that has been off for long.
+        [ -z "$(find "$other" -maxdepth 1 -name stopped-by -newermt '-3 seconds')" ] || continue
         grep -qsx off "$other/power" && grep -qsx 0 "$other/role" || continue
         [ "$(number "$other/data/term")" != "$term" ] || store "$other/data/term" $((term + 1))
     done
