@@ -99,6 +99,8 @@ pub struct NodeAgent {
     first: bool,
     leaving: bool,
     policies: ClusterPolicy,
+    /// Number of configurations that are being read, and may be later than `policies`.
+    reads: usize,
     proofs: Vec<Proof>,
     requests: Vec<Request>,
     /// Current jobs by service.
@@ -154,6 +156,7 @@ impl NodeAgent {
             first,
             leaving: false,
             policies: ClusterPolicy::default(),
+            reads: 0,
             proofs: Vec::new(),
             requests: Vec::new(),
             jobs: BTreeMap::new(),
@@ -198,6 +201,17 @@ impl NodeAgent {
 
     pub(crate) fn set_stored_lost(&mut self, stored: &BTreeSet<u32>) {
         self.stored_lost.clone_from(stored);
+    }
+
+    /// Reports that the configuration is being read again. Until that ends, the present one is not
+    /// proposed: a node that returns with an old one would decide by it which services start.
+    pub const fn begin_read(&mut self) {
+        self.reads += 1;
+    }
+
+    /// Reports the end of a read, with or without success.
+    pub const fn end_read(&mut self) {
+        self.reads -= 1;
     }
 
     /// Reports services whose definition has changed. Those in backoff are tried again at once.

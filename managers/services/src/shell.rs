@@ -424,8 +424,13 @@ impl Manager {
 
     fn on_chore(&mut self, chore: Chore) {
         match chore {
-            Chore::Read(Ok(settings)) => self.configured(settings),
-            Chore::Read(Err(why)) => self.lost(&why.to_string()),
+            Chore::Read(read) => {
+                self.node_agent.end_read();
+                match read {
+                    Ok(settings) => self.configured(settings),
+                    Err(why) => self.lost(&why.to_string()),
+                }
+            }
             Chore::Fenced(node, failure) => {
                 let input = fence_client::ended(&mut self.node_agent, node, failure);
                 self.step(input);
@@ -454,6 +459,7 @@ impl Manager {
 
     /// Reads the configuration again in a background task.
     fn read(&mut self) {
+        self.node_agent.begin_read();
         let socket = self.paths.socket.clone();
         self.chores.spawn(async move {
             let read = async {
@@ -469,6 +475,7 @@ impl Manager {
 
     fn configured(&mut self, settings: Settings) {
         if settings.policies.version < self.version {
+            self.step(Input::Nothing);
             return;
         }
         self.version = settings.policies.version;

@@ -49,6 +49,7 @@ impl NodeAgent {
         let differs = |policies: &ClusterPolicy| policies != services.policies();
         if first
             && newer
+            && self.reads == 0
             && differs(&self.policies)
             && differs(&services.accept(self.policies.clone()))
         {

@@ -75,6 +75,31 @@ fn running(recovery: Recovery) -> Node {
     node
 }
 
+#[test]
+fn the_old_configuration_of_a_returning_node_decides_no_start() {
+    for autostart in [false, true] {
+        let configured = |version, autostart| {
+            let node = NodePolicy { name: "iscsi1".to_owned(), fenced: true, standby: false };
+            let policy = Policy { autostart, ..Policy::default() };
+            Input::Configured(Box::new(ClusterPolicy {
+                version,
+                nodes: BTreeMap::from([(1, node)]),
+                services: BTreeMap::from([(WWW.to_owned(), policy)]),
+                ..ClusterPolicy::default()
+            }))
+        };
+        let node_agent = NodeAgent::new(1, "boot".to_owned(), 1, true);
+        let mut node = Node { node_agent, services: Services::default(), now: Duration::ZERO };
+        node.services.on_view([(1, 10)]);
+        node.node_agent.begin_read();
+        assert_eq!(node.step(Standing::Acting, configured(1, !autostart)), []);
+        node.node_agent.end_read();
+        assert_eq!(node.step(Standing::Acting, configured(2, autostart)), [Job::Look]);
+        let start = Vec::from_iter(autostart.then_some(Job::Start));
+        assert_eq!(node.ended(Standing::Acting, Outcome::Absent), start);
+    }
+}
+
 /// Otherwise the shutdown of the host would wait forever.
 #[test]
 fn a_manager_that_ends_stops_the_remains_of_a_disabled_service() {
