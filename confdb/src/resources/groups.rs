@@ -50,6 +50,10 @@ pub(super) const TYPES: &[ResourceType] = &[
                 policy("max_restarts", "0"),
                 policy("restart_expire_time", "0"),
                 policy("priority", "0"),
+                policy("takeover", "fence"),
+                policy("claim", ""),
+                policy("claimed", ""),
+                policy("ready", ""),
             ],
         )
     },
@@ -73,6 +77,7 @@ pub(super) const TYPES: &[ResourceType] = &[
                 policy("with", ""),
                 policy("max_restarts", "0"),
                 policy("restart_expire_time", "0"),
+                policy("ready", ""),
             ],
         )
     },
@@ -106,6 +111,7 @@ pub(super) const TYPES: &[ResourceType] = &[
                 policy("max_restarts", "0"),
                 policy("restart_expire_time", "0"),
                 policy("priority", "0"),
+                policy("ready", ""),
                 renamed("status_program", "monitor_scripts"),
                 manager("hypervisor").default("auto"),
                 manager("hypervisor_uri").default("auto"),
