@@ -20,6 +20,7 @@ pub mod files;
 pub mod host_settings;
 pub mod identity;
 pub mod ldap_watch;
+pub mod lease;
 pub mod links;
 pub mod local;
 pub mod logging;
@@ -142,6 +143,7 @@ impl Cluster {
         let files = reader.section(cluster, "files");
         parts.files = files.map(|files| files::read(&mut reader, files, &parts));
         fencing::watchdog::check(&mut reader, cluster, &parts);
+        lease::check(&mut reader, &parts);
         if reader.has_errors() {
             return Err(reader.finish());
         }

@@ -29,6 +29,8 @@ pub enum Hazard {
     SharedResource(String),
     /// The clone with this name contains a resource that only one node may use.
     ClonedResource(String),
+    /// The service with this name asks for a lease that its resources or the votes do not allow.
+    UnsafeLease(String),
     /// The groups of files with these names have a common file.
     SharedFile([String; 2]),
 }
