@@ -99,7 +99,8 @@ pub fn is_command_line(name: &str, value: &str) -> bool {
     let name = name.to_ascii_lowercase();
     let is_program = value.chars().all(|it| it.is_alphanumeric() || "/._-".contains(it));
     let is_command = COMMAND_PARTS.iter().any(|part| name.contains(part)) && !is_harmless(&name)
-        || name.ends_with("script");
+        || name.ends_with("script")
+        || matches!(&*name, "claim" | "claimed" | "ready");
     is_command && !is_program || has_option(value) && !matches!(&*name, "name" | "ref" | "nodes")
 }
 

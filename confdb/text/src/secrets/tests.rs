@@ -129,6 +129,9 @@ fn no_part_of_a_command_line_is_shown() {
         ("command", "login\tS3cret"),
         ("program", "echo S3cret|login"),
         ("exec_ping", "login S3cret"),
+        ("claim", "login S3cret"),
+        ("claimed", "login S3cret"),
+        ("ready", "login S3cret"),
         ("monitor_script", "login S3cret"),
         ("mysqld_options", "-NBpS3cret"),
     ] {
