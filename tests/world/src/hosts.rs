@@ -4,10 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use services::ServiceClaims;
 use services::node_agent::{Input, Proof};
+use services::policy::ClusterPolicy;
 
 use crate::agents::{Agent, Running};
 use crate::devices::{Call, Caller};
 use crate::managers::SETTLED;
+use crate::reads::Read;
 use crate::resources::Usage;
 use crate::world::World;
 
@@ -45,6 +47,9 @@ pub(crate) struct Host {
     pub(crate) guards: u64,
     /// Version of the configuration that the resource manager has read.
     pub(crate) version: u64,
+    pub(crate) read: Option<Read>,
+    /// The configuration that the host had when it lost its power, until its manager starts.
+    pub(crate) file: Option<ClusterPolicy>,
     /// A resource manager has run since the last boot, and may have left services running.
     pub(crate) marked: bool,
     /// Actual state of the services on this host.
@@ -120,6 +125,8 @@ impl Host {
             proofs: Vec::new(),
             guards: 0,
             version: 0,
+            read: None,
+            file: None,
             marked: false,
             running: BTreeMap::new(),
             strays: BTreeSet::new(),
@@ -183,6 +190,9 @@ impl World {
         (host.crashed, host.refused, host.waits) = (false, None, None);
         host.running.clear();
         host.agents.clear();
+        if let Some(node_agent) = &host.manager.node_agent {
+            host.file = Some(node_agent.policies().clone());
+        }
         (host.fenced, host.manager) = (Daemon::new(NEVER), Daemon::new(NEVER));
         self.fences.leave(id);
         self.services.leave(id);
@@ -242,6 +252,7 @@ impl World {
         let host = Host::new(boot + 1, up, delays);
         let mut host =
             Host { side, dark, awaits_upgrade, supplies, switching, late_incarnation, ..host };
+        host.file.clone_from(&self.hosts[&id].file);
         if !self.calm && self.rng.u32(0..8) == 0 {
             // The access to shared disks cannot be restored, so `fenced` does not join the domain.
             host.fenced.starts = NEVER;

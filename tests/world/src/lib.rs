@@ -14,6 +14,7 @@
 //! managers at the end, as for an upgrade. All replicas stay alike. In some worlds, watchdogs are
 //! the only fence devices, and often fire late. In two of eleven worlds, services run together or
 //! apart. In some, the fence devices have `trust_status`, and answer late or lie (`power.rs`).
+//! In one of 17, managers need time to read a new configuration (`reads.rs`).
 //! Worlds of their own rename services and move resources (`resources.rs`), or have a promotable
 //! clone, and hosts that return with old data (`databases.rs`): with a register (`register.rs`), or
 //! under the rule of release 0.5, there also with a witness (`witness.rs`).
@@ -62,6 +63,8 @@ mod outages;
 mod pairs;
 #[cfg(test)]
 mod power;
+#[cfg(test)]
+mod reads;
 #[cfg(test)]
 mod register;
 #[cfg(test)]

@@ -35,12 +35,7 @@ impl World {
         }
         self.services.join(now, id);
         self.log(format_args!("the manager of host {id} starts"));
-        self.configure(id);
-    }
-
-    pub(crate) fn configure(&mut self, id: u32) {
-        self.hosts.get_mut(&id).expect("it exists").version = self.policies.version;
-        self.step_manager(id, Input::Configured(Box::new(self.policies.clone())));
+        self.read_at_start(id);
     }
 
     fn standing(&self, id: u32) -> Standing {

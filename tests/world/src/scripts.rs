@@ -1,4 +1,4 @@
-//! Scripted worlds for planted bugs of the fence domain that random faults rarely expose. Each one
+//! Scripted worlds for planted bugs that random faults rarely expose. Each one
 //! passes without its bug. The seed selects the script, the delays, and three or four hosts.
 
 use std::collections::BTreeMap;
@@ -25,13 +25,18 @@ pub(crate) struct Script {
     play: fn(&mut World),
 }
 
-pub(crate) const SCRIPTS: [Script; 5] = [
+pub(crate) const SCRIPTS: [Script; 6] = [
     Script { bug: "BeginUnchecked", property: "two nodes fence", play: World::change_fencer },
     Script { bug: "CallBeforeBegun", property: "was not lost since", play: World::pause_fencer },
     // The service is either shown on the lost host, or waits for it.
     Script { bug: "LostForgotten", property: SERVICE, play: World::lose_owner },
     Script { bug: "StaleWeight", property: "and runs on Some(2)", play: World::hide_service },
     Script { bug: "UnknownIsIdle", property: "and runs on Some(2)", play: World::hide_service },
+    Script {
+        bug: "ProposedDuringRead",
+        property: "an old configuration",
+        play: World::return_outdated,
+    },
 ];
 
 impl World {
@@ -111,6 +116,33 @@ impl World {
         self.start_fenced(2);
         self.run_for(STEP);
         self.repair_twice();
+    }
+
+    /// Host 1 is off while the service gets `autostart`, and again while it loses that. Each time
+    /// all hosts restart, and the manager of host 1 is the first.
+    fn return_outdated(&mut self) {
+        self.read_delay = 15_000;
+        self.run_for(START);
+        for autostart in [true, false] {
+            self.power_off(1);
+            self.policies.version += 1;
+            self.policies.services.get_mut(SERVICE).expect("it exists").autostart = autostart;
+            self.ledger.configured(&self.policies, self.now);
+            self.run_for(STEP);
+            let ids = Vec::from_iter(self.hosts.keys().copied());
+            ids.iter().for_each(|id| self.power_off(*id));
+            let up = self.now + 3000;
+            for id in ids {
+                self.boot(id);
+                let host = self.host_mut(id);
+                (host.daemon, host.changed, host.fenced.starts) = (up, up, up + 500);
+                host.manager.starts = up + if id == 1 { 1000 } else { 3000 };
+            }
+            self.run_for(STEP);
+            let runs = self.hosts.values().any(|host| host.running.contains_key(SERVICE));
+            self.require(runs == autostart, format_args!("an old configuration decides a start"));
+        }
+        self.enable_on(1);
     }
 
     fn host_mut(&mut self, id: u32) -> &mut Host {

@@ -61,6 +61,8 @@ pub(crate) struct World {
     /// A host that runs services without `rgmanager`, and whether it will hang.
     pub(crate) neglected: Option<(u32, bool)>,
     pub(crate) policies: ClusterPolicy,
+    /// Time that a manager needs to read a new configuration.
+    pub(crate) read_delay: u64,
     /// Service whose stop operation fails if its program is dead.
     pub(crate) sloppy: Option<String>,
     /// A host, and a service that always fails to start there.
@@ -138,6 +140,7 @@ impl World {
             confirmed: BTreeMap::new(),
             neglected: None,
             policies,
+            read_delay: crate::reads::delay(seed),
             sloppy,
             lame,
             ledger: Ledger::default(),
@@ -269,11 +272,8 @@ impl World {
         if !host.runs(self.now) && !host.manages(self.now) {
             return;
         }
-        if host.manager.node_agent.is_some()
-            && host.waits.is_none()
-            && host.version != self.policies.version
-        {
-            self.configure(id);
+        if host.waits.is_none() {
+            self.follow_configuration(id);
         }
         let host = &self.hosts[&id];
         let late = |at: Option<Duration>| at.is_some_and(|at| at <= span);
@@ -311,6 +311,7 @@ impl World {
                 host.settles_at(),
                 host.guards,
                 host.waits.unwrap_or(0),
+                host.read.as_ref().map_or(0, |it| it.ends),
             ];
             let deadlines = [
                 host.fenced.node_agent.as_ref().and_then(|it| it.deadline()),

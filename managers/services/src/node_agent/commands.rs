@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use runtime::now::Now;
+use runtime::planted;
 
 use super::{Action, NodeAgent, Proof};
 use crate::machine::{Command, Done, Job, Services};
@@ -49,7 +50,7 @@ impl NodeAgent {
         let differs = |policies: &ClusterPolicy| policies != services.policies();
         if first
             && newer
-            && self.reads == 0
+            && (self.reads == 0 || planted!(ProposedDuringRead))
             && differs(&self.policies)
             && differs(&services.accept(self.policies.clone()))
         {
