@@ -11,8 +11,11 @@ mod long {
         #[track_caller]
         fn until_kept_out(&self, text: &str) {
             let remedy = "replace it with the file of a member";
-            let waits = |it: &client::Status| it.waits.iter().any(|it| it.contains(remedy));
-            self.lab.shows(&[LOST], "the remedy", waits);
+            let status = || self.lab.connect(LOST).and_then(|mut daemon| daemon.status());
+            // A new wait causes no event, but a line in the log.
+            self.lab.written(LOST, self.file(LOST), |_| {
+                status().is_ok_and(|it| it.waits.iter().any(|it| it.contains(remedy)))
+            });
             self.lab.shows(&[KEPT], "its own vote", |it| it.quorum.present == 1);
             assert!(self.reports(LOST, remedy)[0]);
             assert_eq!(self.key(KEPT, "totem.token"), "totem.token (u32) = 1000");
