@@ -12,7 +12,7 @@
 //! - [`site`] provides hosts for any programs. [`mod@groups`] kills programs in process groups, and
 //!   [`kills`] kills daemons during configuration changes.
 //! - [`differential`] compares `clusterd` with Corosync on generated files and histories.
-//! - [`record`] prints a measurement as a line and as JSON.
+//! - [`record`] prints a measurement as a line and as JSON. [`WebClient`] measures outages.
 //!
 //! All hosts except the virtual machines are of one type, `Host` in `host.rs`.
 //!
@@ -38,6 +38,7 @@ pub mod systemd;
 pub mod transcript;
 mod wait;
 mod watch;
+mod web_client;
 mod witness;
 
 use std::fs;
@@ -59,6 +60,7 @@ use self::host::{Host, Mounts};
 pub use self::pause::{Pause, suspend};
 pub use self::systemd::power::{Hardware, Plug, Template};
 pub use self::watch::{Watch, id};
+pub use self::web_client::WebClient;
 pub use self::witness::Witnessed;
 
 /// Timeout for a single step of a test.

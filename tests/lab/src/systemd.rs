@@ -25,7 +25,7 @@ use testbed::scratch::Scratch;
 use self::disk::Disk;
 pub use self::disk::Frozen;
 use self::tree::{Trees, script};
-use super::{COMMAND_TIMEOUT, Ran, TIMEOUT};
+use super::{COMMAND_TIMEOUT, Ran, TIMEOUT, WebClient};
 use crate::file_watch::FileWatch;
 use crate::host::{HOSTS_FILE, Host, Mounts, append_output};
 use crate::managers::place::Remover;
@@ -350,6 +350,13 @@ impl Machines {
             }
             watch.wait().expect("inotify works");
         }
+    }
+
+    /// Starts a web client at the address of a host, which may be off.
+    #[must_use]
+    pub fn web_client(&self, host: usize, server: std::net::SocketAddr) -> WebClient {
+        let [network, ..] = self.hosts[host].namespaces();
+        WebClient::start(&network, server)
     }
 
     /// Freezes the file system of a host with [`Image::disks`].
