@@ -174,7 +174,7 @@ codes! {
     StartFailed, "start_failed", Waiting, Warning,
         "a service runs, and its last start on another node has failed";
     StartWouldFail, "start_would_fail", Waiting, Warning,
-        "a node that could get a service lacks its script, unit or agent";
+        "a node that could get a service lacks a program of it, or fails its `ready` command";
     PartMissing, "part_missing", Waiting, Warning, "a service runs without a non-critical resource";
     GatewayLost, "gateway_lost", Waiting, Warning, "another node lacks the gateway of a service";
     FilesFailed, "files_failed", Waiting, Warning, "a group of files needs attention on a node";

@@ -23,6 +23,9 @@ use crate::plan::{Resource, Service};
 const MIN_TIME: Duration = Duration::from_millis(100);
 const MAX_TIME: Duration = Duration::from_secs(86_400);
 
+/// Number of failures that one attempt counts as, if it gets no answer from a suspended server.
+const SUSPENDED_WEIGHT: u32 = 3;
+
 /// A valid health check.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Check {
@@ -127,12 +130,22 @@ impl Check {
     }
 
     /// Runs the check forever, and reports its result after each attempt. That is `None` while the
-    /// attempts are too few.
-    pub async fn watch(&self, mut report: impl FnMut(Option<CheckResult>)) {
+    /// attempts are too few. `is_suspended` tells whether a signal has suspended the server.
+    pub async fn watch<F: Future<Output = bool>>(
+        &self,
+        is_suspended: impl Fn() -> F,
+        mut report: impl FnMut(Option<CheckResult>),
+    ) {
         let (began, mut counter) = (Instant::now(), Counter::default());
         loop {
             let at = Instant::now();
             let attempt = self.attempt().await;
+            let is_overdue = matches!(attempt, CheckResult::Overdue(_)) && !self.is_gateway();
+            if is_overdue && is_suspended().await {
+                for _ in 1..SUSPENDED_WEIGHT {
+                    counter.count(self, at - began, attempt.clone());
+                }
+            }
             report(counter.count(self, at - began, attempt));
             sleep_until(at + self.interval).await;
         }

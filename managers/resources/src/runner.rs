@@ -5,6 +5,7 @@
 //! overlap.
 
 mod check_script;
+mod exits;
 mod guest;
 mod hang;
 mod host;
@@ -31,7 +32,7 @@ mod unit;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -74,8 +75,13 @@ struct Memory {
     stuck: BTreeSet<(String, String)>,
     /// Resources whose status has once reported "stopped", which shows that it is meaningful.
     truthful: BTreeSet<String>,
-    /// The start or stop of a resource that each service is in, and when it began.
-    actions: BTreeMap<String, (Duration, String)>,
+    /// The start or stop of a resource that each service is in, when it began, and its deadline.
+    actions: BTreeMap<String, (Duration, String, SystemTime)>,
+    /// Recent ends of units, each with its service and its time.
+    exits: Vec<(String, Duration)>,
+    /// Services whose unit may restart alone, and those whose unit does now.
+    restartable: BTreeSet<String>,
+    restarting: BTreeSet<String>,
     /// Time of the last truncation of the output files.
     tidied: Duration,
 }
@@ -285,15 +291,18 @@ impl Runner {
         let (step, id) = (resource.step(does == JobAction::Start), resource.id());
         (self.log)(&format!("[{step}] {id}"));
         let limit = resource.limit(step).as_secs();
+        let now = SystemTime::now();
+        let deadline = now.checked_add(resource.limit(step)).unwrap_or(now);
         let text = format!("\"{step}\" of {id}, with a time limit of {limit} s");
-        self.memory().actions.insert(service.to_owned(), (self.now(), text));
+        self.memory().actions.insert(service.to_owned(), (self.now(), text, deadline));
     }
 
     /// Describes the action of a starting or stopping service, if it has taken `min` already.
+    /// Also returns when it times out.
     #[must_use]
-    pub fn slow_action(&self, service: &str, min: Duration) -> Option<String> {
-        let (began, text) = self.memory().actions.get(service)?.clone();
-        (began + min <= self.now()).then_some(text)
+    pub fn slow_action(&self, service: &str, min: Duration) -> Option<(String, SystemTime)> {
+        let (began, text, deadline) = self.memory().actions.get(service)?.clone();
+        (began + min <= self.now()).then_some((text, deadline))
     }
 
     /// Checks the status of all resources in parallel.

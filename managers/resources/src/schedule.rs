@@ -3,7 +3,7 @@
 //!
 //! The module reads no clock. All times are passed in, relative to the start of the runner.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use crate::order::Layout;
@@ -19,6 +19,8 @@ pub(crate) struct Watch {
     last: BTreeMap<(String, u32), Duration>,
     /// Whether the checks were interrupted. The least thorough one of each resource is due then.
     is_stale: bool,
+    /// Resources for which the same applies, because they may have ended.
+    expired: BTreeSet<String>,
     /// Times of the tolerated failures of each resource.
     ignored: BTreeMap<String, Vec<Duration>>,
     /// Times of the restarts of each resource.
@@ -54,6 +56,11 @@ impl Watch {
         self.is_stale = true;
     }
 
+    /// Makes a check of one resource due.
+    pub(crate) fn expire_resource(&mut self, id: &str) {
+        self.expired.insert(id.to_owned());
+    }
+
     /// Returns the resources to check now, with the deepest check that is due for each.
     pub(crate) fn due(&mut self, layout: &Layout<'_>, now: Duration) -> Vec<(usize, u32)> {
         let mut due = Vec::new();
@@ -72,7 +79,8 @@ impl Watch {
             });
             let deepest = ready.map(|action| action.depth).max();
             let lightest = || checks(layout, place).iter().map(|it| it.1).min();
-            let depth = if is_stale { deepest.or_else(lightest) } else { deepest };
+            let is_due = self.expired.remove(&id) || is_stale;
+            let depth = if is_due { deepest.or_else(lightest) } else { deepest };
             let Some(depth) = depth else { continue };
             // A deep check includes the less thorough ones.
             let seen = self.last.iter_mut().filter(|((of, at), _)| *of == id && *at <= depth);

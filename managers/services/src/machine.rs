@@ -20,6 +20,7 @@ mod index;
 mod lost;
 mod modes;
 pub(crate) mod promotion;
+pub(crate) mod readiness;
 mod record;
 pub(crate) mod recovery;
 mod requests;

@@ -20,6 +20,7 @@ pub(crate) mod journal;
 mod old_configurations;
 mod outage;
 mod promotable;
+mod readiness;
 mod records;
 mod replicated;
 mod requests;
@@ -236,9 +237,9 @@ impl Manager {
             witness: Link::default(),
             register: register::Link::start(&paths.socket, "rgmanager", loss::PREFIX),
             vetoes: jobs.shared().vetoes(),
+            checks: Checks::new(std::sync::Arc::clone(jobs.runner())),
             jobs,
             stored_claims: None,
-            checks: Checks::default(),
             copies: Copies::default(),
             failed_starts: Store::open(&paths.lib_dir.join(FAILED_STARTS), status.me.id, &journal),
             freezes: Store::open(&paths.lib_dir.join(FREEZES), status.me.id, &journal),
@@ -415,6 +416,12 @@ impl Manager {
             News::Unanswered(service, report) => self.defer(Input::Unanswered { service, report }),
             // The step resumes the health checks, and reports the end of the change.
             News::Applied => self.defer(Input::Nothing),
+            News::Restarted(service, words) => {
+                self.checks.begin_again(&service);
+                let report = HealthReport::Restarted(words);
+                self.replica.send(Message::Health(service, report, unix_millis() / 1000));
+                self.defer(Input::Nothing);
+            }
             News::Repaired(service, words) => {
                 let report = HealthReport::Repaired(words);
                 self.replica.send(Message::Health(service, report, unix_millis() / 1000));
@@ -508,6 +515,7 @@ impl Manager {
         }
         let before = std::mem::replace(&mut self.state, state).shared;
         self.jobs.know(self.state.shared.services().keys());
+        self.jobs.runner().allow_unit_restarts(self.state.shared.restartable());
         let policies = if self.is_refusing() {
             self.node_agent.policies()
         } else {
@@ -553,7 +561,7 @@ impl Manager {
         let (services, standing) = (std::sync::Arc::clone(&self.state.shared), self.standing());
         // The reports precede a new configuration, so that commands wait for its checks.
         let acting = (standing == Standing::Acting).then_some(&*services);
-        let reports = self.checks.step(now, self.me, acting, |name| self.jobs.is_changing(name));
+        let reports = self.checks.step(now, self.me, acting, |name| self.jobs.is_in_flux(name));
         reports.into_iter().for_each(|it| self.replica.send(it));
         self.report_changes(now, acting);
         self.store_freezes(acting);

@@ -26,8 +26,8 @@ pub(crate) fn problems(view: &ServiceView, now: i64) -> Vec<Problem> {
         .collect()
 }
 
-/// The problems of a service on the nodes that do not run it: failed starts, and resources that
-/// somebody has started there.
+/// The problems of a service on the nodes that do not run it: failed starts and `ready`
+/// commands, and resources that somebody has started there.
 #[must_use]
 pub fn standby_problems(view: &ServiceView, name: &str) -> Vec<Problem> {
     let Some(service) = view.services.services().get(name) else { return Vec::new() };
@@ -44,6 +44,11 @@ pub fn standby_problems(view: &ServiceView, name: &str) -> Vec<Problem> {
         let what = format!("{name} did not start on {}", node(id));
         problem(Code::StartFailed, [what, why.replace('\n', "; "), remedy])
     };
+    let not_ready = |(id, why): (u32, &str)| {
+        let what = format!("{} is not ready for {name}", node(id));
+        let remedy = "run that command there to see the cause, and repair it".to_owned();
+        problem(Code::StartWouldFail, [what, why.to_owned(), remedy])
+    };
     let copy = |(id, resources): (u32, &[String])| {
         let code = if service.owner.is_some() { Code::SecondCopy } else { Code::ServiceUnmanaged };
         let what =
@@ -53,7 +58,8 @@ pub fn standby_problems(view: &ServiceView, name: &str) -> Vec<Problem> {
     };
     // A service that runs nowhere has that as its problem, or is not meant to run.
     let failed = view.services.failed_starts(name).filter(|_| service.phase == Phase::Started);
-    failed.map(failed_start).chain(view.services.copies(name).map(copy)).collect()
+    let unready = view.services.failed_ready_commands(name).into_iter().map(not_ready);
+    failed.map(failed_start).chain(unready).chain(view.services.copies(name).map(copy)).collect()
 }
 
 /// The problem of a service that was found on a node where the cluster has not started it.
@@ -196,5 +202,17 @@ pub fn checks_text(view: &ServiceView, name: &str) -> Option<String> {
         CheckOutcome::Pending => "no result yet".to_owned(),
         CheckOutcome::Unknown(why) => format!("no result: {why}"),
         CheckOutcome::Fails(why) => format!("FAIL: {why}"),
+    })
+}
+
+/// The action that delays a service, and the time that it has left at the Unix time `now`.
+#[must_use]
+pub fn action_text(view: &ServiceView, name: &str, now: i64) -> Option<String> {
+    let (action, deadline) = view.services.slow_action(name).filter(|_| view.acting)?;
+    let left = i64::try_from(deadline).unwrap_or(i64::MAX).saturating_sub(now);
+    Some(if left > 0 {
+        format!("{action}, times out in {}", duration(left))
+    } else {
+        format!("{action}, has exceeded it by {}", duration(left.saturating_neg()))
     })
 }

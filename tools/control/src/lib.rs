@@ -40,7 +40,7 @@ pub use services::shell::control::{
 pub use self::adoption::{adoption_journal, unfinished_adoption};
 pub use self::facts::{Assessment, Facts, Sources, modes};
 pub use self::failures::{
-    check_problem, checks_text, missing_part_problem, restarts_text, standby_problems,
+    action_text, check_problem, checks_text, missing_part_problem, restarts_text, standby_problems,
     stray_problem,
 };
 pub use self::managers::{Managers, Unknown};
@@ -52,7 +52,7 @@ pub use fence::{FENCING_LOG, LogEntry, SERVICE_LOG, is_guest, read_events};
 pub use runtime::files::Kept as KeptFiles;
 pub use runtime::witness as vote;
 pub use services::machine::{Job, LocalState};
-pub use services::{CONSENT, Caveat, CheckOutcome, log_entry};
+pub use services::{CONSENT, Caveat, CheckOutcome, Readiness, log_entry};
 
 /// Whether an event is the start of a service. Its reason is still that of the last stop.
 #[must_use]

@@ -220,6 +220,11 @@ pub const METRICS: &[Metric] = &[
     ),
     gauge("clusterd_service_check_failed", "service", "1 for a service whose health check fails"),
     gauge(
+        "clusterd_service_ready",
+        "service node",
+        "1 for a standby whose ready command passes; 0 if it is not ready, or without a result",
+    ),
+    gauge(
         "clusterd_witness_up",
         "",
         "Whether the last access of this node to the witness found a valid record; absent without \

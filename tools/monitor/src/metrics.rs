@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use client::{Node, NodeState};
-use control::CheckOutcome;
+use control::{CheckOutcome, Readiness};
 use fence::domain::Proof;
 use fence::shell::control::View;
 use health::picture::{Picture, is_there};
@@ -179,6 +179,9 @@ fn service_values(values: &mut Values, view: &ServiceView) {
         values.flag("clusterd_service_crash_loop", &[name], restarts.crash_loop.is_some());
         let fails = matches!(view.services.check_verdict(name), Some(CheckOutcome::Fails(_)));
         values.flag("clusterd_service_check_failed", &[name], fails);
+        for (node, it) in view.readiness(name) {
+            values.flag("clusterd_service_ready", &[name, &node], it == Readiness::Ready);
+        }
         let since = float(service.since);
         values.add("clusterd_service_since_timestamp_seconds", &[name], since);
     }

@@ -14,10 +14,11 @@ mod nodes;
 mod operator;
 pub(crate) mod question;
 mod services;
+mod standbys;
 
 use fence::shell::control::View;
 use health::picture::{Kind, Picture};
-use health::{Headline, Problem, Severity, duration};
+use health::{Code, Headline, Problem, Severity, duration};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use maud::{DOCTYPE, Markup, html};
@@ -99,6 +100,7 @@ pub(crate) fn render(
         (services::section(state.services(), &judgement, now, &clock, acts))
         (clusters::section(state, now))
         (attention(state, &judgement, now, &clock))
+        (notes(&judgement, now))
         (nodes::section(state, &judgement, &clock, acts))
         (witness(state, &judgement))
         @if let Some(picture) = state.picture() { (votes(picture, &judgement)) }
@@ -203,15 +205,15 @@ fn reason(problem: &Problem) -> Markup {
     }
 }
 
-/// All problems except the one in the headline, the most serious first.
+/// All problems and warnings except the one in the headline, the most serious first.
 fn attention(
     state: &ClusterState,
     judgement: &Judgement,
     now: i64,
     clock: &LocalTime<'_>,
 ) -> Markup {
-    let shown = usize::from(judgement.headline.severity < Severity::Note);
-    let problems = judgement.problems.get(shown..).unwrap_or_default();
+    let serious = judgement.problems.iter().filter(|it| it.severity < Severity::Note);
+    let problems = Vec::from_iter(serious.skip(1));
     let away = state.away().filter(|_| state.picture().is_some());
     if problems.is_empty() && away.is_none() {
         return Markup::default();
@@ -223,15 +225,26 @@ fn attention(
                 @if let Some(Away { since, .. }) = away {
                     li { "Everything about nodes and votes is from before " (clock.show(*since)) }
                 }
-                @for problem in problems {
-                    li {
-                        (labelled(problem.severity, &problem.headline(now)))
-                        (reason(problem))
-                    }
-                }
+                @for problem in problems { (item(problem, now)) }
             }
         }
     }
+}
+
+/// States that are intended, or without consequences. The tiles have the restarts already.
+fn notes(judgement: &Judgement, now: i64) -> Markup {
+    let is_note =
+        |it: &&Problem| it.severity == Severity::Note && it.code != Code::ServiceRestarted;
+    let notes = Vec::from_iter(judgement.problems.iter().filter(is_note));
+    html! {
+        @if !notes.is_empty() {
+            section #notes { h2 { "Notes" } ul { @for note in notes { (item(note, now)) } } }
+        }
+    }
+}
+
+fn item(problem: &Problem, now: i64) -> Markup {
+    html! { li { (labelled(problem.severity, &problem.headline(now))) (reason(problem)) } }
 }
 
 /// The witness, as in `cluster status`.

@@ -132,6 +132,29 @@ async fn a_check_without_an_answer_has_failed() {
 }
 
 #[tokio::test]
+async fn only_a_suspended_server_fails_with_its_first_missing_answer() {
+    for (command, is_suspended, expected) in
+        [("sleep 100", true, 1), ("sleep 100", false, 3), ("false", true, 3)]
+    {
+        let timeout = if command == "false" { "30" } else { "100ms" };
+        let times = format!("timeout=\"{timeout}\" interval=\"100ms\" grace=\"0\"");
+        let check = parse(&format!("check_command command=\"{command}\" {times}")).unwrap();
+        let (sender, mut results) = tokio::sync::mpsc::unbounded_channel();
+        let attempts = async {
+            let mut count = 1;
+            while results.recv().await == Some(None) {
+                count += 1;
+            }
+            count
+        };
+        tokio::select! {
+            () = check.watch(|| async { is_suspended }, |it| sender.send(it).unwrap()) => {}
+            count = attempts => assert_eq!(count, expected, "{command} {is_suspended}"),
+        }
+    }
+}
+
+#[tokio::test]
 async fn a_command_that_cannot_run_has_no_result() {
     let command = |line: &str| format!("check_command timeout=\"30\" command=\"{line}\"");
     assert_eq!(attempt(&command("true")).await, CheckResult::Passed);

@@ -1,6 +1,7 @@
-//! Stops a server that hangs. It may never handle the signal of its stop, and systemd would wait
-//! for the `TimeoutStopSec` of its unit, by default 90 seconds.
+//! Recognizes and stops a server that hangs. It may never handle the signal of its stop, and
+//! systemd would wait for the `TimeoutStopSec` of its unit, by default 90 seconds.
 
+use std::fs;
 use std::time::Duration;
 
 use tokio::time::sleep;
@@ -19,7 +20,23 @@ const PASSIVE: [&str; 6] = ["ip", "fs", "netfs", "clusterfs", "lvm", "drbd"];
 /// State of a unit whose `ExecStop` has ended, and whose processes have got their signal.
 const SIGNALLED: &str = "stop-sigterm";
 
+/// Mount point of the control groups.
+const CGROUPS: &str = "/sys/fs/cgroup";
+
 impl Runner {
+    /// Whether a signal has suspended a process in a unit of the service. Unlike a slow server, it
+    /// will not answer later by itself.
+    pub async fn is_suspended(&self, service: &Service) -> bool {
+        for unit in service.root.all().into_iter().filter_map(|it| unit_of(it, &self.host)) {
+            let group = property(&self.host, &unit, "ControlGroup").await;
+            let processes = fs::read_to_string(format!("{CGROUPS}{group}/cgroup.procs"));
+            if !group.is_empty() && processes.is_ok_and(|it| it.lines().any(is_suspended)) {
+                return true;
+            }
+        }
+        false
+    }
+
     /// Stops a service whose health check has got no answer. The main process of its unit has
     /// `grace` to handle its signal, and is then killed. Of several servers, it is unknown which
     /// one hangs, so none is killed early.
@@ -55,4 +72,10 @@ impl Runner {
             systemctl(&self.host, &arguments, QUERY_TIMEOUT).await;
         }
     }
+}
+
+/// A debugger that holds a process gives it another state.
+fn is_suspended(process: &str) -> bool {
+    let status = fs::read_to_string(format!("/proc/{process}/status")).unwrap_or_default();
+    status.lines().any(|line| line.starts_with("State:\tT"))
 }

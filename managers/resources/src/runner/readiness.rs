@@ -1,10 +1,14 @@
-//! Finds the scripts, units and agents that a standby lacks, without running any of them.
+//! Finds the scripts, units and agents that a standby lacks, without running any of them, and
+//! runs the `ready` command of a service.
 //!
 //! A script may be on a file system that only the start of a service mounts. It does not count as
 //! missing if that can explain its absence.
 
 use std::fs;
 use std::path::Path;
+use std::time::Duration;
+
+use agents::{Call, Ended, run};
 
 use super::Runner;
 use super::job::{Answer, JobAction};
@@ -12,7 +16,33 @@ use crate::backend::ResourceBackend;
 use crate::order::Layout;
 use crate::plan::{Resource, Service};
 
+/// Timeout of a `ready` command.
+const READY_TIMEOUT: Duration = Duration::from_secs(30);
+
+impl Service {
+    /// The shell command that tests whether a standby could run the service.
+    #[must_use]
+    pub fn ready_command(&self) -> Option<&str> {
+        self.root.attributes.get("ready").filter(|it| !it.is_empty())
+    }
+}
+
 impl Runner {
+    /// Runs the `ready` command of a service, and returns the reason of a failure. That has none
+    /// of the output: every user can read the reason, and the output may have a password.
+    pub async fn run_ready_command(&self, service: &Service) -> Option<String> {
+        let arguments = vec!["-c".into(), service.ready_command()?.into()];
+        let call = Call { arguments, limit: READY_TIMEOUT, ..Call::new("/bin/sh") };
+        let why = match run(&call).await.ended {
+            Ended::Exited(0) => return None,
+            Ended::Exited(status) => format!("exits with {status}"),
+            Ended::Killed(signal) => format!("was ended by signal {signal}"),
+            Ended::Overdue => format!("takes longer than {} s", READY_TIMEOUT.as_secs()),
+            Ended::Impossible(why) => format!("cannot be run: {why}"),
+        };
+        Some(format!("its ready command {why}"))
+    }
+
     /// Why the service could not start here: the first critical resource without its program.
     pub async fn find_obstacle(&self, service: &Service) -> Option<String> {
         let layout = Layout::new(&service.root);

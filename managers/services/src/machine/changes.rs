@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::recovery::FailedStarts;
+use super::recovery::{CheckOutcome, FailedStarts};
 use super::{LocalState, Phase, Service, Services};
 
 /// The state of a service in its event for a change.
@@ -29,9 +29,15 @@ pub struct ChangeReport {
     /// Why services that do not run there could not start there.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub obstacles: BTreeMap<String, String>,
+    /// The result for each service with a `ready` command. It is unknown if a program is missing.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub ready: BTreeMap<String, CheckOutcome>,
     /// The action that delays each start or stop.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub slow_actions: BTreeMap<String, String>,
+    /// The Unix time at which each of these actions times out.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub deadlines: BTreeMap<String, u64>,
     /// The failed starts that the node has stored, while the state lacks them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failed_starts: Option<FailedStarts>,
@@ -42,7 +48,9 @@ impl ChangeReport {
     pub(super) fn drop_new_fields(&mut self) {
         self.copies.clear();
         self.obstacles.clear();
+        self.ready.clear();
         self.slow_actions.clear();
+        self.deadlines.clear();
     }
 }
 
@@ -99,7 +107,7 @@ impl Services {
     }
 
     /// Whether the configuration lets a service fail over to a node, with those that it runs with.
-    fn may_get(&self, name: &str, node: u32) -> bool {
+    pub(super) fn may_get(&self, name: &str, node: u32) -> bool {
         let policies = &self.policies;
         let allows = |name: &str| {
             let domain = policies.services.get(name).and_then(|it| policies.domain_of(it));
@@ -113,10 +121,12 @@ impl Services {
             && leaders.take(policies.services.len()).all(allows)
     }
 
-    /// The action that delays the start or the stop of a service.
-    pub(super) fn slow_action(&self, name: &str) -> Option<&str> {
+    /// The action that delays the start or the stop of a service, and the Unix time at which it
+    /// times out.
+    #[must_use]
+    pub fn slow_action(&self, name: &str) -> Option<(&str, u64)> {
         let report = self.changes.get(&self.services.get(name)?.owner?)?;
-        report.slow_actions.get(name).map(String::as_str)
+        Some((report.slow_actions.get(name)?, *report.deadlines.get(name)?))
     }
 
     /// Describes a service that runs without some of its non-critical resources.

@@ -257,7 +257,7 @@ impl Services {
         let owner = service.owner.map(|owner| (owner, self.policies.name(owner)));
         let plain = |text: &str| Wait::new(text, None);
         let agents = |verb: &str| match self.slow_action(name) {
-            Some(action) => plain(&format!("the action {action}")),
+            Some((action, _)) => plain(&format!("the action {action}")),
             None => plain(&format!("its agents, which {verb} it")),
         };
         match (service.phase, service.goal) {

@@ -35,7 +35,6 @@ impl<'r> Consent<'r> {
 /// A message among the managers.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "snake_case")]
-#[expect(clippy::large_enum_variant, reason = "messages are encoded at once")]
 pub enum Message {
     /// The evidence of the sender about the clone of this primary.
     Report(String, Report),

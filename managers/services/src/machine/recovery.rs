@@ -11,8 +11,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use serde::{Deserialize, Serialize};
 
-use super::{Code, Goal, Phase, Services, shorten};
-use crate::policy::Recovery;
+use super::{Code, Goal, Phase, Service, Services, shorten};
+use crate::policy::{Policy, Recovery};
 
 /// Seconds for which a restart is counted, and the maximum number for one service.
 const RESTART_WINDOW: u64 = 86_400;
@@ -58,6 +58,8 @@ pub enum HealthReport {
     Checks(Option<CheckStatus>),
     /// An independent subtree has failed for this reason, and was recovered on its own.
     Repaired(String),
+    /// The unit has ended for this reason, and was started again without the rest of the service.
+    Restarted(String),
 }
 
 /// Replicated health of one service.
@@ -99,11 +101,13 @@ pub struct Restarts {
 
 impl Services {
     pub(super) fn on_health(&mut self, from: u32, name: &str, report: HealthReport, at: u64) {
-        if !self.services.contains_key(name) {
+        let has_claims = self.has_claims();
+        // An older manager cannot read this report, and its replica has to stay equal to this one.
+        let is_unreadable = matches!(report, HealthReport::Restarted(_)) && !has_claims;
+        if is_unreadable || !self.services.contains_key(name) {
             return;
         }
         self.clock = at;
-        let has_claims = self.has_claims();
         let health = self.health.entry(name.to_owned()).or_default();
         match report {
             HealthReport::Checks(None) => drop(health.checks.remove(&from)),
@@ -118,6 +122,7 @@ impl Services {
                 self.count_restart(name, &words);
                 self.log_event(name, &format!("a part of it failed: {words}"));
             }
+            HealthReport::Restarted(words) => self.on_unit_restart(from, name, &shorten(words)),
         }
         let all_pass = self.last_check_verdict(name).is_none_or(|it| it == CheckOutcome::Passes);
         // Without a gateway on any node, a server may still need another restart.
@@ -127,6 +132,33 @@ impl Services {
         tried.retain(|id| !all_pass && Some(*id) != healthy);
         self.touch(name);
         self.settle();
+    }
+
+    /// The services whose owner may start a unit again without a step of the service: their policy
+    /// is an unlimited restart, and no other service has to restart with them.
+    pub(crate) fn restartable(&self) -> BTreeSet<String> {
+        let all = &self.policies.services;
+        let needed: BTreeSet<&str> = all.values().flat_map(|it| it.needed()).collect();
+        let is_restartable = |(name, policy): &(&String, &Policy)| {
+            self.has_claims()
+                && (policy.recovery, policy.max_restarts) == (Recovery::Restart, 0)
+                && !needed.contains(name.as_str())
+                && self.policies.clone_of(name).is_none_or(|clone| !needed.contains(clone))
+        };
+        all.iter().filter(is_restartable).map(|(name, _)| name.clone()).collect()
+    }
+
+    /// Records such a restart with the count and the events of any other one.
+    fn on_unit_restart(&mut self, from: u32, name: &str, words: &str) {
+        let runs = |it: &&mut Service| (it.phase, it.owner) == (Phase::Started, Some(from));
+        let Some(service) = self.services.get_mut(name).filter(runs) else { return };
+        let why = format!("it failed: {words}");
+        service.count += 1;
+        (service.since, service.last_owner) = (self.clock, Some(from));
+        service.why.clone_from(&why);
+        self.count_restart(name, words);
+        self.log_state(name, "recovering", &why);
+        self.log_event(name, &why);
     }
 
     /// Drops the reports of managers that have left.

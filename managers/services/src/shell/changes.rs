@@ -14,17 +14,22 @@ impl Manager {
         let is_idle = |name: &str| state.is_some_and(|it| it.expects_none(name, self.me));
         let idle = self.jobs.definitions().iter().filter(|(name, _)| is_idle(name));
         self.copies.watch(self.jobs.runner(), idle);
+        let is_standby = |name: &str| state.is_some_and(|it| it.tests_readiness(name, self.me));
+        self.copies.ready_tests.watch(self.jobs.runner(), self.jobs.definitions(), is_standby);
         let Some(state) = state else { return self.changes.clear() };
         if let Some(starts) = state.failed_starts_on(self.me) {
             self.failed_starts.set(starts);
         }
+        let (slow_actions, deadlines) = self.jobs.slow_actions();
         let report = ChangeReport {
             version: self.version,
             services: self.jobs.unchanged().cloned().collect(),
             missing: self.jobs.given_up(),
             copies: self.copies.found(),
             obstacles: self.copies.obstacles(),
-            slow_actions: self.jobs.slow_actions(),
+            ready: self.copies.ready_tests.results(),
+            slow_actions,
+            deadlines,
             failed_starts: Some(self.failed_starts.get().clone()),
         };
         let needed = state.due_changes(self.me, report);

@@ -8,7 +8,7 @@ use std::mem::{Discriminant, discriminant};
 use std::sync::Arc;
 use std::time::Duration;
 
-use resources::{Check, CheckResult, InvalidCheck, Service, checks_of};
+use resources::{Check, CheckResult, InvalidCheck, Runner, Service, checks_of};
 use runtime::now::Now;
 use runtime::outbox::Outbox;
 use tokio::sync::{Notify, watch};
@@ -19,8 +19,8 @@ use crate::machine::recovery::{CheckOutcome, CheckStatus, HealthReport};
 use crate::machine::{Phase, Services, shorten};
 
 /// The checks of all services on this node.
-#[derive(Default)]
 pub(super) struct Checks {
+    runner: Arc<Runner>,
     services: BTreeMap<String, Checked>,
     /// Version of the configuration.
     version: u64,
@@ -30,7 +30,7 @@ pub(super) struct Checks {
 
 /// A service that has checks.
 struct Checked {
-    definition: Arc<Service>,
+    context: Context,
     /// The checks that are not those of gateways.
     others: Vec<Definition>,
     gateway: Running,
@@ -47,6 +47,14 @@ struct Definition {
     /// Generation of the running service to which this check was added. A typing error must not
     /// interrupt that service, so the check has to pass once before it can fail.
     added_in: Option<u64>,
+}
+
+/// What the checks of one service share.
+#[derive(Clone)]
+struct Context {
+    runner: Arc<Runner>,
+    service: Arc<Service>,
+    changed: Arc<Notify>,
 }
 
 /// Checks that run until this is dropped.
@@ -75,12 +83,12 @@ impl Finding {
 }
 
 impl Running {
-    fn start(checks: &[Definition], generation: u64, changed: &Arc<Notify>) -> Self {
+    fn start(checks: &[Definition], generation: u64, context: &Context) -> Self {
         let (mut tasks, mut verdicts) = (JoinSet::new(), Vec::new());
         for it in checks.iter().cloned() {
             let (sender, receiver) = watch::channel(Finding::new(CheckOutcome::Pending));
             verdicts.push(receiver);
-            tasks.spawn(run(it, generation, sender, Arc::clone(changed)));
+            tasks.spawn(run(it, generation, sender, context.clone()));
         }
         Self { verdicts, _tasks: tasks }
     }
@@ -102,7 +110,8 @@ impl Running {
     }
 }
 
-async fn run(it: Definition, generation: u64, to: watch::Sender<Finding>, changed: Arc<Notify>) {
+async fn run(it: Definition, generation: u64, to: watch::Sender<Finding>, context: Context) {
+    let Context { runner, service, changed } = &context;
     let mut is_new = it.added_in == Some(generation);
     let text = |why: String| format!("{}: {}", it.id, shorten(why).replace('\n', "; "));
     let mut report = |result: Option<CheckResult>| {
@@ -135,12 +144,24 @@ async fn run(it: Definition, generation: u64, to: watch::Sender<Finding>, change
         }
     };
     match &it.check {
-        Ok(check) => check.watch(report).await,
+        Ok(check) => check.watch(|| runner.is_suspended(service), report).await,
         Err(why) => report(Some(CheckResult::Unknown(why.to_string()))),
     }
 }
 
 impl Checks {
+    pub(super) fn new(runner: Arc<Runner>) -> Self {
+        let (services, changed, outbox) = Default::default();
+        Self { runner, services, version: 0, changed, outbox }
+    }
+
+    /// Gives a server that was started again a new grace time.
+    pub(super) fn begin_again(&mut self, name: &str) {
+        if let Some(checked) = self.services.get_mut(name) {
+            checked.server = None;
+        }
+    }
+
     /// The timeout of a check that has got no answer from a service, for the job that follows.
     pub(super) fn take_hang(&mut self, name: &str) -> Option<Duration> {
         self.services.get_mut(name)?.hang.take()
@@ -168,7 +189,7 @@ impl Checks {
         let mut before = std::mem::take(&mut self.services);
         for (name, definition) in definitions {
             let checked = match before.remove(name) {
-                Some(old) if old.definition.root == definition.root => Some(old),
+                Some(old) if old.context.service.root == definition.root => Some(old),
                 old => {
                     let runs = state.services().get(name).filter(|it| it.phase == Phase::Started);
                     self.define(definition, old, runs.map(|it| it.generation))
@@ -202,9 +223,10 @@ impl Checks {
         if gateways.is_empty() && others.is_empty() {
             return None;
         }
-        let gateway = Running::start(&gateways, 0, &self.changed);
-        let definition = Arc::clone(definition);
-        Some(Checked { definition, others, gateway, server: None, hang: None })
+        let (runner, changed) = (Arc::clone(&self.runner), Arc::clone(&self.changed));
+        let context = Context { runner, service: Arc::clone(definition), changed };
+        let gateway = Running::start(&gateways, 0, &context);
+        Some(Checked { context, others, gateway, server: None, hang: None })
     }
 
     /// Starts and ends checks, and returns the reports that the state lacks. `state` is `None`
@@ -229,8 +251,7 @@ impl Checks {
                 .filter(|it| it.phase == Phase::Started && it.owner == Some(me) && !it.frozen);
             let generation = runs.filter(|_| !is_changing(name)).map(|it| it.generation);
             if it.server.as_ref().map(|(generation, _)| *generation) != generation {
-                it.server =
-                    generation.map(|at| (at, Running::start(&it.others, at, &self.changed)));
+                it.server = generation.map(|at| (at, Running::start(&it.others, at, &it.context)));
             }
             if let Some((_, running)) = &it.server {
                 it.hang = running.hang();

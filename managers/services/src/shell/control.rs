@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
 use crate::machine::caveats::Caveat;
+use crate::machine::readiness::Readiness;
 use crate::machine::{Code, Condition, Explanation, Operation, Services};
 
 /// Request to `rgmanager`.
@@ -89,6 +90,20 @@ impl ServiceView {
     #[must_use]
     pub fn caveat(&self, names: &[String], operation: Operation) -> Option<Caveat> {
         self.services.caveat(names, operation, &self.members)
+    }
+
+    /// The readiness of the standby nodes of a service, by their names. Without quorum, and of a
+    /// lost node, nothing is known.
+    #[must_use]
+    pub fn readiness(&self, name: &str) -> Vec<(String, Readiness)> {
+        let named = |(id, readiness)| {
+            let is_known = self.acting && self.members.contains(&id);
+            (
+                self.services.policies().name(id),
+                if is_known { readiness } else { Readiness::Unknown },
+            )
+        };
+        self.services.readiness(name).into_iter().map(named).collect()
     }
 
     /// The event that a service waits for.

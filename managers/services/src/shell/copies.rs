@@ -12,6 +12,8 @@ use tokio::sync::{Mutex, Notify, watch};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
+use super::readiness::ReadyTests;
+
 /// Time between two searches for one service.
 const INTERVAL: Duration = Duration::from_secs(15);
 
@@ -20,6 +22,7 @@ const PAUSE: Duration = Duration::from_millis(200);
 
 #[derive(Default)]
 pub(super) struct Copies {
+    pub(super) ready_tests: ReadyTests,
     searches: BTreeMap<String, Search>,
     /// Held during a search, so that only one agent runs at a time.
     turn: Arc<Mutex<()>>,
@@ -90,8 +93,8 @@ impl Copies {
             .collect()
     }
 
-    /// Waits until the result of a search changes.
+    /// Waits until the result of a search or of a `ready` command changes.
     pub(super) async fn changed(&self) {
-        self.changed.notified().await;
+        tokio::select! { () = self.changed.notified() => {} () = self.ready_tests.changed() => {} }
     }
 }

@@ -10,7 +10,7 @@ mod steps;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 use resources::{Runner, Service, Shared};
 use tokio::sync::{Mutex, mpsc};
@@ -73,6 +73,8 @@ pub(super) enum News {
     Unanswered(String, CheckReport),
     /// A part of the service has failed for this reason, and the rest keeps running.
     Repaired(String, String),
+    /// The unit of the service has ended for this reason, and was started again.
+    Restarted(String, String),
     /// A new definition was applied to a running service.
     Applied,
 }
@@ -128,21 +130,31 @@ impl Jobs {
         self.runner.given_up()
     }
 
-    /// The services that are starting or stopping.
+    /// Whether resources of a running service are being changed or started again.
+    pub(super) fn is_in_flux(&self, name: &str) -> bool {
+        self.is_changing(name) || self.runner.is_restarting(name)
+    }
+
+    /// The services whose resources are starting or stopping.
     fn working(&self) -> impl Iterator<Item = &String> {
-        let is_working = |it: &Work| matches!(it.job, Job::Start | Job::Stop) && it.number > 0;
-        self.works.iter().filter(move |(_, it)| is_working(it)).map(|(name, _)| name)
+        let is_working = |(name, it): &(&String, &Work)| {
+            it.number > 0 && (matches!(it.job, Job::Start | Job::Stop) || self.is_in_flux(name))
+        };
+        self.works.iter().filter(is_working).map(|(name, _)| name)
     }
 
     pub(super) fn is_working(&self) -> bool {
         self.working().next().is_some()
     }
 
-    /// The action that delays each start or stop.
-    pub(super) fn slow_actions(&self) -> BTreeMap<String, String> {
-        let slow =
-            |name: &String| Some((name.clone(), self.runner.slow_action(name, SLOW_ACTION)?));
-        self.working().filter_map(slow).collect()
+    /// The action that delays each start or stop, and its deadline as Unix time.
+    pub(super) fn slow_actions(&self) -> (BTreeMap<String, String>, BTreeMap<String, u64>) {
+        let slow = |name: &String| {
+            let (action, deadline) = self.runner.slow_action(name, SLOW_ACTION)?;
+            let deadline = deadline.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
+            Some(((name.clone(), action), (name.clone(), deadline)))
+        };
+        self.working().filter_map(slow).unzip()
     }
 
     fn is_watched(&self, name: &str) -> bool {

@@ -42,6 +42,19 @@ fn metrics_of_ha_cluster_exporter_exist() {
 }
 
 #[test]
+fn a_standby_without_a_result_is_not_ready() {
+    use crate::state::tests::scenes::{healthy, report_readiness};
+    let mut state = healthy();
+    report_readiness(&mut state, [CheckOutcome::Passes, CheckOutcome::Pending]);
+    let text = rendered(&state);
+    for (node, ready) in [("iscsi2", 1), ("iscsi3", 0)] {
+        let line =
+            format!("clusterd_service_ready{{service=\"service:www\",node=\"{node}\"}} {ready}");
+        assert!(text.contains(&line), "{line} in\n{text}");
+    }
+}
+
+#[test]
 fn metrics_do_not_contradict_pacemaker() {
     let shown = |state: &ClusterState| rendered(state).contains("\nha_cluster_pacemaker_");
     let mut state = ClusterState::default();

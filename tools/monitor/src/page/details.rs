@@ -12,8 +12,8 @@ use services::policy::{Policy, Recovery};
 
 use super::forms::{back_button, form_page};
 use super::operator::{self, Permission};
-use super::services::is_checked;
-use super::{Layout, LivePage, LocalTime, headline, labelled};
+use super::services::{is_checked, slow_action};
+use super::{Layout, LivePage, LocalTime, headline, labelled, standbys};
 use crate::action::Action;
 use crate::judgement::{self, Judgement, is_unknown};
 use crate::state::ClusterState;
@@ -61,6 +61,7 @@ pub(crate) fn render(
         @for service in &parts {
             @if clone.is_some() { h2 { bdi { (service.name) } } }
             (condition(service, &duration(now - service.since(&judgement.times))))
+            (slow_action(view, service, now, &clock))
             (failures(view, service, now))
             @if acts { (operator::buttons(&Action::for_service(view, service))) }
         }
@@ -96,6 +97,8 @@ fn nodes(
         let mut failed = view.services.failed_starts(&service.name);
         failed.any(|(id, _)| view.services.policies().name(id) == *name)
     };
+    let readiness = standbys::readiness(view, judgement, &service.name);
+    let readiness = |name: &String| readiness.iter().find(|(node, _)| node == name);
     html! {
         ul #candidates {
             @for (node, why) in view.explain(&service.name).nodes {
@@ -107,6 +110,7 @@ fn nodes(
                     @else if !why.is_empty() { (why) }
                     @else if !view.acting { "cannot run it without quorum" }
                     @else if has_failed(&node) { "its last start there has failed" }
+                    @else if let Some((_, readiness)) = readiness(&node) { (readiness) }
                     @else { "can run it" }
                 }
             }

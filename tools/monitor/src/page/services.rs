@@ -4,12 +4,12 @@
 
 use std::collections::BTreeMap;
 
-use control::{CheckOutcome, restarts_text};
+use control::{CheckOutcome, action_text, restarts_text};
 use health::{Service, Severity, duration};
 use maud::{Markup, html};
 use services::shell::control::ServiceView;
 
-use super::{LocalTime, details, labelled, operator};
+use super::{LocalTime, details, labelled, operator, standbys};
 use crate::action::Action;
 use crate::judgement::{self, Judgement, is_unknown};
 
@@ -47,21 +47,22 @@ pub(super) fn section(
         let roles = clone.map(|(name, instances)| roles(view, service, name, &instances, now));
         let (of_instances, roles) = roles.unwrap_or((Severity::Good, Markup::default()));
         severity = severity.min(of_instances);
+        let (of_standbys, standbys) = standbys::lines(view, judgement, &service.name);
+        severity = severity.min(of_standbys);
+        let action = slow_action(view, service, now, clock);
         let addresses = view.services.addresses(&service.name);
         let footer = html! {
             @if !addresses.is_empty() { p.addresses { bdi { (addresses.join(", ")) } } }
-            (roles) (failures) (operator::buttons(&offered(actions)))
+            (action) (roles) (failures) (standbys) (operator::buttons(&offered(actions)))
         };
         tiles.push((severity, tile(service, severity, &lasts, reason.as_deref(), &footer)));
     }
     for (name, instances) in &clones {
-        tiles.extend(clone_tile(
-            view,
-            name,
-            instances,
-            now,
-            &offered(Action::for_clone(view, name, instances)),
-        ));
+        let footer = html! {
+            @for instance in instances { (slow_action(view, instance, now, clock)) }
+            (operator::buttons(&offered(Action::for_clone(view, name, instances))))
+        };
+        tiles.extend(clone_tile(view, name, instances, now, &footer));
     }
     tiles.sort_by_key(|(severity, _)| *severity);
     html! {
@@ -119,7 +120,7 @@ fn clone_tile(
     name: &str,
     instances: &[&Service],
     now: i64,
-    actions: &[Action],
+    footer: &Markup,
 ) -> Option<(Severity, Markup)> {
     let running = instances.iter().filter(|it| it.is_running());
     let nodes: Vec<&str> = running.filter_map(|it| it.owner.as_deref()).collect();
@@ -134,7 +135,7 @@ fn clone_tile(
             p { @if nodes.is_empty() { "on no node" } @else { "on " bdi { (nodes.join(", ")) } } }
             @if severity != Severity::Good { p.why { bdi { (worst.name) } ": " (worst.summary) } }
             (failures)
-            (operator::buttons(actions))
+            (footer)
         }
     };
     Some((severity, tile))
@@ -161,6 +162,24 @@ fn failures(view: &ServiceView, service: &Service, now: i64) -> (Severity, Marku
         }
     };
     (severity.min(judgement::severity(service)), lines)
+}
+
+/// The action that delays the service, and when it times out.
+pub(super) fn slow_action(
+    view: &ServiceView,
+    service: &Service,
+    now: i64,
+    clock: &LocalTime<'_>,
+) -> Markup {
+    let text = action_text(view, &service.name, now).filter(|_| !is_unknown(service));
+    html! {
+        @if let Some((text, (_, deadline))) = text.zip(view.services.slow_action(&service.name)) {
+            p.action {
+                "Waits for " (text)
+                " (at " (clock.show(i64::try_from(deadline).unwrap_or_default())) ")"
+            }
+        }
+    }
 }
 
 /// Whether the last result of the health checks of a service is still valid.

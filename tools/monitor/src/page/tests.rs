@@ -256,7 +256,7 @@ fn a_manager_that_hangs_is_unknown_and_problems_of_files_are_shown() {
     (facts.required.rgmanager, facts.services) = (true, Err(control::Unknown::NoReply));
     let what = "the files of the group web need attention".to_owned();
     let texts = [what, String::new(), String::new()];
-    facts.files = vec![Problem::new(health::Code::FilesFailed, Vec::new(), texts)];
+    facts.files = vec![Problem::new(Code::FilesFailed, Vec::new(), texts)];
     let _ = state.update_facts(NOW, facts.clone(), true);
     assert_eq!(Judgement::of(&state, NOW).problems, facts.assess(NOW).problems);
     let page = shown(&state);

@@ -131,6 +131,10 @@ pub(in crate::cluster) struct Parts {
     /// Resource of any type: ccs_tool explain rm lists the types and their attributes.
     #[arg(long, value_name = "TYPE:ATTRIBUTE=VALUE,...")]
     pub(super) resource: Vec<String>,
+    /// Shell command that must exit with 0 on the other nodes that may get the service. "" removes
+    /// it.
+    #[arg(long, value_name = "COMMAND")]
+    pub(super) ready: Option<String>,
     /// Nodes in the order of preference; other nodes can run the service too. "" removes them.
     #[arg(long, value_name = "NODE,...", value_delimiter = ',')]
     pub(super) prefer: Vec<String>,

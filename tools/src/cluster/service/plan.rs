@@ -147,6 +147,7 @@ pub(super) fn add(editor: &mut Editor, name: &str, parts: &Parts) -> Result<Serv
     resources.sort_by_key(|it| it.kind != "drbd");
     resources.iter().try_for_each(|it| add_resource(editor, &path, &service, it))?;
     set_status_interval(editor, &service, parts)?;
+    check_ready(editor.tree(), &service, parts)?;
     Ok(service)
 }
 
@@ -202,7 +203,17 @@ pub(super) fn change(
     let own = path(editor)?;
     attributes.iter().try_for_each(|(key, value)| editor.set(&own, key, value))?;
     set_status_interval(editor, &service, parts)?;
+    check_ready(editor.tree(), &service, parts)?;
     Ok(service)
+}
+
+/// Refuses a `--ready` command that would never run.
+fn check_ready(tree: &Tree, service: &Service, parts: &Parts) -> Result<(), Finding> {
+    let has_standby = !service.is_clone() || service.primary(tree).is_some();
+    if has_standby || parts.ready.as_ref().is_none_or(String::is_empty) {
+        return Ok(());
+    }
+    Err(Finding::new("a clone runs on all its nodes, so it has no standby", "use a health check"))
 }
 
 /// Writes `--status-interval` into an `<action>` of each resource. Health checks have their own.
@@ -305,6 +316,7 @@ fn policies(parts: &Parts) -> Result<Vec<(String, String)>, Finding> {
     let option = |name: &str, value: &Option<String>| Some((name.to_owned(), value.clone()?));
     let options = [option("domain", &parts.domain), option("recovery", &parts.recovery)];
     let mut all: Vec<(String, String)> = options.into_iter().flatten().collect();
+    all.extend(option("ready", &parts.ready));
     for text in &parts.attributes {
         let (name, value) = assignment(text)?;
         if name == "name" {

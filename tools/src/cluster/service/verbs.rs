@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 
 use control::forecast::Change;
 use control::{
-    Facts, Goal, Operation, Phase, ServiceRecord, ServiceView, checks_text, resource_lists,
-    restarts_text,
+    Facts, Goal, Operation, Phase, Readiness, ServiceRecord, ServiceView, action_text, checks_text,
+    resource_lists, restarts_text,
 };
 use health::duration;
 use jiff::Timestamp;
@@ -279,19 +279,36 @@ impl Session<'_, '_, '_> {
             object["recent_restarts"] = json!(view.services.recent_restarts(&service.name, now));
             let resources = resources.get(whole(&service.name));
             object["resources"] = json!(resources);
+            let (readiness, action) =
+                (view.readiness(&service.name), action_text(view, &service.name, now));
+            object["standbys"] =
+                readiness.iter().map(|(node, it)| standby_object(node, it)).collect();
+            object["action"] = json!(action);
             objects.push(object);
+            let standbys = readiness.iter().map(|(node, it)| format!("{node}: {it}"));
+            let standbys = Some(Vec::from_iter(standbys).join("; "));
             lines.extend(describe(
                 service,
                 &duration(now - service.since(&assessment.times)),
                 &nodes,
                 &failed_starts,
-                [resources.map(|it| it.join(", ")), checks, restarts]
+                [resources.map(|it| it.join(", ")), checks, restarts, action, standbys]
                     .map(Option::unwrap_or_default),
             ));
         }
         lines.extend(services.is_empty().then(|| "no service is configured".to_owned()));
         self.show(&json!({ "services": objects }), lines)
     }
+}
+
+/// `ready` is null without a result.
+fn standby_object(node: &str, readiness: &Readiness) -> serde_json::Value {
+    let (ready, why) = match readiness {
+        Readiness::Ready => (Some(true), ""),
+        Readiness::Unknown => (None, ""),
+        Readiness::NotReady(why) => (Some(false), why.as_str()),
+    };
+    json!({ "name": node, "ready": ready, "reason": why })
 }
 
 /// The nodes on which the last start of a service has failed, with the reasons.
@@ -307,7 +324,7 @@ fn describe(
     lasts: &str,
     nodes: &[(String, String)],
     failed_starts: &FailedStarts,
-    [resources, checks, restarts]: [String; 3],
+    [resources, checks, restarts, action, standbys]: [String; 5],
 ) -> Vec<String> {
     let place = service.owner.as_ref().map(|node| format!(" on {node}")).unwrap_or_default();
     let frozen = if service.frozen { ", frozen" } else { "" };
@@ -322,7 +339,9 @@ fn describe(
         ("checks", checks),
         ("restarts", restarts),
         ("waits for", service.waits_for.clone()),
+        ("action", action),
         ("may run on", able.join(", ")),
+        ("standby", standbys),
     ];
     rows.extend(failed.iter().map(|it| ("failed on", format!("{it}: {}", failed_starts[*it]))));
     let unable = nodes.iter().filter(|(_, why)| !why.is_empty());

@@ -5,6 +5,8 @@ use super::{WWW, running};
 use crate::machine::Services;
 use crate::machine::changes::ChangeReport;
 use crate::machine::promotion::Message;
+use crate::machine::readiness::Readiness;
+use crate::machine::recovery::CheckOutcome;
 
 fn empty(services: &Services) -> ChangeReport {
     ChangeReport { version: services.policies().version, ..ChangeReport::default() }
@@ -69,4 +71,35 @@ fn an_obstacle_counts_only_on_a_node_that_could_get_the_service() {
     assert!(mixed.obstacles(WWW).is_empty());
     configure(&mut services, |it| it.nodes.get_mut(&2).expect("it is configured").standby = true);
     assert!(services.obstacles(WWW).is_empty());
+}
+
+#[test]
+fn a_standby_is_ready_only_with_a_current_result() {
+    let report = |services: &mut Services, node, outcome| {
+        let report = ChangeReport { ready: [(WWW.to_owned(), outcome)].into(), ..empty(services) };
+        services.on_message(node, Message::Changes(report, 4));
+    };
+    let mut services = running();
+    services.on_rules(5);
+    assert_eq!(services.readiness(WWW), [], "there is no command");
+    report(&mut services, 1, CheckOutcome::Pending);
+    assert_eq!(services.readiness(WWW), [(2, Readiness::Unknown)]);
+    report(&mut services, 2, CheckOutcome::Fails("no key".to_owned()));
+    assert_eq!(services.readiness(WWW), [(2, Readiness::NotReady("no key".to_owned()))]);
+    assert_eq!(services.failed_ready_commands(WWW), [(2, "no key")]);
+    report(&mut services, 2, CheckOutcome::Passes);
+    assert_eq!(services.readiness(WWW), [(2, Readiness::Ready)]);
+    let doubts: [fn(&mut Services); 4] = [
+        |it| configure(it, |_| {}),
+        |it| maintain(it, true),
+        |it| it.on_view([(1, 10)]),
+        |it| it.unresponsive.push(2),
+    ];
+    for doubt in doubts {
+        let mut services = services.clone();
+        doubt(&mut services);
+        assert_eq!(services.readiness(WWW), [(2, Readiness::Unknown)]);
+    }
+    services.on_rules(4);
+    assert_eq!(services.readiness(WWW), [], "an older manager drops the results");
 }

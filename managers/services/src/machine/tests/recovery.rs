@@ -132,6 +132,39 @@ fn a_restart_drops_the_records_that_are_a_day_old() {
 }
 
 #[test]
+fn a_unit_restarts_alone_only_if_its_policy_asks_for_nothing_else() {
+    let restartable = |rules, change: fn(&mut crate::policy::ClusterPolicy)| {
+        let mut services = running();
+        services.on_rules(rules);
+        configure(&mut services, change);
+        services.restartable().contains(WWW)
+    };
+    assert!(restartable(5, |_| {}) && !restartable(4, |_| {}));
+    assert!(!restartable(5, |it| it.services.get_mut(WWW).unwrap().max_restarts = 3));
+    assert!(!restartable(5, |it| it.services.get_mut(WWW).unwrap().recovery = Recovery::Relocate));
+    assert!(!restartable(5, |it| {
+        it.services.entry("service:app".to_owned()).or_default().with = Some(WWW.to_owned());
+    }));
+}
+
+#[test]
+fn the_restart_of_a_unit_is_recorded_like_that_of_its_service() {
+    let report = || Message::Health(WWW.to_owned(), HealthReport::Restarted("ended".into()), 10);
+    let mut services = running();
+    services.on_rules(4);
+    let before = services.clone();
+    services.on_message(1, report());
+    assert_eq!(services, before, "an older manager cannot read the report");
+    services.on_rules(5);
+    [1, 2].into_iter().for_each(|node| services.on_message(node, report()));
+    let recent = services.recent_restarts(WWW, 10).unwrap();
+    assert_eq!((recent.count, services.services()[WWW].count), (1, 1));
+    let events = services.events().iter().skip(before.events().len());
+    let events = Vec::from_iter(events.map(|it| format!("{}: {}", it.state, it.why)));
+    assert_eq!(events, ["recovering: it failed: ended", "started: it failed: ended"]);
+}
+
+#[test]
 fn a_broken_service_is_shown_as_recovering() {
     let mut services = running();
     done(&mut services, 1, Outcome::Broken(words()));

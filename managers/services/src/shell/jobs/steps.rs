@@ -7,7 +7,7 @@ use std::time::Duration;
 use resources::{Checked, Failure, Found, Outcome as Came, Runner, Service};
 use tokio::sync::mpsc;
 
-use super::News;
+use super::{News, SLOW_ACTION};
 use crate::machine::{CheckReport, Outcome};
 use crate::shell::host_name;
 use crate::shell::journal::Journal;
@@ -84,8 +84,8 @@ pub(super) async fn demote(runner: &Runner, primaries: &[Arc<Service>]) -> Optio
     None
 }
 
-/// Runs periodic health checks until the service fails. In maintenance mode failures are only
-/// reported.
+/// Runs health checks until the service fails: periodically, and when a unit ends. In maintenance
+/// mode failures are only reported.
 pub(super) async fn watch(
     runner: &Runner,
     definitions: &[Arc<Service>],
@@ -139,8 +139,44 @@ pub(super) async fn watch(
         if let Some(words) = broken(&checked.outcome) {
             return Outcome::Broken(words);
         }
-        tokio::time::sleep(checked.next.max(MIN_CHECK_INTERVAL)).await;
+        let pause = checked.next.max(MIN_CHECK_INTERVAL);
+        if let Ok(id) = tokio::time::timeout(pause, runner.await_exit(service)).await
+            && !maintenance.load(Ordering::Relaxed)
+        {
+            if let Some(words) = restart_unit(runner, service, &id, journal, reports).await {
+                return Outcome::Broken(words);
+            }
+            reported = None;
+        }
     }
+}
+
+/// Starts the unit `id` again, if that needs no other resource to restart. Returns the reason of a
+/// failure.
+async fn restart_unit(
+    runner: &Runner,
+    service: &Service,
+    id: &str,
+    journal: &Journal,
+    reports: &mpsc::Sender<News>,
+) -> Option<String> {
+    let words = format!("{id}: it does not run any more");
+    let mut restart = std::pin::pin!(runner.restart_unit(service, id));
+    let came = if let Ok(came) = tokio::time::timeout(SLOW_ACTION, &mut restart).await {
+        came
+    } else {
+        let report = CheckReport { words: format!("{words}, and is starting"), stopped: false };
+        // If the queue is full, the start is only in the log.
+        let _ = reports.try_send(News::Unanswered(service.name.clone(), report));
+        restart.await
+    };
+    if let Some(why) = broken(&came?) {
+        return Some(format!("{words}, and did not start again: {why}"));
+    }
+    journal.log_service(&service.name, &format!("{id} had ended, and was started again"));
+    // The queue is only closed when the manager ends.
+    let _ = reports.send(News::Restarted(service.name.clone(), words)).await;
+    None
 }
 
 /// A probe as the result of a check, and whether a part of the service has stopped.

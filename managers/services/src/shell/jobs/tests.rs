@@ -327,7 +327,7 @@ async fn a_reused_name_does_not_stop_the_resources_of_the_removed_service() {
 async fn the_action_that_delays_a_stop_is_named() {
     let mut node = Node::amid_a_change().await;
     node.jobs.run(SERVICE, Job::Stop, false, None);
-    node.until(|node| !node.jobs.slow_actions().is_empty()).await;
-    let action = &node.jobs.slow_actions()[SERVICE];
+    node.until(|node| !node.jobs.slow_actions().0.is_empty()).await;
+    let action = &node.jobs.slow_actions().0[SERVICE];
     assert!(action.starts_with("\"stop\" of script:b, with a time limit of "), "{action}");
 }

@@ -5,6 +5,7 @@
 //! pictures of each page.
 
 mod operation;
+mod standbys;
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpStream};

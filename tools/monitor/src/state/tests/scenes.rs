@@ -13,6 +13,7 @@ use runtime::witness::{Claim, Health, VOTE, WitnessView};
 use services::machine::{Command, Done, Operation, Outcome, Phase, Services};
 use services::policy::{ClusterPolicy, Domain, NodePolicy, Policy};
 use services::shell::control::ServiceView;
+use services::{ChangeReport, CheckOutcome, HealthReport, Message};
 
 use super::{domain, domain_of, failed_fencing, failed_service, fence, loss, picture, two_links};
 use crate::clusters::OtherCluster;
@@ -232,6 +233,49 @@ pub(crate) fn with_clone() -> ClusterState {
     state
 }
 
+/// Changes the state of the services, whose managers have the rules of this release.
+fn change_services(state: &mut ClusterState, change: impl FnOnce(&mut Services)) {
+    let mut view = state.services().expect("there are services").clone();
+    view.services.on_rules(5);
+    change(&mut view.services);
+    let _ = state.update_services(0, Some(view));
+}
+
+/// `service:www` has a `ready` command with these results on `iscsi2` and `iscsi3`.
+pub(crate) fn report_readiness(state: &mut ClusterState, results: [CheckOutcome; 2]) {
+    change_services(state, |services| {
+        for (node, result) in (2..).zip(results) {
+            let ready = [("service:www".to_owned(), result)].into();
+            let report = ChangeReport { version: u64::MAX, ready, ..ChangeReport::default() };
+            services.on_message(node, Message::Changes(report, 0));
+        }
+    });
+}
+
+/// The unit of `service:www` was started again an hour ago.
+pub(crate) fn restart_unit(state: &mut ClusterState) {
+    let at = Timestamp::now().as_second().unsigned_abs() - 3600;
+    let report = HealthReport::Restarted("systemd:nginx: it does not run any more".to_owned());
+    change_services(state, |it| {
+        it.on_message(1, Message::Health("service:www".into(), report, at));
+    });
+}
+
+/// The stop of `service:www` hangs, and times out at the Unix time `deadline`.
+pub(crate) fn hang_stop(state: &mut ClusterState, deadline: u64) {
+    let (www, at) = ("service:www".to_owned(), Timestamp::now().as_second().unsigned_abs());
+    change_services(state, |services| {
+        let generation = services.services()[&www].generation;
+        let result = Outcome::Broken("nginx does not answer".to_owned());
+        services
+            .on_command(1, Command::Done(Done { service: www.clone(), generation, result, at }));
+        let action = "\"stop\" of systemd:nginx, with a time limit of 600 s".to_owned();
+        let (slow_actions, deadlines) = ([(www.clone(), action)].into(), [(www, deadline)].into());
+        let report = ChangeReport { slow_actions, deadlines, ..ChangeReport::default() };
+        services.on_message(1, Message::Changes(report, at));
+    });
+}
+
 /// Two other clusters, and one that does not answer.
 fn add_clusters(state: &mut ClusterState) {
     let now = Timestamp::now().as_second();
@@ -292,7 +336,13 @@ pub(crate) fn scenes() -> Vec<Scene> {
     let dead = cluster(Some("service:www"), Loss::None);
     let failed = cluster(None, Loss::FencingFailed);
     let lost = "nfs-home";
+    let (mut unready, mut hanging) = (healthy(), healthy());
+    let fails = CheckOutcome::Fails("its ready command exits with 1".to_owned());
+    report_readiness(&mut unready, [CheckOutcome::Passes, fails]);
+    hang_stop(&mut hanging, Timestamp::now().as_second().unsigned_abs() + 590);
     vec![
+        scene("unready", unready, "WARNING: iscsi3 is not ready for service:www", "www", "iscsi1"),
+        scene("hanging-stop", hanging, "PROBLEM: service:www is not", "www", "iscsi1"),
         scene("healthy", healthy(), good, "mail", "iscsi1"),
         scene("witness", witness, good, "mail", "iscsi1"),
         scene("silent-node", silent, "WARNING: iscsi3 does not respond", lost, "iscsi3"),

@@ -25,6 +25,17 @@ fn smallest_service_has_an_address_and_a_unit() {
 }
 
 #[test]
+fn a_ready_command_needs_a_standby() {
+    let (mut editor, ready) = (editor(), Some("nginx -t".to_owned()));
+    let parts = Parts { systemd: words("nginx"), ready, ..Parts::default() };
+    add(&mut editor, "www", &parts).expect("valid");
+    assert!(editor.text().contains("<service name=\"www\" ready=\"nginx -t\">"));
+    let parts = Parts { systemd: words("cache"), ..parts };
+    let refused = add_clone(&mut editor, "web", &parts, false).expect_err("it would never run");
+    assert!(refused.what.contains("has no standby"), "{refused:?}");
+}
+
+#[test]
 fn preferred_nodes_become_a_failover_domain_of_the_service() {
     let mut editor = with_service();
     let only = Parts { only: words("b a"), recovery: Some("relocate".into()), ..Parts::default() };
