@@ -31,6 +31,7 @@ mod diagnosis;
 mod doubt;
 mod draft;
 mod drain;
+mod drill;
 mod edit;
 mod elements;
 mod engine;

@@ -7,7 +7,7 @@ mod agent;
 pub(super) mod options;
 mod plan;
 pub(super) mod probe;
-mod terminal;
+pub(super) mod terminal;
 pub(super) mod verbs;
 
 use std::io;

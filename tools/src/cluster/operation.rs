@@ -6,7 +6,7 @@ use clap::{Subcommand, ValueEnum};
 
 use super::command::Status;
 use super::flags::{AbsenceOptions, Scope, StepOptions};
-use super::{Session, drain, modes};
+use super::{Session, drain, drill, modes};
 
 #[derive(Clone, PartialEq, Eq, Debug, Subcommand)]
 pub(super) enum Operation {
@@ -32,6 +32,11 @@ pub(super) enum Operation {
         #[command(flatten)]
         options: StepOptions,
     },
+    /// Move each service to each of its nodes and back, and print the outages.
+    ///
+    /// This interrupts the services. They return to their nodes also after a failure or an
+    /// interrupt. The exit status is 0 only if every move was made and has worked.
+    Drill(drill::DrillOptions),
     /// Start the cluster on a node, or on all, and wait for quorum.
     Start {
         #[command(flatten)]
@@ -104,6 +109,7 @@ impl Session<'_, '_, '_> {
             Operation::Maintenance { mode, options } => self.command(*options, |cluster, facts| {
                 modes::maintenance(cluster, facts, *mode == Switch::On)
             }),
+            Operation::Drill(options) => self.drill(options),
             Operation::Start { scope, options } => self.start(scope, *options),
             Operation::Stop { scope, options } => self.stop(scope, options),
             Operation::Enable { scope, options } => self.start_at_boot(true, scope, *options),

@@ -6,6 +6,7 @@
 
 use std::fmt;
 use std::io::Write;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use control::questions::resource_changes;
@@ -52,6 +53,8 @@ pub(super) struct Steps<'a> {
     out: &'a mut dyn Write,
     /// Receives the warnings, unless they are only recorded.
     pub(super) err: Option<&'a mut dyn Write>,
+    /// A wait fails as soon as this is set.
+    pub(super) interrupt: Option<&'a AtomicBool>,
     /// See [`Plan::hides_versions`].
     hides_versions: bool,
     outcome: Outcome,
@@ -76,6 +79,7 @@ impl<'a> Steps<'a> {
             remote,
             out,
             err: None,
+            interrupt: None,
             hides_versions: false,
             outcome,
             was_refused: false,
@@ -468,6 +472,9 @@ impl<'a> Steps<'a> {
                 Err(Unmet::Failed(why)) => return Err(self.failure(why)),
                 Err(Unmet::Pending(why)) => why,
             };
+            if self.interrupt.is_some_and(|it| it.load(Ordering::Relaxed)) {
+                return Err(self.failure(format!("interrupted while waiting for {why}")));
+            }
             if waited >= Duration::from_secs(seconds.into()) {
                 let failed = self.failure(format!("timed out after {seconds} s: {why}"));
                 return Err(FailedStep { action: format!("waiting until {what}"), ..failed });

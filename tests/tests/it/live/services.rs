@@ -25,6 +25,7 @@ mod programs;
 pub(super) mod promotion;
 mod removed;
 mod restarts;
+mod servers;
 pub(super) mod units;
 
 use std::fs;

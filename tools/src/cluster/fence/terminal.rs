@@ -10,16 +10,20 @@ const INTERRUPT: u8 = 3;
 const END: u8 = 4;
 const BACKSPACES: [u8; 2] = [8, 127];
 
-pub(super) struct Terminal(File);
+pub(in crate::cluster) struct Terminal(File);
 
 impl Terminal {
     /// The terminal of this process; `None` if the input comes from a program.
-    pub(super) fn open() -> Option<Self> {
+    pub(in crate::cluster) fn open() -> Option<Self> {
         let terminal = File::options().read(true).write(true).open("/dev/tty").ok();
         terminal.filter(|_| io::stdin().is_terminal()).map(Self)
     }
 
-    pub(super) fn ask(&mut self, question: &str, is_secret: bool) -> io::Result<String> {
+    pub(in crate::cluster) fn ask(
+        &mut self,
+        question: &str,
+        is_secret: bool,
+    ) -> io::Result<String> {
         if is_secret {
             return self.hidden(question);
         }

@@ -1,6 +1,7 @@
 //! Random commands, while a manager hangs, nodes crash, starts fail and commands are interrupted.
 //! `SEEDS` selects the runs.
 
+mod drill;
 mod held;
 
 use clap::Parser;
