@@ -33,6 +33,9 @@ const MAX_QUERY_DELAY: Duration = Duration::from_secs(1);
 /// Time for which a unit may be stopped cleanly, because a script may start it again.
 const STOP_GRACE: Duration = Duration::from_secs(1);
 
+/// Interval of the queries during that time.
+const GRACE_STEP: Duration = Duration::from_millis(100);
+
 /// State of a unit in systemd.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum UnitState {
@@ -140,13 +143,13 @@ impl Drop for Restart<'_> {
 }
 
 async fn await_end(host: &Host, unit: &str) {
-    let (mut delay, mut was_inactive, mut ended) = (MIN_QUERY_DELAY, false, None);
+    let (mut delay, mut inactive, mut ended) = (MIN_QUERY_DELAY, Duration::ZERO, None);
     loop {
         let state = unit_state(host, unit).await;
         match state {
             UnitState::Failed => return,
-            UnitState::Inactive if was_inactive => return,
-            UnitState::Inactive => sleep(STOP_GRACE).await,
+            UnitState::Inactive if inactive >= STOP_GRACE => return,
+            UnitState::Inactive => sleep(GRACE_STEP).await,
             UnitState::Runs(main) if ended != Some(main) => {
                 await_process(main).await;
                 (delay, ended) = (MIN_QUERY_DELAY, Some(main));
@@ -158,7 +161,8 @@ async fn await_end(host: &Host, unit: &str) {
             }
             UnitState::Unwatchable => pending().await,
         }
-        was_inactive = state == UnitState::Inactive;
+        inactive =
+            if state == UnitState::Inactive { inactive + GRACE_STEP } else { Duration::ZERO };
     }
 }
 
