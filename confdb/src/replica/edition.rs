@@ -9,7 +9,6 @@ use std::collections::BTreeMap;
 
 use sha2::{Digest as _, Sha256};
 
-use super::consent::{self, Consent};
 use super::version::{has_revision, number, rank};
 use crate::cluster::identity::{UUID, Uuid};
 pub use crate::digest::Digest;
@@ -98,8 +97,6 @@ pub struct ReplicaState {
     pub defers: bool,
     /// The cluster that the configuration of the node belongs to.
     pub origin: Origin,
-    /// The last consent to a loss that this configuration descends from.
-    pub consent: Consent,
 }
 
 /// The `uuid` of a configuration. Version numbers of different origins are not comparable.
@@ -182,8 +179,7 @@ impl VersionStatus {
     }
 }
 
-/// Determines the version that all nodes of a ring must use. `None` without nodes. Nodes that a
-/// [`Consent`] has given up count only for their origin.
+/// Determines the version that all nodes of a ring must use. `None` without nodes.
 ///
 /// 1. The members of a quorate cluster take precedence, so that a joining node cannot change a
 ///    running cluster. If there are none, as after a cold start, the nodes of the most frequent
@@ -196,9 +192,8 @@ impl VersionStatus {
 /// 4. A newer version on any node wins if a node with the winning version had accepted it. It may
 ///    have been committed before that node was lost.
 pub(super) fn target(ring: &BTreeMap<u32, ReplicaState>) -> Option<Edition> {
-    let origins = prevailing_origins(ring);
-    let ring = &consent::kept(ring);
     let quorate = ring.values().any(|state| state.quorate);
+    let origins = prevailing_origins(ring);
     let counts = |state: &ReplicaState| {
         if quorate { state.quorate } else { origins.contains(&state.origin) }
     };
@@ -252,7 +247,7 @@ pub(super) fn decided(
     }
     let members = || ring.values().filter(|state| state.edition == *target);
     let accepted = |edition: &Edition| members().any(|member| member.accepted.contains(edition));
-    let held = consent::kept(ring).into_iter().map(|(node, state)| (node, state.edition));
+    let held = ring.iter().map(|(&node, state)| (node, state.edition));
     let newer = held.filter(|(_, held)| held.is_newer(target) && accepted(held));
     newer.max_by_key(|(node, held)| (*held, Reverse(*node)))
 }

@@ -40,7 +40,6 @@ use self::persistent_state::{PersistentState, recall};
 use self::waiting::Waited;
 use super::alarm::Alarm;
 use super::clock::{self, Clock};
-use super::consent::ConsentStore;
 use super::corosync::Corosync;
 use super::directory::Directory;
 use super::directory::follower::Follower;
@@ -481,12 +480,12 @@ fn open(
         ),
     };
     let is_daemon = !embedded && !options.no_config;
+    let register = is_daemon.then(|| RegisterStore::open(options, &settings));
     let sources = Sources {
         net,
         ipc,
         disk: Disk::new(prepared.store),
-        register: open_register(options, &settings, is_daemon)?,
-        consent: is_daemon.then(|| ConsentStore::open(&options.lib_dir, &config.held.text)),
+        register: register.transpose().map_err(system("start the register"))?,
         reload,
         key_files: KeyFiles::new(options.lib_dir.clone()),
         names,
@@ -520,15 +519,6 @@ fn open(
         activated: None,
         lock: prepared.lock,
     })
-}
-
-fn open_register(
-    options: &Options,
-    settings: &Settings,
-    is_daemon: bool,
-) -> Result<Option<RegisterStore>, StartError> {
-    let register = is_daemon.then(|| RegisterStore::open(options, settings)).transpose();
-    register.map_err(|why| StartError::System("start the register", why.to_string()))
 }
 
 fn configure(

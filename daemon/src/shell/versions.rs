@@ -145,8 +145,7 @@ impl Shell {
             FileJob::Fetch(request) => self.fetch(request),
             FileJob::Try { request, text } => self.sources.reload.try_out(request, text),
             FileJob::Stage { ticket, version, text, in_use } => {
-                let is_given_up = in_use && self.stack.is_given_up();
-                self.sources.reload.stage(Text { ticket, version, text, in_use, is_given_up });
+                self.sources.reload.stage(Text { ticket, version, text, in_use });
             }
             FileJob::Unstage(ticket) => {
                 self.forget_key(ticket);

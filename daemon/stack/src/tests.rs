@@ -329,7 +329,6 @@ pub(crate) fn config(id: u32, boot: u64, last: RingSeq, file: File) -> Config {
     }
 }
 
-mod consents;
 mod departing;
 mod faults;
 mod hazards;

@@ -98,7 +98,7 @@ impl Session<'_, '_, '_> {
             ..Plan::default()
         };
         let mut progress = Progress::default();
-        // Without a register, nothing shows that a run on another node has kept the configuration.
+        // Without a register, nothing shows that a run on another node has not raised the version.
         let is_in_doubt = force && !loss.is_current && !loss.side.absent.is_empty();
         if loss.waits() || progress::is_incomplete(&loss.side) || is_in_doubt {
             loss.require_silence(&remote)?;
@@ -120,7 +120,7 @@ impl Session<'_, '_, '_> {
             let votes = loss.votes.as_ref().map(|it| ("the votes".to_owned(), it.steps(&side)));
             let mut parts = Vec::from_iter(votes);
             if loss.gives_up_hosts() {
-                parts.push(("the configuration".to_owned(), version::steps(&side, &conf)));
+                parts.push(("the configuration".to_owned(), version::steps(&side, &here, &conf)));
             }
             parts.extend(
                 kept.map(|it| ("the orders of the other history".to_owned(), it.into_steps())),

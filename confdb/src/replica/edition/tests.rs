@@ -17,7 +17,6 @@ fn ring(nodes: &[(u32, u64, &str, bool)]) -> BTreeMap<u32, ReplicaState> {
                 key_fingerprint: 0,
                 defers: false,
                 origin: Origin::Unnamed,
-                consent: Consent::NONE,
             },
         )
     };
@@ -165,37 +164,4 @@ fn the_newest_revision_wins_after_a_cold_start() {
         Some(edition(old, "a {")),
         "a joining node does not change a running cluster"
     );
-}
-
-/// Node 1 has version 5 and a consent. The others have a higher version, and are quorate.
-fn after_consent() -> BTreeMap<u32, ReplicaState> {
-    let mut ring = ring(&[(1, 5, "kept", false), (2, 9, "lost", true), (3, 9, "lost", true)]);
-    ring.values_mut().for_each(|state| state.defers = true);
-    ring.get_mut(&1).expect("it is there").consent = Consent(7);
-    ring
-}
-
-#[test]
-fn a_given_up_version_is_not_completed_for_a_node_that_had_accepted_it() {
-    let mut ring = after_consent();
-    ring.get_mut(&1).expect("it is there").accept(edition(9, "lost"));
-    assert_eq!(target(&ring), Some(edition(5, "kept")));
-    assert_eq!(decided(&ring, &edition(5, "kept")), None);
-}
-
-#[test]
-fn a_consent_counts_neither_in_another_cluster_nor_beside_release_0_5() {
-    for (node, origin) in [(1, Origin::Named(Uuid(1))), (3, Origin::Unknown)] {
-        for quorate in [false, true] {
-            let mut ring = after_consent();
-            ring.values_mut().for_each(|state| state.quorate &= quorate);
-            ring.get_mut(&node).expect("it is there").origin = origin;
-            assert_eq!(target(&ring), Some(edition(9, "lost")), "{origin:?}");
-        }
-    }
-}
-
-#[test]
-fn a_consent_outranks_the_previous_one_whatever_the_clock_shows() {
-    assert_eq!([0, 7, 9].map(|now| Consent(7).next(now)), [8, 8, 9].map(Consent));
 }

@@ -31,11 +31,6 @@ pub(crate) enum ReloadError {
         quoted = text::operand(.0)
     )]
     Removed(String),
-    #[error(
-        "a consent to a loss has given up {}: replace it with the file of a member",
-        .0.display()
-    )]
-    GivenUp(PathBuf),
     #[error(transparent)]
     NeedsRestart(#[from] NeedsRestart),
     #[error("{0}, which follows once fenced and rgmanager have stopped")]

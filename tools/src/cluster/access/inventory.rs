@@ -111,7 +111,7 @@ pub(in crate::cluster) const STATE_DIR: &str = "\"${CLUSTER_LIB_DIR:-/var/lib/cl
 
 /// The state that is no secret, but that a later cluster would take for its own. Ring sequences and
 /// lock numbers stay, because they must only rise, and so do the logs.
-const STATE: [&str; 13] = [
+const STATE: [&str; 12] = [
     "register*",
     "incomplete_*",
     "files",
@@ -121,7 +121,6 @@ const STATE: [&str; 13] = [
     "failed_starts.json",
     "lost_nodes.json",
     "last_quorum_*",
-    "last_consent",
     "qdisk-identity",
     "wrong-fence-ports",
     "key_holders.json",

@@ -58,10 +58,8 @@ fn configurations(hosts: &[Host]) -> Vec<Finding> {
         let read = configuration("", text.as_bytes()).ok()?;
         Some((read.cluster.name, read.cluster.config_version))
     };
-    // A file that its own daemon does not use was edited, and is not the right one. Nor is
-    // that of a node without members, which is kept out.
-    let is_used = |host: &&Host| host.report.conf_in_use && !host.members().is_empty();
-    let in_use: Vec<Host> = hosts.iter().filter(is_used).cloned().collect();
+    // A file that its own daemon does not use was edited, and is not the right one.
+    let in_use: Vec<Host> = hosts.iter().filter(|host| host.report.conf_in_use).cloned().collect();
     let in_use = if in_use.is_empty() { hosts } else { &in_use };
     let Some((usual, others)) = usual_and_others(in_use, &texts) else { return findings };
     let Some(usual) = version(usual) else { return findings };

@@ -1,19 +1,15 @@
-//! The part of a consent that keeps the configuration of this side: all members store the consent,
-//! which then outranks every version of an absent host.
-//!
-//! The version of a `cluster.conf` also rises, although no result among nodes of this release
-//! depends on that. A running node never goes back to a lower number, so a host that returns with a
-//! higher one has to wait for the operator. Release 0.5 knows only the numbers.
+//! The part of a consent that keeps the configuration of this side. Among nodes that start together
+//! the highest version number wins, so the consent raises it above that of any absent host.
 
-use client::Error;
 use client::confdb::Edit;
-use client::map::{CONSENT, Map, Value};
-use client::proto::Reason;
 use confdb::Configuration;
 
-use super::{Side, connect};
+use super::Side;
 use crate::cluster::command::Step;
 use crate::cluster::draft::written_file;
+use crate::cluster::finding::Finding;
+use crate::cluster::host_report::Host;
+use crate::cluster::witness::corosync;
 use crate::loader::Environment;
 use crate::retry::retry;
 
@@ -26,56 +22,50 @@ const MIN_STEP: u32 = 1000;
 /// A clock beyond this would leave too few of the 2³¹ versions.
 const MAX_TIME: u32 = 2_100_000_000;
 
-/// The version after a consent at the Unix time `now`. A lost host stays below it if it counts its
-/// changes, also after a consent of its own.
+/// Versions from these on look like a Unix time, and like a date such as 2027010801.
+const MIN_UNIX_TIME: u32 = 1_000_000_000;
+const MIN_DATE: u32 = 2_000_000_000;
+
+/// The version after a consent at the Unix time `now`: the present time in the notation of
+/// `version`. A lost host stays below it if it counts its changes, uses the Unix time or a date, or
+/// has had a consent and less than one change a second since.
 fn raised(version: u32, now: i64) -> u32 {
-    let time = u32::try_from(now.saturating_sub(EPOCH)).ok();
+    let time = match version {
+        ..MIN_UNIX_TIME => Some(now.saturating_sub(EPOCH)),
+        MIN_UNIX_TIME..MIN_DATE => Some(now),
+        // Another time zone may have the next day.
+        MIN_DATE.. => jiff::Timestamp::from_second(now.saturating_add(86_400))
+            .ok()
+            .and_then(|it| it.strftime("%Y%m%d99").to_string().parse().ok()),
+    };
+    let time = time.and_then(|it| u32::try_from(it).ok());
     let time = time.filter(|it| (MIN_STEP..MAX_TIME).contains(it)).unwrap_or(0);
-    // A repeated consent must not get ahead of the clock.
+    // A repeated consent must not get ahead of the clock, or it would outrank a later one.
     let is_repeated = time > 0 && time.abs_diff(version) < MIN_STEP;
     time.max(version.saturating_add(if is_repeated { 1 } else { MIN_STEP }))
 }
 
-/// An LDAP directory has only one history, and needs no step.
-pub(super) fn steps(side: &Side, conf: &Configuration) -> Vec<Step> {
+/// The steps that raise the version. An LDAP directory has only one history, and needs none.
+pub(super) fn steps(side: &Side, here: &Host, conf: &Configuration) -> Vec<Step> {
+    let now = || jiff::Timestamp::now().as_second();
     if Environment::from_env().uses_directory() {
         return Vec::new();
     }
-    let side = side.clone();
-    let raise = conf.tree.original().is_none().then(|| raise(&side));
-    let give = Step::call("give up the configurations of the absent hosts".to_owned(), move || {
-        Ok(Vec::from_iter(give().map_err(|why| side.failure(&why))?))
-    });
-    [give].into_iter().chain(raise).collect()
-}
-
-/// Passes the consent to the daemon, and returns the wait for the disks. That keeps the connection,
-/// because a daemon that restarts forgets a consent that it has not stored.
-fn give() -> Result<Option<Step>, Error> {
-    let mut daemon = connect()?;
-    // Release 0.5 has no such key.
-    if let Err(Error::Refused { reason: Reason::Absent, .. }) = daemon.map_get(Map::Keys, CONSENT) {
-        return Ok(None);
+    if conf.tree.original().is_some() {
+        let what = "a host that returns with a later corosync.conf may replace this one";
+        let warning = Finding::warning([&here.name], what, "copy the file to it before it starts");
+        let steps = corosync::set_version(here, raised(conf.cluster.config_version, now()));
+        return steps.unwrap_or_else(|| vec![Step::Warn(warning)]);
     }
-    daemon.map_set(Map::Keys, CONSENT, Value::U8(1))?;
-    let missing = move || match daemon.map_get(Map::Keys, CONSENT) {
-        Ok(lack) => lack.as_text().filter(|it| !it.is_empty()).map(str::to_owned),
-        Err(why) => Some(why.to_string()),
-    };
-    Ok(Some(Step::Until("all members have stored the consent".to_owned(), Box::new(missing))))
-}
-
-fn raise(side: &Side) -> Step {
-    side.call("raise the version of the configuration".to_owned(), |daemon| {
+    vec![side.call("raise the version of the configuration".to_owned(), move |daemon| {
         let old = daemon.status().map_err(|why| why.to_string())?.config_version;
-        let now = jiff::Timestamp::now().as_second();
-        let value = raised(u32::try_from(old).unwrap_or(u32::MAX), now).to_string();
+        let value = raised(u32::try_from(old).unwrap_or(u32::MAX), now()).to_string();
         let edit =
             [Edit::Set { path: "cluster".to_owned(), key: "config_version".to_owned(), value }];
         let version = retry(|| daemon.tree_edit(&edit)).map_err(|why| why.to_string())?.version;
         written_file(Environment::from_env().file(), version);
         Ok(())
-    })
+    })]
 }
 
 #[cfg(test)]
@@ -83,11 +73,14 @@ mod tests {
     use super::{EPOCH, raised};
 
     #[test]
-    fn a_later_consent_has_a_higher_version_than_an_earlier_one_and_its_changes() {
+    fn a_later_consent_outranks_an_earlier_one_and_its_changes() {
         let (day, now) = (86_400, EPOCH + 30_000_000);
         assert!(raised(1, now + day) > raised(900, now) + 10_000);
         let repeated = (0..3).fold(5, |version, _| raised(version, now));
         assert!(raised(5, now + 10) > repeated, "{repeated}");
+        assert_eq!(raised(2_026_010_101, now), 2_026_121_599, "a date as the version");
+        assert!(raised(2_026_121_201, now + 2 * day) > raised(2_026_121_401, now) + 5, "two dates");
+        assert_eq!(i64::from(raised(1_700_000_000, now)), now, "the Unix time as the version");
         for now in [0, EPOCH, now, i64::MAX] {
             assert!(raised(2_026_010_101, now) > 2_026_010_199, "{now}");
             assert!((1007..i32::MAX.unsigned_abs()).contains(&raised(7, now)), "{now}");

@@ -48,6 +48,13 @@ pub(super) fn switch(
     Ok(Switch { forth: activate(here, changed), back: activate(here, former) })
 }
 
+/// The steps that set `config_version`. `None` if this command cannot change the file.
+pub(in crate::cluster) fn set_version(here: &Host, version: u32) -> Option<Vec<Step>> {
+    let text = here.report.corosync_conf.as_deref()?;
+    let is_ours = !Path::new(OF_PROXMOX).exists() && here.report.unused.is_empty();
+    is_ours.then(|| activate(here, with_version(text, version)))
+}
+
 fn activate(here: &Host, text: String) -> Vec<Step> {
     let path = Environment::from_env().file_in_use().display().to_string();
     // The write keeps the previous file, whose owner and mode the tools of Pacemaker expect.
@@ -59,6 +66,15 @@ fn activate(here: &Host, text: String) -> Vec<Step> {
     let action = Action::Write { path, mode: CONF_MODE, text };
     let tasks = [HostTask { host: here.name.clone(), action }, HostTask::run(&here.name, reload)];
     vec![Step::Reload(tasks.into())]
+}
+
+fn with_version(text: &str, version: u32) -> String {
+    let line = |(path, line): (String, &str)| match path.as_str() {
+        "totem.config_version" => String::new(),
+        "totem.}" => format!("    config_version: {version}\n{line}\n"),
+        _ => format!("{line}\n"),
+    };
+    paths(text).map(line).collect()
 }
 
 /// Each line, with the names of the sections that it opens, closes or is in, and with its key.
