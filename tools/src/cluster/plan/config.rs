@@ -38,6 +38,14 @@ pub(in crate::cluster) struct NewCluster {
 pub(in crate::cluster) const TWO_NODE_KEYS: [(&str, &str); 3] =
     [("two_node", "1"), ("expected_votes", "1"), ("wait_for_all", "1")];
 
+/// Token timeout of a new cluster, ms. Leases and watchdogs wait for multiples of it, and it is
+/// above the 3 s in which a bond with fast LACP fails over.
+const TOKEN_TIMEOUT: u32 = 4000;
+
+/// Time for which the vote of a witness outlasts its program, ms. By default that is the token
+/// timeout, which is too short for a restart.
+const DEVICE_TIMEOUT: u32 = 10_000;
+
 pub(in crate::cluster) fn random_uuid() -> Result<Uuid, Finding> {
     let mut bytes = [0; 16];
     let read = File::open("/dev/urandom").and_then(|mut it| it.read_exact(&mut bytes));
@@ -64,7 +72,7 @@ pub(in crate::cluster) fn cluster_conf(new_cluster: &NewCluster) -> Result<Strin
     if let Some(text) = &new_cluster.text {
         return Ok(with_uuid(text.clone(), new_cluster.uuid));
     }
-    let mut cman = format!("keyfile=\"{KEY}\"");
+    let mut cman = format!("keyfile=\"{KEY}\" quorum_dev_poll=\"{DEVICE_TIMEOUT}\"");
     if new_cluster.unicast {
         cman += " transport=\"udpu\"";
     }
@@ -75,7 +83,7 @@ pub(in crate::cluster) fn cluster_conf(new_cluster: &NewCluster) -> Result<Strin
     let name = escaped(&new_cluster.name)?;
     let mut text = format!(
         "<?xml version=\"1.0\"?>\n<cluster name=\"{name}\" config_version=\"1\">\n  \
-         <cman {cman}/>\n  <clusternodes>\n"
+         <cman {cman}/>\n  <totem token=\"{TOKEN_TIMEOUT}\"/>\n  <clusternodes>\n"
     );
     for (node, id) in new_cluster.nodes.iter().zip(1..) {
         let node = escaped(node)?;

@@ -168,6 +168,19 @@ fn the_configuration_of_a_running_node_is_not_overwritten() {
 }
 
 #[test]
+fn only_a_generated_file_has_a_short_token_timeout_and_its_witness_keeps_its_time() {
+    let seconds = |new_cluster: &NewCluster| {
+        let cluster = super::setup::make(new_cluster).expect("it is valid").1.cluster;
+        let token = cluster.ring.timers.token;
+        [token, cluster.voting.device_timeout.unwrap_or(token)].map(|it| it.as_secs())
+    };
+    assert_eq!(seconds(&new_cluster(3)), [4, 10]);
+    assert_eq!(seconds(&NewCluster { witness: Some("w".to_owned()), ..new_cluster(2) }), [4, 10]);
+    let text = Some(crate::scratch::LISTING1.to_owned());
+    assert_eq!(seconds(&NewCluster { text, ..new_cluster(2) }), [10, 10]);
+}
+
+#[test]
 fn two_nodes_get_wait_for_all_or_a_witness() {
     let alone = conf(2);
     assert!(alone.contains("two_node=\"1\" expected_votes=\"1\" wait_for_all=\"1\""), "{alone}");
@@ -200,7 +213,10 @@ fn adding_nodes_adapts_the_two_node_mode() {
     let here = |count: usize| nodes(count, count, &conf(count)).remove(0);
     let steps = done(add(&here(2), &[blank(3)], false));
     assert!(steps[1].contains(r#"<clusternode name="iscsi3" nodeid="3" votes="1"/>"#), "{steps:?}");
-    assert!(steps[1].contains(r#"<cman keyfile="/etc/cluster/key"/>"#), "{steps:?}");
+    assert!(
+        steps[1].contains(r#"<cman keyfile="/etc/cluster/key" quorum_dev_poll="10000"/>"#),
+        "{steps:?}"
+    );
     let pair = done(add(&here(1), &[blank(2)], false));
     assert!(pair[1].contains(TWO_NODE), "{pair:?}");
     // The node is configured already, and only lacks its files.
