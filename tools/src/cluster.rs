@@ -90,7 +90,7 @@ use self::command::{Abort, Checked, Detail, Plan, Status};
 use self::finding::{Finding, Level, News, any_problem};
 use self::flags::{GlobalOptions, StepOptions};
 use self::host_report::{Host, ReportRequest};
-use self::options::Command;
+use self::options::{Command, SetupOptions};
 use self::outcome::{InterruptNotice, Outcome};
 use self::plan::config::NewCluster;
 use self::remote::guest::Guest;
@@ -138,15 +138,7 @@ pub fn run(arguments: Vec<OsString>, streams: &mut Streams<'_>) -> u8 {
 fn execute(session: &mut Session<'_, '_, '_>, command: &Command) -> Status {
     let options = session.options;
     Ok(match command {
-        Command::Setup { name, nodes, witness, store_options, unicast, change_options } => {
-            let (witness, store) = store_options.of_setup(witness.as_deref())?;
-            let (name, nodes, text) = (name.clone(), nodes.clone(), None);
-            let (unicast, overwrite) = (*unicast, change_options.overwrite);
-            let uuid = Some(plan::config::random_uuid()?);
-            let new_cluster =
-                NewCluster { name, uuid, nodes, witness, store, unicast, overwrite, text };
-            session.change_nodes(session.plan_setup(&new_cluster)?, change_options.dry_run)?
-        }
+        Command::Setup(options) => setup(session, options)?,
         Command::Add { nodes, change_options } => {
             let overwrite = change_options.overwrite;
             session
@@ -197,6 +189,18 @@ fn execute(session: &mut Session<'_, '_, '_>, command: &Command) -> Status {
         Command::Answer => session.answer(|question: question::Question| question.answer())?,
         Command::Talk => probe::run(&mut io::stdin().lock(), session.streams.out).map(|()| 0)?,
     })
+}
+
+fn setup(session: &mut Session<'_, '_, '_>, options: &SetupOptions) -> Status {
+    let SetupOptions { name, nodes, witness, store_options, fencing, unicast, change_options } =
+        options.clone();
+    let (witness, store) = store_options.of_setup(witness.as_deref())?;
+    let (uuid, overwrite) = (Some(plan::config::random_uuid()?), change_options.overwrite);
+    let new_cluster =
+        NewCluster { name, uuid, nodes, witness, store, unicast, overwrite, text: None };
+    let mut change = session.plan_setup(&new_cluster)?;
+    session.plan_first_fencing(&mut change, fencing);
+    session.change_nodes(change, change_options.dry_run)
 }
 
 /// The error message for an invalid command line. Used by the tests of the documentation.

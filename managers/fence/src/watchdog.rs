@@ -22,12 +22,15 @@
 //! | [`judge`] | when another node has been reset |
 //! | `limit` | how long that takes, also between different releases |
 //! | [`device`] | the device of the kernel |
+//! | [`discovery`], [`armed`] | for `cluster fence add`: which device a host has, and whether it runs |
 //! | `local` | when the device is opened and stopped |
 //! | `service` | the part of `fenced` with the socket and timers |
 //! | [`control`] | protocol between `fenced` and its fence agent `fenced_watchdog` |
 
+pub mod armed;
 pub mod control;
 pub mod device;
+pub mod discovery;
 pub mod feeder;
 pub mod judge;
 mod limit;
@@ -49,7 +52,7 @@ pub(crate) use self::service::Watchdog;
 use crate::plan::{Device, NodePlan, Plan};
 
 /// Device of the kernel, if the configuration names no other.
-const DEVICE_PATH: &str = "/dev/watchdog0";
+pub const DEVICE_PATH: &str = "/dev/watchdog0";
 
 /// Settings of a node in a cluster that uses watchdogs.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -48,6 +48,7 @@ pub use self::power::ignored_trust;
 pub use self::resource_lists::{fence_device_lines, resource_lines, resource_lists};
 pub use self::witness::{Witness, ask_witness, witness};
 pub use fence::tools::HostPaths;
+pub use fence::watchdog;
 pub use fence::{FENCING_LOG, LogEntry, SERVICE_LOG, is_guest, read_events};
 pub use runtime::files::Kept as KeptFiles;
 pub use runtime::witness as vote;

@@ -9,6 +9,7 @@ mod plan;
 pub(super) mod probe;
 pub(super) mod terminal;
 pub(super) mod verbs;
+pub(super) mod watchdog;
 
 use std::io;
 use std::path::Path;
@@ -17,7 +18,7 @@ use std::sync::OnceLock;
 use agents::metadata::Parameter;
 use confdb::Tree;
 use confdb::cluster::fencing::off::{self, Off};
-use confdb::cluster::fencing::proof::Cause;
+use confdb::cluster::fencing::proof::{Cause, NEVER_PAUSED};
 use confdb::cluster::fencing::trust::TRUST_STATUS;
 use serde_json::json;
 use text::{password, quote};
@@ -48,13 +49,23 @@ struct Request<'a> {
 
 impl Session<'_, '_, '_> {
     pub(super) fn fence(&mut self, command: &FenceCommand) -> super::Status {
+        let cluster = self.nested(super::NAME);
         match command {
             FenceCommand::Add { name, agent, device } => self.edit(device.options, |draft| {
+                let agent = agent.as_deref();
+                if watchdog::is_meant(name, agent) {
+                    return watchdog::add(draft, name, device, &cluster);
+                }
+                let remedy = "add --agent AGENT, or name the device watchdog";
+                let agent = agent.ok_or_else(|| Finding::new("the agent is missing", remedy))?;
                 let request = add(draft, name, agent, device)?;
                 activate(draft, &request).map(|plan| offer_trust(plan, &request))
             }),
             FenceCommand::Change { name, device, without } => self.edit(device.options, |draft| {
                 let request = change(draft, name, device, without)?;
+                if watchdog::is_agent(request.agent.name()) {
+                    return watchdog::activate(draft, &request, &device.nodes, &cluster);
+                }
                 activate(draft, &request)
             }),
             FenceCommand::Remove { name, options } => self.edit(*options, |draft| {
@@ -248,6 +259,10 @@ fn given(device: &DeviceOptions, agent: &Agent) -> Result<Vec<(String, String)>,
         return Err(Finding::new("trust_status is given twice", "omit --trust-status"));
     }
     all.extend(device.trust_status.then(|| (TRUST_STATUS.to_owned(), "1".to_owned())));
+    if device.never_paused {
+        all.retain(|(name, _)| name != NEVER_PAUSED);
+        all.push((NEVER_PAUSED.to_owned(), "1".to_owned()));
+    }
     agent.check_names(&all)?;
     Ok(all)
 }

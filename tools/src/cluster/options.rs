@@ -9,7 +9,7 @@ use super::alert::AlertCommand;
 use super::apply::ApplyOptions;
 use super::config::ConfigCommand;
 use super::engine::Engine;
-use super::fence::options::FenceCommand;
+use super::fence::options::{FenceCommand, SetupFencing};
 use super::flags::{ChangeOptions, GlobalOptions};
 use super::invite::Invitation;
 use super::key::KeyCommand;
@@ -43,26 +43,31 @@ pub(super) struct Options {
     pub(super) global: GlobalOptions,
 }
 
+#[derive(Clone, PartialEq, Eq, Debug, clap::Args)]
+pub(super) struct SetupOptions {
+    /// Name of the cluster, at most 15 bytes.
+    pub(super) name: String,
+    /// Names of the nodes. All hosts must resolve them.
+    #[arg(required = true, value_name = "NODE")]
+    pub(super) nodes: Vec<String>,
+    /// A bucket or a host outside of the cluster that has a vote, as for "witness add".
+    #[arg(long, value_name = "URL|HOST")]
+    pub(super) witness: Option<String>,
+    #[command(flatten)]
+    pub(super) store_options: StoreOptions,
+    #[command(flatten)]
+    pub(super) fencing: SetupFencing,
+    /// Send to each node separately, for networks without multicast.
+    #[arg(long)]
+    pub(super) unicast: bool,
+    #[command(flatten)]
+    pub(super) change_options: ChangeOptions,
+}
+
 #[derive(Clone, PartialEq, Eq, Debug, Subcommand)]
 pub(super) enum Command {
     /// Set up a cluster on hosts that have the programs installed.
-    Setup {
-        /// Name of the cluster, at most 15 bytes.
-        name: String,
-        /// Names of the nodes. All hosts must resolve them.
-        #[arg(required = true, value_name = "NODE")]
-        nodes: Vec<String>,
-        /// A bucket or a host outside of the cluster that has a vote, as for "witness add".
-        #[arg(long, value_name = "URL|HOST")]
-        witness: Option<String>,
-        #[command(flatten)]
-        store_options: StoreOptions,
-        /// Send to each node separately, for networks without multicast.
-        #[arg(long)]
-        unicast: bool,
-        #[command(flatten)]
-        change_options: ChangeOptions,
-    },
+    Setup(SetupOptions),
     /// Create the cluster of this host, or change it, to match a description.
     Apply(ApplyOptions),
     /// Add nodes to the cluster of this host.

@@ -39,6 +39,8 @@ pub(super) enum Question {
     Access,
     /// The view of `cluster-witness vote`, after a new access to the witness.
     Witness,
+    /// The watchdog of the host: the one at this path, or any.
+    Watchdog(Option<String>),
     /// The only question that changes something.
     SetAccess(AccessList),
 }
@@ -58,6 +60,7 @@ impl Question {
             }
             Self::Access => json!(State::local()),
             Self::Witness => json!(super::witness::record::probe()),
+            Self::Watchdog(path) => json!(super::fence::watchdog::hosts::inspect(path.as_deref())),
             Self::SetAccess(list) => {
                 json!(list.activate().map(|()| true)?)
             }

@@ -155,5 +155,8 @@ fn carry_out(request: &Request, paths: &HostPaths) -> Result<String, String> {
     match fenced.ask(&ask).map_err(failed)? {
         Answer::Done(text) => Ok(format!("{text}\n")),
         Answer::Refused(why) => Err(why),
+        other @ Answer::Times { .. } => {
+            Err(format!("fenced has sent an unexpected reply: {other:?}"))
+        }
     }
 }

@@ -1,6 +1,8 @@
 //! Protocol between `fenced` and its fence agent `fenced_watchdog`: JSON lines on a socket of its
 //! own.
 
+use std::time::Duration;
+
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
@@ -20,6 +22,8 @@ pub enum ControlRequest {
     },
     /// Reply whether this node has a running watchdog.
     Status { node: String },
+    /// Like `Status`, with [`Answer::Times`] as the reply.
+    Times { node: String },
 }
 
 /// A reply of `fenced`.
@@ -28,6 +32,8 @@ pub enum ControlRequest {
 pub enum Answer {
     /// The node was stopped, or its watchdog is running. Contains the details.
     Done(String),
+    /// The timeout of a running watchdog, and the time from a failure of its node to the proof.
+    Times { timeout: Duration, failover: Duration },
     /// The request has failed, for this reason.
     Refused(String),
 }

@@ -67,6 +67,12 @@ impl Timers {
         announced_limit(Duration::from_millis(announced), self.token)
     }
 
+    /// Time from the failure of a node with this announcement to the proof. The wait for its
+    /// watchdog begins when the ring has lost it.
+    pub(super) fn failover(self, announced: u64) -> Duration {
+        self.silence() + self.limit(announced)
+    }
+
     /// The timeout of the device of a node with this announcement.
     pub(super) fn device_timeout(self, announced: u64) -> Duration {
         let mut timeouts = (1..=announced / 1000).map(Duration::from_secs);

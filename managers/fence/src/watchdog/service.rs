@@ -18,7 +18,7 @@ use tracing::warn;
 
 use super::control::{Answer, ControlRequest, PendingRequest, SOCKET};
 use super::feeder::Feeder;
-use super::judge::{Judge, find};
+use super::judge::{Judge, NoProof, find};
 use super::limit::Timers;
 use super::local::Local;
 use super::table::{Node, Table};
@@ -134,6 +134,7 @@ enum Order {
 /// A client that asks whether a node has a running watchdog.
 struct Question {
     node: String,
+    wants_times: bool,
     answer: oneshot::Sender<Answer>,
     /// The node has to report it before this time.
     until: Duration,
@@ -319,16 +320,18 @@ impl Service {
                 || find(&question.node, table).is_ok()
                 || table.nodes().values().any(has_trouble)
         };
-        for Question { node, answer, .. } in self.questions.extract_if(.., is_final) {
-            let found = find(&node, table);
-            let text = |(_, node): (u32, &Node)| {
+        for Question { node, answer, wants_times, .. } in self.questions.extract_if(.., is_final) {
+            let running = |(_, node): (u32, &Node)| {
                 let timers = self.timers.unwrap_or_default();
-                let timeout = timers.device_timeout(node.timeout).as_millis();
-                format!("resets {} after {timeout} ms", node.name)
+                let timeout = timers.device_timeout(node.timeout);
+                if wants_times {
+                    return Answer::Times { timeout, failover: timers.failover(node.timeout) };
+                }
+                Answer::Done(format!("resets {} after {} ms", node.name, timeout.as_millis()))
             };
-            let found = found.map(text).map_err(|why| why.to_string());
+            let refused = |why: NoProof| Answer::Refused(why.to_string());
             // The client may have closed the connection.
-            let _ = answer.send(found.map_or_else(Answer::Refused, Answer::Done));
+            let _ = answer.send(find(&node, table).map_or_else(refused, running));
         }
     }
 
@@ -342,10 +345,11 @@ impl Service {
 
     fn handle(&mut self, request: PendingRequest) {
         let PendingRequest { ask, trusted, answer } = request;
+        let wants_times = matches!(ask, ControlRequest::Times { .. });
         let result = match ask {
-            ControlRequest::Status { node } => {
+            ControlRequest::Status { node } | ControlRequest::Times { node } => {
                 let until = self.began.elapsed() + REPORT_TIMEOUT;
-                return self.questions.push(Question { node, answer, until });
+                return self.questions.push(Question { node, wants_times, answer, until });
             }
             ControlRequest::Stop { .. } if !trusted => Err("only root may stop a node".to_owned()),
             // The judge would wait without the token timeout.

@@ -9,6 +9,7 @@ mod invitations;
 mod long;
 mod remedies;
 mod replaced_port;
+mod watchdogs;
 mod witness;
 
 use std::path::Path;

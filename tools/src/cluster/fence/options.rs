@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use clap::{Args, Subcommand};
+use clap::{Args, Subcommand, ValueEnum};
 
 use crate::cluster::flags::EditOptions;
 use crate::cluster::flags::{AbsenceOptions, StepOptions};
@@ -12,12 +12,13 @@ pub(in crate::cluster) enum FenceCommand {
     /// Add a fence device, and use it for these nodes.
     ///
     /// Missing arguments of the agent are asked for on the terminal. The device is tested first.
+    /// The name "watchdog" needs no agent: it finds or loads the watchdog of each node.
     Add {
         /// Name of the device.
         name: String,
         /// Fence agent, such as fence_ipmilan.
         #[arg(long)]
-        agent: String,
+        agent: Option<String>,
         #[command(flatten)]
         device: DeviceOptions,
     },
@@ -79,6 +80,10 @@ pub(in crate::cluster) struct DeviceOptions {
     /// off.
     #[arg(long)]
     pub(super) trust_status: bool,
+    /// Confirm that the nodes are never paused, suspended or migrated. A watchdog in a virtual
+    /// machine needs that.
+    #[arg(long)]
+    pub(super) never_paused: bool,
     /// File with the password; - for standard input.
     #[arg(long, value_name = "FILE")]
     pub(super) password_file: Option<PathBuf>,
@@ -88,4 +93,20 @@ pub(in crate::cluster) struct DeviceOptions {
     /// the command runs, so omit the password, or use --password-file.
     #[arg(value_name = "ARGUMENT=VALUE")]
     pub(super) arguments: Vec<String>,
+}
+
+/// The fence method of `cluster setup`.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Args)]
+pub(in crate::cluster) struct SetupFencing {
+    /// Fence the nodes with their watchdogs, as "fence add watchdog" does.
+    #[arg(long, value_name = "METHOD")]
+    pub(super) fence: Option<SetupMethod>,
+    /// With --fence: confirm that virtual machines are never paused, suspended or migrated.
+    #[arg(long, requires = "fence")]
+    pub(super) never_paused: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
+pub(super) enum SetupMethod {
+    Watchdog,
 }

@@ -6,6 +6,10 @@ type Row = (&'static str, &'static str);
 /// Live tests, with the remedies whose commands they run.
 pub(super) const TESTED: &[(&str, &[Row])] = &[
     (
+        "a_new_cluster_gets_watchdogs_and_fails_over_in_the_printed_time",
+        &[("fence/watchdog.rs", "cluster fence add {DEVICE}")],
+    ),
+    (
         "the_tools_report_votes_that_were_set_at_run_time",
         &[("health/src/unused.rs", "with corosync-quorumtool -v and -e")],
     ),
