@@ -79,6 +79,8 @@ codes! {
     ServiceDown, "service_down", ServiceDown, Critical, "a service should run, and does not";
     CheckFails, "check_fails", ServiceDown, Critical,
         "the health check of a service fails, or has not passed since a recovery";
+    AddressMissing, "address_missing", ServiceDown, Critical,
+        "the provider has not moved the address of a service to its node";
     FencingFailed, "fencing_failed", FencingFailed, Critical, "a lost node could not be fenced";
     StopUnfinished, "stop_unfinished", Waiting, Critical,
         "services are stopped and nodes are locked, as after an interrupted stop of all nodes";
@@ -106,6 +108,8 @@ codes! {
     ServiceUnchecked, "service_unchecked", ServiceUnchecked, Warning,
         "the agents of a service give no status";
     CheckUnknown, "check_unknown", ServiceUnchecked, Warning, "a health check gives no result";
+    AddressUnconfirmed, "address_unconfirmed", ServiceUnchecked, Warning,
+        "the address of a service is being claimed, or its provider gives no answer";
     ServiceUnwatched, "service_unwatched", ServiceUnchecked, Warning,
         "the node of a service has no `rgmanager`";
     ServiceUnrecovered, "service_unrecovered", ServiceUnchecked, Warning,

@@ -16,6 +16,7 @@ use std::time::Duration;
 use agents::metadata::span;
 use tokio::time::{Instant, sleep_until};
 
+pub(crate) use self::attempt::missing_program;
 use crate::backend::{Attributes, ResourceBackend};
 use crate::plan::{Resource, Service};
 

@@ -13,6 +13,7 @@
 //! | [`order`] | start order, stop order and recovery |
 //! | [`delta`] | changes by a configuration reload |
 //! | `schedule` | times of the health checks |
+//! | `provider` | when the address of a hosting provider is claimed |
 //! | [`runner`] | runs the agents |
 //! | [`rg_test`] | the command `rg_test` |
 //!
@@ -24,6 +25,7 @@ mod check;
 pub mod delta;
 pub mod order;
 pub mod plan;
+mod provider;
 pub mod rg_test;
 pub mod runner;
 mod schedule;
@@ -31,6 +33,7 @@ pub mod types;
 
 pub use self::check::{Check, CheckResult, InvalidCheck, checks_of};
 pub use self::plan::claims::{Claim, disks_by_uuid};
+pub use self::provider::{MissingCommand, Provider, Routing};
 pub use self::runner::shared::{Primary, Shared, Vetoes};
 pub use plan::{Domain, Plan, Policy, Recovery, Resource, Role, Service, Warning};
 pub use runner::{Applied, Checked, Failure, Found, Outcome, Runner};

@@ -19,6 +19,7 @@ mod parts;
 mod preview;
 mod probe;
 mod promotion;
+mod provider;
 mod readiness;
 mod reload;
 mod repair;

@@ -35,6 +35,7 @@ pub use self::machine::caveats::Caveat;
 pub use self::machine::changes::ChangeReport;
 pub use self::machine::claims::ServiceClaims;
 pub use self::machine::promotion::{CONSENT, Message};
+pub use self::machine::provider::ProviderReport;
 pub use self::machine::readiness::Readiness;
 pub use self::machine::recovery::{CheckOutcome, CheckStatus, HealthReport, Restarts};
 pub use self::machine::strays::Stray;

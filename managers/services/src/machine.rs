@@ -20,6 +20,7 @@ mod index;
 mod lost;
 mod modes;
 pub(crate) mod promotion;
+pub(crate) mod provider;
 pub(crate) mod readiness;
 mod record;
 pub(crate) mod recovery;
@@ -113,6 +114,9 @@ pub struct Services {
     /// The addresses of each service. Only in the copy of the state that clients get.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) addresses: BTreeMap<String, Vec<String>>,
+    /// The services with the address of a provider. Only in that copy too.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) providers: BTreeSet<String>,
     /// See [`Services::unresponsive`]. Always empty in the replicas themselves.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) unresponsive: Vec<u32>,

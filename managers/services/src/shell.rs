@@ -20,6 +20,7 @@ pub(crate) mod journal;
 mod old_configurations;
 mod outage;
 mod promotable;
+mod provider;
 mod readiness;
 mod records;
 mod replicated;
@@ -51,6 +52,7 @@ use self::control::{ControlRequest, ServiceView};
 use self::copies::Copies;
 use self::jobs::{Jobs, News, SLOW_ACTION};
 use self::journal::Journal;
+use self::provider::Providers;
 use self::requests::Requests;
 pub use self::serve::{ClusterDown, serve};
 pub use self::settings::cluster_policy;
@@ -104,6 +106,7 @@ pub struct Manager {
     /// The claims in the run directory; `None` until this manager has written them.
     stored_claims: Option<ServiceClaims>,
     checks: Checks,
+    providers: Providers,
     copies: Copies,
     failed_starts: Store<FailedStarts>,
     freezes: Store<Freezes>,
@@ -226,9 +229,7 @@ impl Manager {
         // domain must have recorded that services may be running here.
         let fences = announce_and_follow(&paths).await?;
         let arrival = unix_millis();
-        for text in if first { Vec::new() } else { old_configurations::load(&paths.run_dir) } {
-            jobs.remember(Settings::read(Text::former(text, &status.me)).await.services);
-        }
+        remember_former(&mut jobs, first, &paths, &status.me).await;
         let mut manager = Self {
             replica: Replica::join(&paths.socket, GROUP, "rgmanager")?,
             fences,
@@ -240,6 +241,7 @@ impl Manager {
             checks: Checks::new(std::sync::Arc::clone(jobs.runner())),
             jobs,
             stored_claims: None,
+            providers: Providers::default(),
             copies: Copies::default(),
             failed_starts: Store::open(&paths.lib_dir.join(FAILED_STARTS), status.me.id, &journal),
             freezes: Store::open(&paths.lib_dir.join(FREEZES), status.me.id, &journal),
@@ -352,6 +354,7 @@ impl Manager {
             let now = Instant::now();
             let settled = Some(self.changed + SETTLED).filter(|at| *at > now);
             let agent = self.checks.deadlines().chain(self.changes.deadlines());
+            let agent = agent.chain(self.providers.deadlines());
             let agent = agent.chain(self.node_agent.deadline()).min().map(|at| self.began + at);
             let slow = self.jobs.is_working().then_some(self.stepped + SLOW_ACTION);
             let times = [agent, settled, slow, self.guard_at, self.requests.deadline()];
@@ -377,6 +380,7 @@ impl Manager {
                 Ok(()) = self.freezes.changed() => Own::Changed,
                 () = self.witness.changed() => Own::Changed,
                 () = self.checks.changed() => Own::Changed,
+                () = self.providers.changed() => Own::Changed,
                 () = self.copies.changed() => Own::Changed,
             }
         };
@@ -502,6 +506,7 @@ impl Manager {
             .receive(self.began.elapsed(), Input::Configured(Box::new(settings.policies)));
         self.jobs.defer_changes(self.node_agent.deferred_changes());
         self.jobs.configure(settings.services);
+        self.providers.configure(self.version, &self.jobs);
         self.installation = JoinSet::new();
         if let Some((types, tree)) = settings.lacks_agent.map(|it| *it) {
             self.installation.spawn(types.await_change(tree, resources::Folders::default()));
@@ -562,7 +567,8 @@ impl Manager {
         // The reports precede a new configuration, so that commands wait for its checks.
         let acting = (standing == Standing::Acting).then_some(&*services);
         let reports = self.checks.step(now, self.me, acting, |name| self.jobs.is_in_flux(name));
-        reports.into_iter().for_each(|it| self.replica.send(it));
+        let routings = self.providers.step(now, self.me, acting, &self.jobs);
+        reports.into_iter().chain(routings).for_each(|it| self.replica.send(it));
         self.report_changes(now, acting);
         self.store_freezes(acting);
         self.store_lost_nodes(acting);
@@ -608,6 +614,13 @@ impl Manager {
                 self.on_news(News::Ended(service, outcome));
             }
         }
+    }
+}
+
+/// Passes the definitions of earlier managers to `jobs`, unless this is the `first` since the boot.
+async fn remember_former(jobs: &mut Jobs, first: bool, paths: &HostPaths, me: &client::Node) {
+    for text in if first { Vec::new() } else { old_configurations::load(&paths.run_dir) } {
+        jobs.remember(Settings::read(Text::former(text, me)).await.services);
     }
 }
 

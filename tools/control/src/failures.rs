@@ -14,6 +14,7 @@ pub(crate) fn problems(view: &ServiceView, now: i64) -> Vec<Problem> {
         [
             change(view, name),
             check_problem(view, name),
+            crate::provider_problem(view, name),
             restarts(view, name, now),
             gateway(view, name),
             obstacle(view, name),

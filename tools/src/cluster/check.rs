@@ -255,6 +255,7 @@ pub(super) fn stopped_services(cluster: &dyn Backend) -> Vec<Finding> {
 /// The failed checks of a service, its failed starts and its copies, as the status has them.
 fn impairments(view: &ServiceView, name: &str) -> Vec<Finding> {
     let found = check_problem(view, name).into_iter().chain(standby_problems(view, name));
+    let found = found.chain(control::provider_problem(view, name));
     let finding = |it: health::Problem| {
         let finding = Finding::new(format!("{}: {}", it.what, it.why), it.remedy);
         if it.code.severity() == Severity::Critical { finding } else { finding.into_warning() }

@@ -7,7 +7,9 @@ use std::fmt;
 
 use client::NodeState;
 use control::forecast::jobs;
-use control::{CheckOutcome, Facts, Goal, Job, Phase, ServiceRecord, ServiceView, Unknown};
+use control::{
+    CheckOutcome, Facts, Goal, Job, Phase, Routing, ServiceRecord, ServiceView, Unknown,
+};
 
 use super::doubt::{Doubt, Doubts};
 use super::finding::list;
@@ -248,6 +250,7 @@ fn running(facts: &Facts, view: &ServiceView, names: &[String]) -> Result<(), Un
         single(facts, view, names)?;
         let mut all = names.iter().flat_map(|name| parts(view, name));
         all.try_for_each(|(name, it)| passes_checks(view, name, it))?;
+        names.iter().try_for_each(|name| has_address(view, name))?;
         // Other instances of a clone may still stop.
         let instances = names.iter().flat_map(|name| view.services.instances(name));
         let instances: Vec<String> = instances.map(|(name, _)| name.clone()).collect();
@@ -343,6 +346,18 @@ fn passes_checks(view: &ServiceView, name: &str, record: &ServiceRecord) -> Resu
         Some(CheckOutcome::Pending) => Err(Unmet::Pending(format!("the checks of {name}"))),
         Some(CheckOutcome::Unknown(why) | CheckOutcome::Fails(why)) => {
             Err(Unmet::Failed(format!("{name} runs, but does not pass {why}")))
+        }
+    }
+}
+
+fn has_address(view: &ServiceView, name: &str) -> Result<(), Unmet> {
+    match view.services.routing(name) {
+        None | Some(Routing::Confirmed) => Ok(()),
+        Some(Routing::Claiming) => {
+            Err(Unmet::Pending(format!("the provider moves the address of {name}")))
+        }
+        Some(Routing::Unconfirmed(why) | Routing::Missing(why)) => {
+            Err(Unmet::Failed(format!("{name} runs, but its address is not confirmed: {why}")))
         }
     }
 }

@@ -7,6 +7,7 @@ pub(super) mod hosts;
 pub(super) mod options;
 pub(super) mod plan;
 pub(super) mod promote;
+pub(super) mod provider;
 mod reload;
 pub(super) mod resource;
 pub(super) mod verbs;
@@ -14,6 +15,7 @@ pub(super) mod verbs;
 use confdb::{Handle, Tree};
 use control::{Goal, Operation};
 use serde_json::json;
+use text::secrets::redact;
 
 use self::options::{ServiceCommand, Target};
 use self::plan::Service;
@@ -160,5 +162,5 @@ fn resources(tree: &Tree, service: Handle) -> Vec<String> {
 /// Attributes of a service except its name, as `attribute=value`.
 fn attributes(tree: &Tree, service: Handle) -> Vec<String> {
     let keys = tree.keys(service).iter().filter(|key| key.name != "name");
-    keys.map(|key| format!("{}={}", key.name, key.value)).collect()
+    keys.map(|key| format!("{}={}", key.name, redact(&key.name, &key.value.to_string()))).collect()
 }

@@ -39,13 +39,7 @@ impl Check {
             Target::Http { .. } => lacks("curl", "curl"),
             Target::Gateway(_) => lacks("ping", "iputils-ping"),
             Target::Tcp { .. } => None,
-            Target::Command(line) => {
-                let is_plain = |letter: char| letter.is_alphanumeric() || "/._-".contains(letter);
-                let program = line.split_whitespace().next()?;
-                let is_path = program.starts_with('/') && program.chars().all(is_plain);
-                let is_missing = has_data && is_path && !Path::new(program).exists();
-                is_missing.then(|| format!("there is no {program}"))
-            }
+            Target::Command(line) => missing_program(line).filter(|_| has_data),
         }
     }
 
@@ -134,6 +128,14 @@ impl Check {
         }
         self.result_of(&outcome)
     }
+}
+
+/// The obstacle of a shell command that begins with the path of a missing program.
+pub(crate) fn missing_program(line: &str) -> Option<String> {
+    let is_plain = |letter: char| letter.is_alphanumeric() || "/._-".contains(letter);
+    let program = line.split_whitespace().next()?;
+    let is_path = program.starts_with('/') && program.chars().all(is_plain);
+    (is_path && !Path::new(program).exists()).then(|| format!("there is no {program}"))
 }
 
 fn call(program: &str, arguments: &[&str], limit: Duration) -> Call {

@@ -10,7 +10,7 @@ use crate::order::Layout;
 use crate::plan::{Resource, Service};
 
 /// Resource types that provide data for the resources after them.
-const DATA_TYPES: [&str; 6] = ["lvm", "fs", "clusterfs", "netfs", "bind-mount", "drbd"];
+pub(super) const DATA_TYPES: [&str; 6] = ["lvm", "fs", "clusterfs", "netfs", "bind-mount", "drbd"];
 
 /// Timeout for the validation by an agent.
 const VALIDATION_TIMEOUT: Duration = Duration::from_secs(20);
@@ -62,6 +62,7 @@ impl Runner {
             let list = if spared { &mut preview.spared } else { &mut preview.obstacles };
             list.push(failure);
         }
+        preview.obstacles.extend(super::provider::obstacle(service, !disks));
         preview
     }
 }

@@ -12,6 +12,7 @@ use agents::{Call, Ended, run};
 
 use super::Runner;
 use super::job::{Answer, JobAction};
+use super::preview::DATA_TYPES;
 use crate::backend::ResourceBackend;
 use crate::order::Layout;
 use crate::plan::{Resource, Service};
@@ -59,7 +60,9 @@ impl Runner {
                 return Some(format!("{}: {why}", resource.id()));
             }
         }
-        None
+        let has_disk = service.root.all().iter().any(|it| DATA_TYPES.contains(&it.kind.as_str()));
+        let found = super::provider::obstacle(service, !has_disk && !follows_another(service))?;
+        Some(format!("{}: {}", found.resource, found.reason))
     }
 
     /// Whether the program of a resource may appear with a mount.

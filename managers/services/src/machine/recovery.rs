@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use serde::{Deserialize, Serialize};
 
+use super::provider::ProviderReport;
 use super::{Code, Goal, Phase, Service, Services, shorten};
 use crate::policy::{Policy, Recovery};
 
@@ -60,6 +61,8 @@ pub enum HealthReport {
     Repaired(String),
     /// The unit has ended for this reason, and was started again without the rest of the service.
     Restarted(String),
+    /// `None` if the node does not keep the address of a provider any more.
+    Provider(Option<ProviderReport>),
 }
 
 /// Replicated health of one service.
@@ -76,12 +79,15 @@ pub(crate) struct Health {
     /// Nodes on which the last start has failed, with the output of the agents.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     failed_starts: BTreeMap<u32, String>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) provider: BTreeMap<u32, ProviderReport>,
 }
 
 impl Health {
     /// Drops the fields that the last release lacks.
     pub(super) fn drop_new_fields(&mut self) {
         self.failed_starts.clear();
+        self.provider.clear();
         self.checks.values_mut().for_each(|status| status.in_grace = None);
     }
 }
@@ -116,6 +122,10 @@ impl Services {
                 if !has_claims {
                     health.drop_new_fields();
                 }
+            }
+            HealthReport::Provider(report) => {
+                health.provider.remove(&from);
+                health.provider.extend(report.filter(|_| has_claims).map(|it| (from, it)));
             }
             HealthReport::Repaired(words) => {
                 let words = shorten(words);
@@ -165,6 +175,7 @@ impl Services {
     pub(super) fn expire_checks(&mut self, stays: impl Fn(u32) -> bool) {
         for health in self.health.values_mut() {
             health.checks.retain(|id, _| stays(*id));
+            health.provider.retain(|id, _| stays(*id));
             health.tried.retain(|id| stays(*id));
         }
     }
@@ -184,8 +195,8 @@ impl Services {
     /// Forgets the restarts of a service, which an operator has restarted or enabled.
     pub(super) fn forget_failures(&mut self, name: &str) {
         if let Some(health) = self.health.get_mut(name) {
-            let Health { checks, failed_starts, .. } = std::mem::take(health);
-            *health = Health { checks, failed_starts, ..Health::default() };
+            let Health { checks, failed_starts, provider, .. } = std::mem::take(health);
+            *health = Health { checks, failed_starts, provider, ..Health::default() };
         }
     }
 

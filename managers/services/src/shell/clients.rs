@@ -17,6 +17,7 @@ impl Manager {
         let members = nodes.filter(|(_, node)| node.member).map(|(id, _)| *id).collect();
         let mut services = (*self.state.shared).clone();
         services.addresses = self.jobs.addresses();
+        services.providers = self.providers.services();
         ServiceView { me: self.me, members, acting, services }
     }
 

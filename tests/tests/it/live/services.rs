@@ -23,6 +23,7 @@ mod owners;
 mod partition;
 mod programs;
 pub(super) mod promotion;
+mod provider;
 mod removed;
 mod restarts;
 mod servers;

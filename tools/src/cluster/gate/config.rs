@@ -37,6 +37,7 @@ use crate::cluster::redact::is_hidden;
 use crate::cluster::remote::{Testers, hostname};
 use crate::cluster::service::hosts::{self, Definition, definitions};
 use crate::cluster::service::promote::announce_new_clones;
+use crate::cluster::service::provider;
 use crate::cluster::witness::store;
 use crate::cluster::{
     CONF, EXIT_REFUSED, NOTHING_TO_CHANGE, Session, alert, live, node_names, pacemaker, source,
@@ -300,6 +301,7 @@ impl Proposal {
     ) -> (Vec<Effect>, Vec<Finding>) {
         let mut unable = hosts::check(&cluster.remote, testers, &self.before, &self.text);
         unable.extend(self.staying(cluster, facts));
+        unable.extend(provider::objections(facts, &self.before, &self.after));
         unable
             .extend(self.handover.as_ref().and_then(|it| handover_objection(facts, &it.0, &it.1)));
         let unable = accept(unable, force).into_iter();

@@ -4,7 +4,7 @@
 //! The agents find missing units, programs and devices. Addresses are checked here: the agent would
 //! only fail at the start.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use confdb::{Handle, Tree};
@@ -28,8 +28,8 @@ const BATCH: usize = 50;
 #[derive(Clone, PartialEq, Eq, Debug)]
 struct Wanted {
     address: String,
-    /// Whether the interface is configured, so that the subnet does not matter.
-    has_interface: bool,
+    /// The configured interface, with which the subnet does not matter.
+    interface: Option<String>,
 }
 
 /// The parts of the configuration that decide whether a service can start.
@@ -38,6 +38,8 @@ pub(in crate::cluster) struct Definition {
     pub(in crate::cluster) service: Service,
     /// Type and attributes of each resource, including those that are referred to.
     pub(in crate::cluster) resources: Vec<(String, BTreeMap<String, String>)>,
+    /// The attributes `claim` and `claimed`.
+    pub(super) provider: [String; 2],
     /// The only nodes that may run the service; `None` if all may.
     only: Option<Vec<String>>,
 }
@@ -49,8 +51,8 @@ impl Definition {
 
     fn addresses(&self) -> impl Iterator<Item = Wanted> {
         self.resources.iter().filter(|(kind, _)| kind == "ip").filter_map(|(_, keys)| {
-            let has_interface = keys.contains_key("prefer_interface");
-            Some(Wanted { address: keys.get("address")?.clone(), has_interface })
+            let interface = keys.get("prefer_interface").cloned();
+            Some(Wanted { address: keys.get("address")?.clone(), interface })
         })
     }
 }
@@ -73,7 +75,8 @@ pub(in crate::cluster) fn definitions(tree: &Tree) -> BTreeMap<String, Definitio
         let own = (service.kind == "vm").then_some(element);
         let resources = own.into_iter().chain(descendants(tree, element)).map(resource).collect();
         let (only, primary) = (plan::restricted_to(tree, element), service.primary(tree));
-        let it = Definition { service, resources, only };
+        let provider = ["claim", "claimed"].map(|key| value(tree, element, key));
+        let it = Definition { service, resources, provider, only };
         all.extend(primary.map(|service| (service.id(), Definition { service, ..it.clone() })));
         all.insert(id, it);
     }
@@ -101,7 +104,9 @@ pub(in crate::cluster) fn check(
     };
     let found = in_parallel(members, |node| {
         let is_checked = |(id, it): &(&String, &Definition)| {
-            let is_known = |old: &Definition| old.resources == it.resources && old.allows(node);
+            let is_known = |old: &Definition| {
+                old.resources == it.resources && old.provider == it.provider && old.allows(node)
+            };
             it.allows(node) && !old.get(*id).is_some_and(is_known)
         };
         let services: Vec<&Definition> = new.iter().filter(is_checked).map(|it| it.1).collect();
@@ -136,7 +141,7 @@ fn subnets(remote: &Remote, node: &String, addresses: &[Wanted]) -> Vec<Finding>
     if addresses.is_empty() {
         return Vec::new();
     }
-    match remote.run_idempotent(node, "ip -o addr show", TIMEOUT) {
+    match remote.run_idempotent(node, "ip -o addr show && ip -o link show", TIMEOUT) {
         Ok(shown) => addresses.iter().filter_map(|it| subnet(node, it, &shown)).collect(),
         Err(why) => vec![unchecked(node, &why)],
     }
@@ -179,26 +184,46 @@ fn unchecked(node: &str, why: &RemoteError) -> Finding {
     why.finding(node, "not checked whether the service can start here").into_warning()
 }
 
-/// Checks that the node is in the subnet of an address, and does not use it itself.
+/// Checks that the node has the interface or the subnet of an address, and does not use it itself.
 fn subnet(node: &String, wanted: &Wanted, interfaces: &str) -> Option<Finding> {
     let (address, _) = parse_address(&wanted.address)?;
     let own: Vec<(IpAddr, u8)> = interfaces.lines().filter_map(interface).collect();
+    let is_inside =
+        |(own, prefix): &(IpAddr, u8)| network(*own, *prefix) == network(address, *prefix);
     if own.iter().any(|(used, _)| *used == address) {
         let what = format!("it already has the address {address}");
-        return Some(Finding::problem([node], what, "choose a free address"));
+        let remedy = if wanted.interface.is_some() {
+            "choose a free address, or remove this one from the network settings of the host"
+        } else {
+            "choose a free address"
+        };
+        return Some(Finding::problem([node], what, remedy));
     }
-    let is_inside =
-        own.iter().any(|(own, prefix)| network(*own, *prefix) == network(address, *prefix));
-    if is_inside || wanted.has_interface {
+    let mut names = interfaces.lines().filter_map(interface_name).filter(|name| *name != "lo");
+    if let Some(name) = &wanted.interface {
+        let known: BTreeSet<&str> = names.collect();
+        let missing = || Finding::no_such("interface", name, &Vec::from_iter(&known), "").at(node);
+        return (name != "lo" && !known.contains(name.as_str())).then(missing);
+    }
+    if own.iter().any(is_inside) {
         return None;
     }
     let subnets = own.iter().filter(|(own, _)| !own.is_loopback());
     let subnets: Vec<String> = subnets.map(|(own, prefix)| format!("{own}/{prefix}")).collect();
+    let (prefix, name) = (if address.is_ipv4() { 32 } else { 128 }, names.next().unwrap_or("eth0"));
     Some(Finding::problem(
         [node],
         format!("{address} is in no subnet of this node, which has {}", subnets.join(", ")),
-        "choose an address in one of them",
+        format!(
+            "choose an address in one of them, or name the interface for that of a provider: --ip \
+             {address}/{prefix}%{name}"
+        ),
     ))
+}
+
+/// The name in a line of `ip -o addr` or `ip -o link`.
+fn interface_name(line: &str) -> Option<&str> {
+    line.split_whitespace().nth(1)?.split(['@', ':']).next()
 }
 
 /// The address and prefix length in a line of `ip -o addr`.

@@ -101,9 +101,15 @@ pub(in crate::cluster) struct Target {
 /// Resources and attributes of a service.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Args)]
 pub(in crate::cluster) struct Parts {
-    /// Address that moves with the service.
-    #[arg(long, value_name = "ADDRESS/PREFIX")]
+    /// Address that moves with the service. One outside of the nodes' subnets needs the interface.
+    #[arg(long, value_name = "ADDRESS/PREFIX[%INTERFACE]")]
     pub(super) ip: Vec<String>,
+    /// Shell command that asks the provider to move a floating address to this node.
+    #[arg(long, value_name = "COMMAND")]
+    pub(super) claim: Option<String>,
+    /// Shell command that exits with 0 if that address is at this node, and with 1 if it is not.
+    #[arg(long, value_name = "COMMAND")]
+    pub(super) claimed: Option<String>,
     /// File system; the type can be omitted.
     #[arg(long, value_name = "DEVICE:MOUNTPOINT[:TYPE]")]
     pub(super) fs: Vec<String>,

@@ -317,6 +317,7 @@ fn policies(parts: &Parts) -> Result<Vec<(String, String)>, Finding> {
     let options = [option("domain", &parts.domain), option("recovery", &parts.recovery)];
     let mut all: Vec<(String, String)> = options.into_iter().flatten().collect();
     all.extend(option("ready", &parts.ready));
+    all.extend(option("claim", &parts.claim).into_iter().chain(option("claimed", &parts.claimed)));
     for text in &parts.attributes {
         let (name, value) = assignment(text)?;
         if name == "name" {

@@ -76,11 +76,20 @@ pub(super) fn parse_address(text: &str) -> Option<(IpAddr, Option<u8>)> {
 }
 
 fn address(text: &str) -> Result<Resource, Finding> {
-    if parse_address(text).is_none() {
-        let what = format!("{text} is not an address");
-        return Err(Finding::new(what, "use the form 192.168.10.100/24"));
+    let Some((address, interface)) = text.split_once('%') else {
+        if parse_address(text).is_none() {
+            let what = format!("{text} is not an address");
+            return Err(Finding::new(what, "use the form 192.168.10.100/24"));
+        }
+        return Ok(Resource::new("ip", &[("address", text)]));
+    };
+    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "._-".contains(letter);
+    let has_prefix = matches!(parse_address(address), Some((_, Some(_))));
+    if !has_prefix || interface.is_empty() || !interface.chars().all(is_plain) {
+        let what = format!("{text} is not an address with a prefix and an interface");
+        return Err(Finding::new(what, "use the form 203.0.113.5/32%eth0"));
     }
-    Ok(Resource::new("ip", &[("address", text)]))
+    Ok(Resource::new("ip", &[("address", address), ("prefer_interface", interface)]))
 }
 
 /// `DEVICE:MOUNTPOINT[:TYPE]`. The device can contain colons too.

@@ -276,6 +276,8 @@ impl Session<'_, '_, '_> {
             let (checks, restarts) =
                 (checks_text(view, &service.name), restarts_text(view, &service.name, now));
             object["checks"] = json!(checks);
+            let provider = view.services.routing(&service.name).map(|it| it.to_string());
+            object["provider"] = json!(provider);
             object["recent_restarts"] = json!(view.services.recent_restarts(&service.name, now));
             let resources = resources.get(whole(&service.name));
             object["resources"] = json!(resources);
@@ -292,7 +294,7 @@ impl Session<'_, '_, '_> {
                 &duration(now - service.since(&assessment.times)),
                 &nodes,
                 &failed_starts,
-                [resources.map(|it| it.join(", ")), checks, restarts, action, standbys]
+                [resources.map(|it| it.join(", ")), checks, provider, restarts, action, standbys]
                     .map(Option::unwrap_or_default),
             ));
         }
@@ -324,7 +326,7 @@ fn describe(
     lasts: &str,
     nodes: &[(String, String)],
     failed_starts: &FailedStarts,
-    [resources, checks, restarts, action, standbys]: [String; 5],
+    [resources, checks, provider, restarts, action, standbys]: [String; 6],
 ) -> Vec<String> {
     let place = service.owner.as_ref().map(|node| format!(" on {node}")).unwrap_or_default();
     let frozen = if service.frozen { ", frozen" } else { "" };
@@ -337,6 +339,7 @@ fn describe(
         ("resources", resources),
         ("last check", service.unanswered.clone()),
         ("checks", checks),
+        ("provider", provider),
         ("restarts", restarts),
         ("waits for", service.waits_for.clone()),
         ("action", action),
