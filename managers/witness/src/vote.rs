@@ -7,6 +7,7 @@
 mod device;
 mod former;
 mod group;
+mod hedged;
 mod policy;
 mod register;
 mod report;

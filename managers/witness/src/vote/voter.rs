@@ -15,6 +15,7 @@ use witness::rule::{Claim, Copies};
 use witness::seal::Key;
 use witness::session::{Environment, Session};
 
+use super::hedged::Hedged;
 use super::policy::{Grant, Policy};
 use super::register::Relay;
 use super::requests::Requests;
@@ -71,7 +72,7 @@ impl Voter {
         });
         let policy = Policy::new(me, kept.clone(), random());
         let (client, mut task) = (watch::Sender::new(client), JoinSet::new());
-        task.spawn(session.clone().run(Latest(client.subscribe()), disk));
+        task.spawn(session.clone().run(Hedged(Latest(client.subscribe())), disk));
         let (address, changes, requests) =
             (address.clone(), session.subscribe(), Requests::default());
         Ok(Self {
