@@ -6,7 +6,7 @@
 
 mod interrupt;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -42,8 +42,10 @@ pub(super) struct DrillOptions {
 pub(super) struct Drill {
     /// The nodes that each service visits, before it returns.
     tours: Vec<(String, Vec<String>)>,
-    /// The node of each running service before the drill. Others may move with a drilled one.
+    /// The node of each running service before the drill.
     homes: BTreeMap<String, String>,
+    /// The drilled services, and those that move with them. The drill moves no others back.
+    affected: BTreeSet<String>,
     /// The predicted effects of the moves away from these nodes.
     effects: Vec<String>,
     /// Why other moves are not made.
@@ -92,8 +94,8 @@ impl Drill {
             Some(name) => vec![live::service_name(facts, name)?],
             None => movable(view),
         };
-        let (tours, effects, untested) = Default::default();
-        let mut drill = Self { tours, homes: owners(view), effects, untested, force };
+        let (tours, affected, effects, untested) = Default::default();
+        let mut drill = Self { tours, homes: owners(view), affected, effects, untested, force };
         names.into_iter().for_each(|name| drill.add(cluster, facts, view, name));
         if !drill.tours.is_empty() {
             return Ok(drill);
@@ -127,6 +129,8 @@ impl Drill {
             match planned {
                 Ok(plan) => {
                     self.effects.extend(plan.effects.iter().map(ToString::to_string));
+                    self.affected.extend(plan.effects.iter().map(|it| it.service.clone()));
+                    self.affected.insert(name.clone());
                     nodes.push(node);
                 }
                 Err(problems) => self.untested.extend(problems.into_iter().map(|it| Finding {
@@ -228,7 +232,8 @@ impl Drill {
         let away = |steps: &Steps<'_>| {
             let view = steps.facts().ok().and_then(|it| it.services.ok());
             let now = view.as_ref().map(owners).unwrap_or_default();
-            let away = self.homes.iter().filter(|(name, node)| now.get(*name) != Some(node));
+            let homes = self.homes.iter().filter(|(name, _)| self.affected.contains(*name));
+            let away = homes.filter(|(name, node)| now.get(*name) != Some(node));
             // A service that somebody has disabled in the meantime stays so.
             let is_wanted = |name: &&String| view.as_ref().is_none_or(|it| is_wanted(it, name));
             Vec::from_iter(away.map(|(name, _)| name).filter(is_wanted).cloned())
