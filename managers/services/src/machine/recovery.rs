@@ -109,7 +109,8 @@ impl Services {
     pub(super) fn on_health(&mut self, from: u32, name: &str, report: HealthReport, at: u64) {
         let has_claims = self.has_claims();
         // An older manager cannot read this report, and its replica has to stay equal to this one.
-        let is_unreadable = matches!(report, HealthReport::Restarted(_)) && !has_claims;
+        let is_unreadable =
+            matches!(report, HealthReport::Restarted(_) | HealthReport::Provider(_)) && !has_claims;
         if is_unreadable || !self.services.contains_key(name) {
             return;
         }
