@@ -88,18 +88,25 @@ pub fn is_used(tree: &Tree) -> bool {
     services(tree).any(|it| is_leased(tree, it))
 }
 
-/// Whether there are leases, and nothing waits for fencing. The instances of a clone do not,
-/// because no other node takes them over.
+/// Whether there are leases, and nothing waits for fencing. A clone of units does not, because no
+/// other node takes over its instances.
 #[must_use]
 pub fn replaces_fencing(tree: &Tree) -> bool {
-    let is_clone =
-        |it| tree.name(it) == "clone" && !super::services::is_enabled(tree, it, "promotable");
+    let has_only_units = |it| parts(tree, it).iter().all(|part| tree.name(*part) == "systemd");
+    let is_clone = |it| tree.name(it) == "clone" && has_only_units(it);
     is_used(tree) && services(tree).all(|it| is_leased(tree, it) || is_clone(it))
 }
 
 pub(super) fn check(reader: &mut Reader<'_>, cluster: &Cluster) {
     let tree = reader.tree();
-    let mut units = BTreeMap::new();
+    let units = |service| {
+        let units = parts(tree, service).into_iter().filter(|it| tree.name(*it) == "systemd");
+        units.map(|it| (name_of(tree, it).trim_end_matches(".service").to_owned(), it))
+    };
+    let mut users: BTreeMap<String, Vec<Handle>> = BTreeMap::new();
+    for service in services(tree) {
+        units(service).for_each(|(unit, _)| users.entry(unit).or_default().push(service));
+    }
     for service in services(tree).filter(|it| tree.name(*it) == "service") {
         let word = text(tree, service, "takeover").filter(|it| !it.eq_ignore_ascii_case("fence"));
         let Some(word) = word else { continue };
@@ -119,14 +126,11 @@ pub(super) fn check(reader: &mut Reader<'_>, cluster: &Cluster) {
             let expected = "only addresses, systemd units and checks, or takeover=\"fence\"";
             report(object, Fault::new(why.to_string()).expected(expected));
         }
-        for unit in parts(tree, service).into_iter().filter(|it| tree.name(*it) == "systemd") {
-            let stem = name_of(tree, unit);
-            let stem = stem.strip_suffix(".service").unwrap_or(&stem).to_owned();
-            let first = units.entry(stem).or_insert_with(|| name.clone());
-            if *first != name {
-                let what = format!("service {first} has the lease of this unit");
-                report(unit, Fault::new(what).expected("one service for both, or a clone"));
-            }
+        for (unit, object) in units(service) {
+            let Some(other) = users[&unit].iter().find(|it| **it != service) else { continue };
+            let other = text(tree, *other, "name").unwrap_or_default();
+            let what = format!("{other} has this unit too, and a lease allows only one copy");
+            report(object, Fault::new(what).expected("one service for both"));
         }
     }
 }
@@ -228,8 +232,8 @@ mod tests {
             assert!(refused(3, "", &service).contains(why), "{resource}");
             assert!(!is_used(&cluster(3, "", &service).tree), "{resource}");
         }
-        let twice = leased("a", WEB) + &leased("b", "<systemd unit='nginx.service'/>");
-        assert!(refused(3, "", &twice).contains("service a has the lease of this unit"));
+        let twice = leased("a", WEB) + "<clone name='b'><systemd unit='nginx.service'/></clone>";
+        assert!(refused(3, "", &twice).contains("b has this unit too"));
     }
 
     #[test]
@@ -248,12 +252,24 @@ mod tests {
     }
 
     #[test]
-    fn only_leases_and_plain_clones_need_no_fencing() {
+    fn only_leases_and_clones_of_units_need_no_fencing() {
         let with =
             |other: &str| replaces_fencing(&cluster(3, "", &(leased("a", WEB) + other)).tree);
         assert!(with("") && with("<clone name='b'><systemd unit='b'/></clone>"));
-        assert!(!with("<service name='b'/>") && !with("<clone name='b' promotable='1'/>"));
+        assert!(
+            !with("<service name='b'/>") && !with("<clone name='b'><clusterfs ref='b'/></clone>")
+        );
         assert!(!replaces_fencing(&cluster(3, "", "").tree));
+    }
+
+    #[test]
+    fn a_missing_fence_method_is_reported_unless_leases_replace_it() {
+        let is_reported = |services: &str| {
+            let warnings = cluster(3, "", services).warnings;
+            warnings.iter().any(|it| it.to_string().contains("has no fence method"))
+        };
+        assert!(!is_reported(&leased("a", WEB)));
+        assert!(is_reported(&(leased("a", WEB) + "<service name='b'/>")));
     }
 
     #[test]

@@ -28,6 +28,7 @@ use std::time::{Duration, Instant};
 
 use client::tasks::Daemon;
 use client::{Change, Error};
+use lease::service::Leases;
 use runtime::event_loop::{Event, Sources};
 use runtime::now::Now;
 use runtime::register::{Link, Update};
@@ -66,6 +67,7 @@ pub(crate) struct Setup {
     pub(crate) paths: HostPaths,
     pub(crate) options: Options,
     pub(crate) watchdog: Arc<Watchdog>,
+    pub(crate) leases: Arc<Leases>,
     /// Set if `fenced` has ended for an announced restart.
     pub(crate) restarts: Arc<AtomicBool>,
 }
@@ -109,6 +111,7 @@ pub struct Fenced {
     locks: Locks,
     /// The watchdog of this host, if the cluster uses watchdogs.
     watchdog: Arc<Watchdog>,
+    leases: Arc<Leases>,
     register: Link,
     /// The ring for which the register has last asked for proofs.
     ring: u64,
@@ -205,11 +208,12 @@ impl Fenced {
     /// # Errors
     /// The cluster daemon is not running, or has no configuration.
     pub(crate) async fn start(setup: &Setup) -> Result<Self, Error> {
-        let Setup { paths, options, watchdog, restarts } = setup.clone();
+        let Setup { paths, options, watchdog, leases, restarts } = setup.clone();
         let daemon = Daemon::open(&paths.socket, "fenced").await?;
         daemon.ask(client::Connection::watch_and_object).await?;
         let status = daemon.ask(client::Connection::status).await?;
         let running = daemon.ask(client::Connection::running).await?;
+        leases.configure(&running.text, status.me.id)?;
         let settings = Settings::read(&running.text, &options, &paths);
         let journal = Journal::open(&settings.log_file, options.debug);
         let overrides = Overrides::new(settings.override_path.clone());
@@ -245,6 +249,7 @@ impl Fenced {
             views,
             locks,
             watchdog,
+            leases,
             restarts,
             began: Instant::now(),
             fallen: false,
@@ -343,6 +348,7 @@ impl Fenced {
                 let plan = &self.settings.plan;
                 let watchdog = watchdog::Settings::read(plan, &running.text, self.me);
                 self.watchdog.configure(watchdog, self.me)?;
+                self.leases.configure(&running.text, self.me)?;
                 if let Some(part) = &mut self.part {
                     part.node_agent.set_plan(self.settings.delays, self.settings.plan.clone());
                 }
@@ -505,6 +511,10 @@ impl Fenced {
     }
 
     fn publish(&self) {
-        self.views.send_replace(self.view());
+        let view = self.view();
+        let nodes = view.domain.nodes().iter().filter(|_| view.acting);
+        let off = nodes.filter(|(_, node)| !node.member && node.is_stopped());
+        self.leases.set_off(off.map(|(id, _)| *id).collect());
+        self.views.send_replace(view);
     }
 }

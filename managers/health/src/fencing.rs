@@ -15,6 +15,10 @@ pub const MADE_SURE: &str = "once you have made sure that it is off";
 pub const NO_METHOD: &str = "no fence method: when it is lost, its services stay where they are \
                              until an operator runs 'fence_tool confirm'";
 
+/// The way to a failover without a fence device.
+pub const LEASE: &str =
+    "or, for addresses and units: cluster service change SERVICE --takeover lease";
+
 /// Command that adds a device for a node. The operator replaces the words in capital letters.
 #[must_use]
 pub fn command_to_add_device(node: &str, is_guest: bool) -> String {
@@ -60,6 +64,13 @@ pub struct FencedNode {
 }
 
 impl FencedNode {
+    /// The same node in a cluster whose leases take the place of its fencing.
+    #[must_use]
+    pub fn without_fencing(self) -> Self {
+        let Self { name, joined, outside, guest, .. } = self;
+        Self { name, joined, outside, guest, ..Self::default() }
+    }
+
     fn has_no_method(&self) -> bool {
         self.trouble == NO_METHOD
     }
@@ -138,7 +149,7 @@ pub(crate) fn problem(node: &FencedNode, since: Option<i64>) -> List {
     if node.joined && !trouble.is_empty() {
         let predicate = "could not be fenced if it were lost";
         if node.has_no_method() {
-            let remedy = command_to_add_device(name, node.guest);
+            let remedy = format!("{}; {LEASE}", command_to_add_device(name, node.guest));
             return found(Code::NoFenceMethod, predicate, trouble_text(trouble).to_owned(), remedy);
         }
         let remedy = "repair the device, then test it with: cluster fence check".to_owned();

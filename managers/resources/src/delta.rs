@@ -102,6 +102,7 @@ fn is_unchanged(before: &Resource, after: &Resource) -> bool {
     // An rgmanager agent receives all attributes. For other backends it is enough to compare the
     // parameters.
     let same = !matches!(after.means, ResourceBackend::Own(_)) || fixed(before) == fixed(after);
+    let same = same && before.attributes.is_leased() == after.attributes.is_leased();
     before.id() == after.id() && before.means == after.means && same
 }
 

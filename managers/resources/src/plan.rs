@@ -8,6 +8,7 @@
 pub(crate) mod claims;
 mod clones;
 mod domains;
+mod leases;
 mod policy;
 mod read;
 mod warnings;

@@ -5,6 +5,7 @@
 //! moves the service: every node depends on the same API. This module has the rule, with a backoff
 //! for rate limits, and [`crate::runner`] runs the commands.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::time::Duration;
 
@@ -31,6 +32,8 @@ pub struct Provider {
     pub(crate) service: String,
     /// The addresses of the service, without prefix lengths. Some providers need none on the host.
     pub(crate) addresses: Vec<String>,
+    /// Names of the leases of the service.
+    pub(crate) leases: BTreeSet<String>,
 }
 
 /// A service has only one of the two commands; this is the other one.
@@ -57,6 +60,7 @@ impl Provider {
             claimed,
             service: root.name.clone(),
             addresses: addresses.collect(),
+            leases: service.leases(),
         }))
     }
 }

@@ -34,6 +34,7 @@ pub mod tools;
 pub use self::machine::caveats::Caveat;
 pub use self::machine::changes::ChangeReport;
 pub use self::machine::claims::ServiceClaims;
+pub use self::machine::leases::{Guarded, LeaseStatus};
 pub use self::machine::promotion::{CONSENT, Message};
 pub use self::machine::provider::ProviderReport;
 pub use self::machine::readiness::Readiness;

@@ -17,6 +17,7 @@ mod explain;
 mod forbidden;
 mod freezes;
 mod index;
+pub(crate) mod leases;
 mod lost;
 mod modes;
 pub(crate) mod promotion;
@@ -39,6 +40,7 @@ use self::changes::ChangeReport;
 use self::claims::Claims;
 use self::freezes::FreezeHistory;
 use self::index::LazyIndex;
+use self::leases::{GuardedLeases, LeaseStatus};
 use self::recovery::Health;
 use self::worklist::Worklist;
 use crate::policy::{ClusterPolicy, Recovery};
@@ -111,6 +113,14 @@ pub struct Services {
     /// Nodes that an earlier state has lost while they may have run services.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     lost: BTreeSet<u32>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    guarded: GuardedLeases,
+    /// Whether an older manager has taken part, which starts leased services without a guard.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    was_mixed: bool,
+    /// The lease of each service. Only in the copy of the state that clients get.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) lease_status: BTreeMap<String, LeaseStatus>,
     /// The addresses of each service. Only in the copy of the state that clients get.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) addresses: BTreeMap<String, Vec<String>>,
@@ -184,12 +194,14 @@ impl Services {
 
     /// Sets the version of the rules that all managers support.
     pub fn on_rules(&mut self, rules: u32) {
-        self.rules = rules;
+        let was_mixed = (1..CLAIM_RULES).contains(&std::mem::replace(&mut self.rules, rules));
+        self.was_mixed = self.has_claims() && (self.was_mixed || was_mixed);
         if !self.has_claims() {
             // The replica of an older manager drops these fields.
             self.claims = Claims::default();
             self.restored.clear();
             self.lost.clear();
+            self.guarded.clear();
             self.policies.drop_claims();
             self.health.values_mut().for_each(Health::drop_new_fields);
             self.changes.values_mut().for_each(ChangeReport::drop_new_fields);
@@ -299,17 +311,7 @@ impl Services {
             }
             Command::Again { service, generation, at } => {
                 self.clock = at;
-                let watched = self.watched_copies(&service);
-                if self.rests(&service) == Some(generation)
-                    && let Some(service) = self.services.get_mut(&service)
-                {
-                    if service.goal == Goal::Pause {
-                        service.goal = Goal::Run;
-                    }
-                    service.tried.clear();
-                    service.retry_stops();
-                    service.looked.retain(|id| !watched.contains(id));
-                }
+                self.end_backoff(&service, generation);
             }
             Command::Unanswered { service, generation, words, stopped, at } => {
                 let runs =
@@ -321,10 +323,29 @@ impl Services {
             Command::Holds { version, holdings } => self.on_holdings(from, version, &holdings),
             Command::Frozen(stored) => self.restore_freezes(&stored),
             Command::Lost(stored) => self.restore_lost(&stored),
+            Command::Guarded(report) => self.on_guarded(&report),
+            Command::Lapsed { service, node, generation, at } => {
+                self.clock = at;
+                self.on_lapse(&service, node, generation);
+            }
             Command::Ask(request) => {
                 self.clock = request.at;
                 self.ask(from, &request);
             }
+        }
+    }
+
+    fn end_backoff(&mut self, name: &str, generation: u64) {
+        let watched = self.watched_copies(name);
+        if self.rests(name) == Some(generation)
+            && let Some(service) = self.services.get_mut(name)
+        {
+            if service.goal == Goal::Pause {
+                service.goal = Goal::Run;
+            }
+            service.tried.clear();
+            service.retry_stops();
+            service.looked.retain(|id| !watched.contains(id));
         }
     }
 
@@ -393,6 +414,8 @@ impl Services {
         }
         if self.has_claims() {
             self.pass_claims(&before);
+            self.touch_all();
+            self.pass_leases(&before);
         }
         self.on_modes(&before);
     }

@@ -11,6 +11,7 @@
 mod claims;
 mod commands;
 pub(crate) mod fencing;
+mod leases;
 mod notes;
 pub(crate) mod promotion;
 
@@ -24,6 +25,7 @@ pub use runtime::replica::Standing;
 
 use self::claims::LocalClaims;
 use self::fencing::Fencing;
+pub use self::leases::LeaseFacts;
 use self::promotion::Promotions;
 use crate::machine::{
     CheckReport, Command, Freezes, Job, LocalState, Outcome, Phase, Request, Service, Services,
@@ -108,6 +110,7 @@ pub struct NodeAgent {
     /// Services that may be running on this node, even if the replicated state does not show it.
     local: BTreeSet<String>,
     claims: LocalClaims,
+    leases: LeaseFacts,
     /// Local services that were frozen or in maintenance mode when this node last acted. A manager
     /// that refuses an older one has dropped the replicated state.
     held: BTreeSet<String>,
@@ -162,6 +165,7 @@ impl NodeAgent {
             jobs: BTreeMap::new(),
             local: BTreeSet::new(),
             claims: LocalClaims::default(),
+            leases: LeaseFacts::default(),
             held: BTreeSet::new(),
             freezes: Freezes::default(),
             stored_lost: BTreeSet::new(),
@@ -459,7 +463,7 @@ impl NodeAgent {
         actions: &mut Vec<Action>,
     ) {
         for (service, task) in duty {
-            if self.jobs.contains_key(service) {
+            if self.jobs.contains_key(service) || self.awaits_lease(services, service, task.job) {
                 continue;
             }
             if task.job == Job::Start {

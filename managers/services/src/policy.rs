@@ -23,6 +23,9 @@ pub struct ClusterPolicy {
     /// Whether the cluster is in maintenance mode: services are checked, and never started, stopped
     /// or moved.
     pub maintenance: bool,
+    /// Whether there are leases, and no service needs fencing.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub leases_suffice: bool,
     /// Configured nodes by id.
     pub nodes: BTreeMap<u32, NodePolicy>,
     /// Failover domains by name, in lower case.
@@ -87,6 +90,9 @@ pub struct Policy {
     /// The identities of its resources.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub claims: BTreeSet<Claim>,
+    /// The names of its leases. Without any, its failover waits for fencing.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub leases: BTreeSet<String>,
 }
 
 impl Default for Policy {
@@ -104,6 +110,7 @@ impl Default for Policy {
             apart_from: BTreeSet::new(),
             fences: true,
             claims: BTreeSet::new(),
+            leases: BTreeSet::new(),
         }
     }
 }
@@ -116,12 +123,14 @@ impl ClusterPolicy {
         standby.map(|node| node.name.clone()).collect()
     }
 
-    /// Drops the claims, as a manager of the last release does.
+    /// Drops the claims and the leases, as a manager of the last release does.
     pub(crate) fn drop_claims(&mut self) {
         let of_clones = self.clones.values_mut().flat_map(|ClonePolicy { instance, primary }| {
             primary.iter_mut().map(|(_, policy)| policy).chain([instance])
         });
         self.services.values_mut().chain(of_clones).for_each(|policy| policy.claims.clear());
+        self.services.values_mut().for_each(|policy| policy.leases.clear());
+        self.leases_suffice = false;
     }
 
     /// A service or clone whose resources the `next` version may pass on, and their next user.

@@ -17,6 +17,7 @@ mod foreign;
 mod host_name;
 mod jobs;
 pub(crate) mod journal;
+mod leases;
 mod old_configurations;
 mod outage;
 mod promotable;
@@ -52,6 +53,7 @@ use self::control::{ControlRequest, ServiceView};
 use self::copies::Copies;
 use self::jobs::{Jobs, News, SLOW_ACTION};
 use self::journal::Journal;
+use self::leases::Leases;
 use self::provider::Providers;
 use self::requests::Requests;
 pub use self::serve::{ClusterDown, serve};
@@ -80,6 +82,7 @@ const DOMAIN_TIMEOUT: Duration = Duration::from_secs(5);
 /// Files in the directory that survives a reboot.
 const FAILED_STARTS: &str = "failed_starts.json";
 const FREEZES: &str = "frozen.json";
+const GUARDED: &str = "guarded_services.json";
 const LOST_NODES: &str = "lost_nodes.json";
 
 /// State of a running `rgmanager`.
@@ -111,6 +114,7 @@ pub struct Manager {
     failed_starts: Store<FailedStarts>,
     freezes: Store<Freezes>,
     lost_nodes: Store<BTreeSet<u32>>,
+    leases: Leases,
     changes: Outbox<ChangeReport>,
     events: EventLog,
     chores: JoinSet<Chore>,
@@ -223,12 +227,11 @@ impl Manager {
         let journal = open_journal(&daemon, &paths).await?;
         let settings = Settings::read(text(&daemon).await?).await;
         let mut jobs = Jobs::new(runner(&paths, journal.clone()).await, journal.clone());
-        let boot = boot_id()?;
+        let (boot, arrival) = (boot_id()?, unix_millis());
         let first = service_marker::begin(&paths.run_dir, &boot)?;
         // Announce this before any service can start: if both daemons are killed at once, the fence
         // domain must have recorded that services may be running here.
         let fences = announce_and_follow(&paths).await?;
-        let arrival = unix_millis();
         remember_former(&mut jobs, first, &paths, &status.me).await;
         let mut manager = Self {
             replica: Replica::join(&paths.socket, GROUP, "rgmanager")?,
@@ -246,6 +249,7 @@ impl Manager {
             failed_starts: Store::open(&paths.lib_dir.join(FAILED_STARTS), status.me.id, &journal),
             freezes: Store::open(&paths.lib_dir.join(FREEZES), status.me.id, &journal),
             lost_nodes: Store::open(&paths.lib_dir.join(LOST_NODES), status.me.id, &journal),
+            leases: Leases::new(&paths, status.me.id, &journal),
             changes: Outbox::default(),
             events: EventLog::open(paths.lib_dir.join(SERVICE_LOG)),
             daemon,
@@ -382,6 +386,7 @@ impl Manager {
                 () = self.checks.changed() => Own::Changed,
                 () = self.providers.changed() => Own::Changed,
                 () = self.copies.changed() => Own::Changed,
+                () = self.leases.changed() => Own::Changed,
             }
         };
         let (replica, daemon) =
@@ -572,6 +577,7 @@ impl Manager {
         self.report_changes(now, acting);
         self.store_freezes(acting);
         self.store_lost_nodes(acting);
+        self.follow_leases(acting);
         self.prepare_promotions();
         self.node_agent.release_claims(|name| self.jobs.is_applied(name));
         self.identify_disks();

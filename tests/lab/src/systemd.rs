@@ -66,6 +66,8 @@ pub struct Image {
     pub postgresql: bool,
     /// Whether OpenLDAP and Ansible are installed in addition to those of the tutorial.
     pub provisioning: bool,
+    /// Whether keepalived and `nft` are installed in addition to those of the tutorial.
+    pub keepalived: bool,
     /// Whether each host has a file system of its own, which can be frozen.
     pub disks: bool,
     /// Path below `/`, content and permissions of each file.
@@ -182,6 +184,13 @@ impl Machines {
     fn control_group(&self, host: usize) -> String {
         let unique = self.scratch().file_name().unwrap_or_default();
         format!("{}-{}", self.hosts[host].name, unique.display())
+    }
+
+    /// The network namespace of a host.
+    #[must_use]
+    pub fn network(&self, host: usize) -> PathBuf {
+        let [network, ..] = self.hosts[host].namespaces();
+        network
     }
 
     /// Directory for temporary files.

@@ -39,6 +39,7 @@ mod keys;
 mod large;
 mod last_quorum;
 mod last_release;
+mod leases;
 mod life;
 mod limits;
 mod links;

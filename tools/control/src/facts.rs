@@ -243,7 +243,7 @@ impl Assessment {
     /// Judges replies at the Unix time `now`.
     #[must_use]
     pub fn of(sources: &Sources<'_>, now: i64) -> Self {
-        let fencing = sources.fencing.ok().map(|view| view.domain.facts());
+        let fencing = sources.fencing.ok().map(|view| fencing_of(view, sources.services.ok()));
         let services = sources.services.ok().map(services_of);
         let [missing, starting] = absent_programs(sources, fencing.as_deref(), now);
         let waits = waits(sources, services.as_deref().unwrap_or_default());
@@ -281,6 +281,17 @@ impl Assessment {
     }
 }
 
+/// The nodes of the fence domain. If leases suffice, nothing waits for one without a fence method.
+fn fencing_of(view: &FenceView, services: Option<&ServiceView>) -> Vec<FencedNode> {
+    let policies =
+        services.filter(|it| it.services.needs_no_fencing()).map(|it| it.services.policies());
+    let nodes = policies.into_iter().flat_map(|it| it.nodes.values());
+    let exempt = Vec::from_iter(nodes.filter(|it| !it.fenced).map(|it| &it.name));
+    let all = view.domain.facts().into_iter();
+    all.map(|node| if exempt.contains(&&node.name) { node.without_fencing() } else { node })
+        .collect()
+}
+
 /// The required managers that are missing on members, and those that new members have not started.
 fn absent_programs(
     sources: &Sources<'_>,
@@ -292,8 +303,11 @@ fn absent_programs(
     let acting = sources.services.ok().filter(|view| view.acting);
     let rgmanagers: Option<Vec<u32>> = acting.map(|view| view.services.present().collect());
     let runs = |why: Option<&Unknown>| why != Some(&Unknown::NotRunning);
+    let has_leases = sources.services.is_ok_and(|view| {
+        view.services.policies().services.values().any(|it| !it.leases.is_empty())
+    });
     let managers = ManagerView {
-        required: sources.required,
+        required: Programs { fenced: sources.required.fenced || has_leases, ..sources.required },
         here: Programs {
             fenced: runs(sources.fencing.err()),
             rgmanager: runs(sources.services.err()),

@@ -4,6 +4,7 @@
 //! waits until the service runs. A service is stopped before it is removed.
 
 pub(super) mod hosts;
+mod lease;
 pub(super) mod options;
 pub(super) mod plan;
 pub(super) mod promote;
@@ -112,6 +113,7 @@ fn activate(draft: &Draft, service: &Service) -> Checked<Plan> {
     }
     let primary = service.primary(draft.editor.tree());
     plan.shown = std::iter::once(service).chain(&primary).map(Service::id).collect();
+    lease::complete(draft, service, &mut plan)?;
     Ok(plan.with_result(String::new()))
 }
 

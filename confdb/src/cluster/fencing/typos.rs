@@ -105,13 +105,13 @@ fn agent(reader: &mut Reader<'_>, device: Handle, agent: &str) {
 }
 
 /// Warns about nodes without a fence method in a cluster with services: their services would not
-/// fail over.
+/// fail over, unless they have leases.
 pub(super) fn nodes(reader: &mut Reader<'_>, cluster: Handle) {
     let tree = reader.tree();
     let nodes: Vec<Handle> = descendants(tree, cluster, &["clusternodes", "clusternode"]).collect();
     let services =
         crate::resources::TOP_LEVEL.iter().flat_map(|it| descendants(tree, cluster, &["rm", *it]));
-    if nodes.len() < 2 || services.count() == 0 {
+    if nodes.len() < 2 || services.count() == 0 || crate::cluster::lease::replaces_fencing(tree) {
         return;
     }
     for node in nodes {

@@ -8,7 +8,7 @@ use tokio::task::{AbortHandle, JoinSet};
 
 use super::agent_metadata;
 use super::journal::Target;
-use super::{Fenced, call};
+use super::{Fenced, Settings, call};
 use crate::domain::{Domain, FenceAttempt};
 use crate::is_guest;
 use crate::node_agent::Input;
@@ -285,7 +285,11 @@ impl Fenced {
     /// without a proof for the daemon.
     pub(super) async fn show(&mut self) {
         let domain = self.part.as_ref().map(|part| &part.state.shared);
-        let warnings = domain.map(|domain| domain.warnings().join("\n")).unwrap_or_default();
+        let Settings { plan, leases_suffice, .. } = &self.settings;
+        let has_method = |name| plan.by_name(name).is_some_and(|it| !it.methods.is_empty());
+        let nodes = domain.map(|it| it.facts()).unwrap_or_default();
+        let nodes = nodes.iter().filter(|it| !leases_suffice || has_method(&it.name));
+        let warnings = Vec::from_iter(nodes.filter_map(health::FencedNode::warning)).join("\n");
         let lost = |domain: &Domain| {
             let lost = domain.nodes().iter().filter(|(_, node)| node.needs_proof());
             Vec::from_iter(lost.map(|(id, node)| format!("{id} {}", node.name))).join("\n")

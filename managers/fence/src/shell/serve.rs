@@ -24,7 +24,8 @@ pub async fn serve(options: Options) -> Result<(), Box<dyn std::error::Error>> {
     let paths = HostPaths::of_process();
     let mut requests = listen_with_reserve(paths.run_dir.join(control::SOCKET), RESERVE).await?;
     let watchdog = Arc::new(Watchdog::new(paths.clone()));
-    let setup = Setup { paths, options, watchdog, restarts: Arc::default() };
+    let leases = Arc::new(lease::service::Leases::new(paths.clone()));
+    let setup = Setup { paths, options, watchdog, leases, restarts: Arc::default() };
     let mut fenced = Fenced::start(&setup).await?;
     let mut stop = event_loop::signals(&event_loop::STOP)?;
     event_loop::notify_ready();

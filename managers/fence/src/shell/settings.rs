@@ -40,6 +40,8 @@ pub struct Settings {
     /// See [`Options::override_path`].
     pub override_path: PathBuf,
     pub log_file: PathBuf,
+    /// Whether no service waits for the fencing of a node.
+    pub leases_suffice: bool,
 }
 
 /// Default name of the override pipe, in the run directory.
@@ -78,6 +80,7 @@ impl Settings {
         let clean = number(&tree, fencing, "clean_start") == Some(1);
         Self {
             plan: Plan::read(&tree),
+            leases_suffice: confdb::cluster::lease::replaces_fencing(&tree),
             delays: Delays {
                 post_fail: Duration::from_secs(post_fail).min(INFINITE),
                 post_join: post_join.min(INFINITE),

@@ -73,7 +73,10 @@ impl<'t> Builder<'t> {
             if !resources::TOP_LEVEL.contains(&self.tree.name(*element)) {
                 continue;
             }
-            let root = self.resource(*element, &mut Vec::new());
+            let mut root = self.resource(*element, &mut Vec::new());
+            if confdb::cluster::lease::is_leased(self.tree, *element) {
+                root.add_leases();
+            }
             // If two services have the same name, the first one counts. `confdb` reports the
             // duplicate.
             if root.name.is_empty() || !known.insert(root.id()) {

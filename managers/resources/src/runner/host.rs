@@ -41,6 +41,11 @@ impl Default for Host {
 }
 
 impl Host {
+    /// The run directory of all daemons.
+    pub(super) fn run_dir(&self) -> &Path {
+        self.work.parent().unwrap_or(&self.work)
+    }
+
     /// File for the output of a resource.
     pub(super) fn output(&self, resource: &str) -> PathBuf {
         self.outputs().join(plain_name(resource))

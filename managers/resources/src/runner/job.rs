@@ -4,6 +4,7 @@
 //! does not prove that the service has failed, and a needless failover would interrupt it.
 
 mod claim;
+mod leased;
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -131,6 +132,7 @@ impl Job {
         let answer = match &self.means {
             ResourceBackend::Nothing => Answer::Done,
             ResourceBackend::Missing(why) => Answer::Absent(why.clone()),
+            _ if self.attributes.is_leased() => self.leased().await,
             ResourceBackend::Ocf { agent, parameters } => self.agent(agent, parameters).await,
             ResourceBackend::Own(program) => self.own(program).await,
             ResourceBackend::Unit(name) => self.unit_or_its_script(name).await,
@@ -187,7 +189,7 @@ impl Job {
     }
 
     async fn unit(&self, name: &str) -> Answer {
-        unit::run_unit(&self.host, name, self.does, self.limit).await
+        unit::run_unit(&self.host, name, None, self.does, self.limit).await
     }
 
     async fn agent(&self, agent: &str, parameters: &[(String, String)]) -> Answer {

@@ -5,6 +5,7 @@
 use std::time::Duration;
 
 use agents::{Call, Ended, run};
+use lease::resource::Files;
 use tokio::time::{Instant, sleep};
 
 use super::{Failure, Runner, link};
@@ -31,7 +32,11 @@ impl Runner {
     ) {
         let (began, mut schedule) = (Instant::now(), Schedule::default());
         // A lease can end before this manager learns of that.
-        let is_up = || provider.addresses.is_empty() || link::has_any(&provider.addresses);
+        let files = Files::new(self.host.run_dir());
+        let is_up = || {
+            provider.leases.iter().all(|it| files.is_held(it))
+                && (provider.addresses.is_empty() || link::has_any(&provider.addresses))
+        };
         let mut delay = Duration::ZERO;
         loop {
             if may_claim && schedule.is_claim_due(began.elapsed()) && is_up() {

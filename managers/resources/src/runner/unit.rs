@@ -30,13 +30,20 @@ const TRIGGERS: [&str; 3] = [".socket", ".timer", ".path"];
 /// Name of the drop-in for units that the cluster runs.
 pub(super) const DROP_IN: &str = "50-rgmanager.conf";
 
-pub(super) async fn run_unit(host: &Host, name: &str, does: JobAction, limit: Duration) -> Answer {
+/// Runs an action. A leased unit can only start while its `guard` runs.
+pub(super) async fn run_unit(
+    host: &Host,
+    name: &str,
+    guard: Option<&str>,
+    does: JobAction,
+    limit: Duration,
+) -> Answer {
     if !host.systemd.is_dir() {
         return Answer::Absent(format!("{name} is a unit, and systemd does not run here"));
     }
     match does {
-        JobAction::Start => start(host, name, limit).await,
-        JobAction::Stop => stop(host, name, limit).await,
+        JobAction::Start => start(host, name, guard, limit).await,
+        JobAction::Stop => stop(host, name, guard, limit).await,
         JobAction::Status { .. } => state(host, name).await,
         JobAction::Validate { .. } => loads(host, name).await,
         JobAction::Other(_) => Answer::Done,
@@ -60,8 +67,8 @@ async fn loads(host: &Host, name: &str) -> Answer {
     }
 }
 
-async fn start(host: &Host, name: &str, limit: Duration) -> Answer {
-    if let Err(why) = claim(host, name, true).await {
+async fn start(host: &Host, name: &str, guard: Option<&str>, limit: Duration) -> Answer {
+    if let Err(why) = claim(host, name, guard, true).await {
         return Answer::Failed(format!("{name} cannot be prepared: {why}"));
     }
     trigger::release(host, name).await;
@@ -89,7 +96,7 @@ async fn start(host: &Host, name: &str, limit: Duration) -> Answer {
 
 /// Cause of a failed start in the log of the unit. `systemctl` only reports that there was an
 /// error.
-async fn logged_cause(host: &Host, name: &str, started: SystemTime) -> Option<String> {
+pub(super) async fn logged_cause(host: &Host, name: &str, started: SystemTime) -> Option<String> {
     // The name may be an alias.
     let id = systemctl(host, &["show", "-P", "Id", "--", name], QUERY_TIMEOUT).await.stdout.text();
     let id = Some(id.trim()).filter(|id| !id.is_empty())?;
@@ -113,10 +120,10 @@ async fn journalctl(host: &Host, arguments: &[&str], limit: Duration) -> Outcome
     run(&Call { arguments, limit, ..Call::new(host.systemctl.with_file_name("journalctl")) }).await
 }
 
-async fn stop(host: &Host, name: &str, limit: Duration) -> Answer {
+async fn stop(host: &Host, name: &str, guard: Option<&str>, limit: Duration) -> Answer {
     // During a shutdown of the service manager itself, the `Before=` dependency would delay the
     // stop of the unit until the manager has exited.
-    if drop_in(host, name).is_file() && claim(host, name, false).await.is_err() {
+    if drop_in(host, name).is_file() && claim(host, name, guard, false).await.is_err() {
         // Removing the file removes the dependency too.
         let _ = fs::remove_file(drop_in(host, name));
         let _ = reload(host).await;
@@ -237,9 +244,10 @@ fn drop_in(host: &Host, name: &str) -> PathBuf {
 
 /// Writes the drop-in of a unit that the cluster runs. With `ordered`, systemd stops the service
 /// manager before the unit at a shutdown, so that the manager can stop its services in their order.
-async fn claim(host: &Host, name: &str, ordered: bool) -> io::Result<()> {
+async fn claim(host: &Host, name: &str, guard: Option<&str>, ordered: bool) -> io::Result<()> {
     let file = drop_in(host, name);
     let mut text = "[Unit]\n".to_owned();
+    text.extend(guard.map(|it| format!("BindsTo={it}\nAfter={it}\n")));
     if ordered {
         text.push_str("Before=rgmanager.service\n");
     }

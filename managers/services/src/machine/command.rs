@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::claims::Holdings;
 use super::freezes::Freezes;
+use super::leases::Guarded;
 use crate::policy::ClusterPolicy;
 
 /// Command that all replicas apply at the same position of the total order. Times are the Unix time
@@ -80,6 +81,10 @@ pub enum Command {
     Frozen(Freezes),
     /// The sender has stored that these nodes were lost, and may still run services.
     Lost(BTreeSet<u32>),
+    /// No copy of these services can run without a guard.
+    Guarded(Guarded),
+    /// A node without a working manager cannot have the leases of a service any more.
+    Lapsed { service: String, node: u32, generation: u64, at: u64 },
     /// An operator has sent a request.
     Ask(Request),
 }
@@ -97,8 +102,9 @@ impl Command {
             | Self::Spared { at, .. }
             | Self::Again { at, .. }
             | Self::Unanswered { at, .. }
+            | Self::Lapsed { at, .. }
             | Self::Ask(Request { at, .. }) => *at = clock,
-            Self::Holds { .. } | Self::Frozen(_) | Self::Lost(_) => {}
+            Self::Holds { .. } | Self::Frozen(_) | Self::Lost(_) | Self::Guarded(_) => {}
         }
         self
     }
@@ -110,6 +116,8 @@ impl Command {
             Self::Holds { .. }
                 | Self::Frozen(_)
                 | Self::Lost(_)
+                | Self::Guarded(_)
+                | Self::Lapsed { .. }
                 | Self::Ask(Request { wish: Operation::Clear, .. })
         )
     }
@@ -125,10 +133,12 @@ impl Command {
             | Self::Holds { .. }
             | Self::Frozen(_)
             | Self::Lost(_)
+            | Self::Guarded(_)
             | Self::Spared { .. } => None,
             Self::Done(Done { service, .. })
             | Self::Again { service, .. }
             | Self::Unanswered { service, .. }
+            | Self::Lapsed { service, .. }
             | Self::Ask(Request { service, .. }) => Some(service),
         }
     }

@@ -237,7 +237,8 @@ impl Services {
         if let Some((id, node)) = &owner
             && !self.present.contains_key(id)
         {
-            return self.waits_for(*id, node, members);
+            let lease = self.waits_for_lease(name, *id, members);
+            return lease.unwrap_or_else(|| self.waits_for(*id, node, members));
         }
         if let Some(holder) = self.awaited_holder(name).filter(|_| service.phase != Phase::Started)
         {
@@ -354,7 +355,9 @@ impl Services {
         let doubts = self.doubts(name, free);
         let lost = doubts.iter().find(|id| !self.present.contains_key(id));
         if let Some(lost) = lost {
-            return self.waits_for(*lost, &self.policies.name(*lost), members);
+            let lease = self.waits_for_lease(name, *lost, members);
+            return lease
+                .unwrap_or_else(|| self.waits_for(*lost, &self.policies.name(*lost), members));
         }
         let names: Vec<String> = doubts.iter().map(|id| self.policies.name(*id)).collect();
         let stuck = |id: &&u32| {

@@ -10,7 +10,7 @@ use super::{LocalState, Service, Services};
 
 impl Services {
     /// Whether no manager of the node has arrived, and nothing proves that it has stopped.
-    fn is_unknown(&self, id: u32) -> bool {
+    pub(super) fn is_unknown(&self, id: u32) -> bool {
         self.nodes.get(&id).is_none_or(|node| node.boot.is_empty() && node.off.is_none())
     }
 

@@ -3,6 +3,7 @@ mod clones;
 mod colocation;
 mod cost;
 mod forbidden;
+mod leases;
 mod modes;
 mod names;
 mod placement;

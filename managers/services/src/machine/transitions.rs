@@ -96,6 +96,7 @@ impl Services {
             None if self.claims.has_retired(name) => false,
             None => {
                 self.outages.remove(name);
+                self.guarded.remove(name);
                 self.health.remove(name);
                 self.start_reasons.remove(name);
                 self.services.remove(name).is_some()
@@ -203,6 +204,7 @@ impl Services {
 
     /// Handles the proof that nothing of the service is running on its owner any more.
     fn stopped(&mut self, name: &str) {
+        let has_lapsed = self.services[name].owner.is_some_and(|it| self.has_lapsed(name, it));
         self.probe_strays(name);
         let service = self.services.entry(name.to_owned()).or_default();
         let owner = service.owner.take();
@@ -212,10 +214,11 @@ impl Services {
         if ran && let Some(owner) = owner {
             service.recovers = service.goal == Goal::Run;
             let node = self.policies.name(owner);
-            why = off.map_or_else(
-                || format!("it did not run any more on {node}"),
-                |how| format!("{node} was lost: {how}"),
-            );
+            why = match off {
+                Some(how) => format!("{node} was lost: {how}"),
+                None if has_lapsed => format!("its lease on {node} has ended"),
+                None => format!("it did not run any more on {node}"),
+            };
         }
         service.last_owner = owner;
         service.sure = false;

@@ -32,12 +32,17 @@ impl NodeAgent {
             .is_some_and(|node| node.here && node.arrival == self.arrival && node.boot == self.boot)
     }
 
-    /// The claims, the freezes and the lost nodes of this node, if the state lacks them.
+    /// The claims, freezes, lost nodes and guarded services of this node, if the state lacks them.
     fn reports(&self, services: &Services) -> Vec<Command> {
         let freezes =
             services.lacks_freezes(&self.freezes).then(|| Command::Frozen(self.freezes.clone()));
         let lost = Some(services.missing_lost(&self.stored_lost)).filter(|it| !it.is_empty());
-        let reports = [self.report_claims(services), freezes, lost.map(Command::Lost)];
+        let reports = [
+            self.report_claims(services),
+            freezes,
+            lost.map(Command::Lost),
+            self.report_guarded(services),
+        ];
         reports.into_iter().flatten().collect()
     }
 
@@ -92,6 +97,7 @@ impl NodeAgent {
             }
         }
         wanted.extend(self.fencing.wanted());
+        wanted.extend(self.report_lapses(services));
         wanted.extend(self.doubts(services));
         let unknown = self.requests.iter().filter(|request| !services.knows(request.ticket));
         wanted.extend(unknown.cloned().map(Command::Ask));

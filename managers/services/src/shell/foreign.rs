@@ -16,7 +16,7 @@ use runtime::faults::FaultReporter;
 use tokio::task::spawn_blocking;
 
 use super::records::RECORDS;
-use super::{FAILED_STARTS, FREEZES, LOST_NODES};
+use super::{FAILED_STARTS, FREEZES, GUARDED, LOST_NODES};
 
 const OWNER: &str = "services.cluster";
 const SET_ASIDE: &str = "services.foreign";
@@ -49,7 +49,7 @@ impl Owner {
             Err(why) if why.kind() == ErrorKind::NotFound => self.uuid.is_some(),
             Err(_) => return Ok(()),
         };
-        for name in [RECORDS, FAILED_STARTS, FREEZES, LOST_NODES] {
+        for name in [RECORDS, FAILED_STARTS, FREEZES, LOST_NODES, GUARDED] {
             if is_foreign && lib_dir.join(name).exists() {
                 fs::create_dir_all(lib_dir.join(SET_ASIDE))?;
                 fs::rename(lib_dir.join(name), lib_dir.join(SET_ASIDE).join(name))?;

@@ -1,6 +1,6 @@
 //! Derives the cluster policy and the local services from the configuration.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use resources::backend::ResourceBackend;
 use resources::{Folders, Plan, Service, Types};
 
 use crate::clones::ClonePolicy;
-use crate::policy::{Claim, ClusterPolicy, Domain, NodePolicy, Policy};
+use crate::policy::{ClusterPolicy, Domain, NodePolicy, Policy};
 
 /// Configuration that the cluster applies.
 pub(super) struct Text {
@@ -117,6 +117,7 @@ pub fn cluster_policy(tree: &Tree, plan: &Plan, nodes: &[(u32, String)]) -> Clus
     let is_plain = |service: &&Service| !service.is_clone() && service.promotes().is_none();
     ClusterPolicy {
         maintenance: modes.maintenance,
+        leases_suffice: confdb::cluster::lease::replaces_fencing(tree),
         nodes: nodes.iter().map(node).collect(),
         domains: plan.domains.iter().map(domain).collect(),
         services: plan.services.iter().filter(is_plain).map(named_policy).collect(),
@@ -151,10 +152,11 @@ fn definitions(plan: &Plan, policies: &ClusterPolicy, me: u32) -> BTreeMap<Strin
 }
 
 fn named_policy(service: &Service) -> (String, Policy) {
-    (service.name.clone(), policy(&service.policy, service.claims()))
+    (service.name.clone(), policy(service))
 }
 
-fn policy(policy: &resources::Policy, claims: BTreeSet<Claim>) -> Policy {
+fn policy(service: &Service) -> Policy {
+    let policy = &service.policy;
     Policy {
         autostart: policy.autostart,
         exclusive: policy.exclusive,
@@ -167,7 +169,8 @@ fn policy(policy: &resources::Policy, claims: BTreeSet<Claim>) -> Policy {
         depend_hard: policy.depend_hard,
         apart_from: policy.apart_from.iter().cloned().collect(),
         fences: policy.fence_on_failed_stop,
-        claims,
+        claims: service.claims(),
+        leases: service.leases(),
     }
 }
 

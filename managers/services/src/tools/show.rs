@@ -155,6 +155,7 @@ fn long(text: &mut String, view: &ServiceView, names: &[&String]) {
         line("Reason", &shown.why);
         let failed = if services.policies().maintenance { "Check Failed" } else { "Not Checked" };
         line(failed, &service.unanswered);
+        line("Lease", &services.describe_lease(name).unwrap_or_default());
         line("Waits For", &explained.waits);
         for (node, why) in &explained.nodes {
             line("May Run On", &if why.is_empty() { node.clone() } else { String::new() });

@@ -90,6 +90,7 @@ impl Trees {
             (tutorial, "tutorial", TUTORIAL),
             (tutorial && image.postgresql, "postgresql", POSTGRESQL),
             (tutorial && image.provisioning, "provisioning", PROVISIONING),
+            (tutorial && image.keepalived, "keepalived", "keepalived nftables"),
         ];
         for (_, name, packages) in more.into_iter().filter(|(is_wanted, ..)| *is_wanted) {
             let layer = dir.join(format!("{release}-{name}"));

@@ -11,6 +11,7 @@ use std::path::Path;
 
 use lab::systemd::{Image, Machines};
 
+pub(super) use self::week::read;
 use super::packages::{SOURCE, with_all_packages};
 
 /// The hosts, in the order of their addresses.
@@ -126,6 +127,11 @@ fn play(hosts: &mut Machines, page: &str) {
     play_with(hosts, page, Expect::Output);
 }
 
+/// Runs the part of the tutorial that needs no fence device.
+pub(super) fn play_until_fencing(hosts: &mut Machines, page: &str) {
+    play(hosts, page.split_once("\n## Add fence devices").expect("it has the section").0);
+}
+
 fn play_with(hosts: &mut Machines, page: &str, expect: Expect) {
     for command in commands(page) {
         let refusal = command.with_ldap.filter(|_| expect == Expect::Ldap);
@@ -156,7 +162,7 @@ fn play_with(hosts: &mut Machines, page: &str, expect: Expect) {
 }
 
 /// The hosts as the section "Before" describes them.
-fn prepared(image: Image, page: &str, scratch: &Path) -> Machines {
+pub(super) fn prepared(image: Image, page: &str, scratch: &Path) -> Machines {
     let tests = Path::new(SOURCE).join("tests/tests/it/live");
     let mut image = with_all_packages(image, scratch)
         .copy(&tests.join("remedies/bin"), "/usr/bin")

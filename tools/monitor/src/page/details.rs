@@ -12,7 +12,7 @@ use services::policy::{Policy, Recovery};
 
 use super::forms::{back_button, form_page};
 use super::operator::{self, Permission};
-use super::services::{is_checked, slow_action};
+use super::services::{is_checked, lease, slow_action};
 use super::{Layout, LivePage, LocalTime, headline, labelled, standbys};
 use crate::action::Action;
 use crate::judgement::{self, Judgement, is_unknown};
@@ -62,6 +62,7 @@ pub(crate) fn render(
             @if clone.is_some() { h2 { bdi { (service.name) } } }
             (condition(service, &duration(now - service.since(&judgement.times))))
             (slow_action(view, service, now, &clock))
+            (lease(view, service))
             (failures(view, service, now))
             @if acts { (operator::buttons(&Action::for_service(view, service))) }
         }

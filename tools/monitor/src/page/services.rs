@@ -156,12 +156,19 @@ fn failures(view: &ServiceView, service: &Service, now: i64) -> (Severity, Marku
         Some(CheckOutcome::Passes) | None => (Severity::Good, None),
     };
     let lines = html! {
+        (lease(view, service))
         @if let Some(why) = why { p.why { "Check: " (why) } }
         @if let Some(text) = restarts_text(view, &service.name, now) {
             p.why { "Restarts: " (text) }
         }
     };
     (severity.min(judgement::severity(service)), lines)
+}
+
+/// The state of the lease, if the service has one.
+pub(super) fn lease(view: &ServiceView, service: &Service) -> Markup {
+    let text = view.services.describe_lease(&service.name);
+    html! { @if let Some(text) = text { p.lease { "Lease: " (text) } } }
 }
 
 /// The action that delays the service, and when it times out.

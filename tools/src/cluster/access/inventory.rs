@@ -111,7 +111,7 @@ pub(in crate::cluster) const STATE_DIR: &str = "\"${CLUSTER_LIB_DIR:-/var/lib/cl
 
 /// The state that is no secret, but that a later cluster would take for its own. Ring sequences and
 /// lock numbers stay, because they must only rise, and so do the logs.
-const STATE: [&str; 12] = [
+const STATE: [&str; 14] = [
     "register*",
     "incomplete_*",
     "files",
@@ -120,6 +120,8 @@ const STATE: [&str; 12] = [
     "frozen.json",
     "failed_starts.json",
     "lost_nodes.json",
+    "guarded_services.json",
+    "lease_terms.json",
     "last_quorum_*",
     "qdisk-identity",
     "wrong-fence-ports",

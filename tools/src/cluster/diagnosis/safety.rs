@@ -3,10 +3,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use confdb::cluster::{Cluster, alerts};
+use confdb::cluster::{Cluster, alerts, lease};
 use confdb::{Configuration, Handle, Tree};
 use health::Program;
-use health::fencing::command_to_add_device;
+use health::fencing::{LEASE, command_to_add_device};
 
 use super::{has_known_cause, names_of, short_list};
 use crate::cluster::edit::NODES;
@@ -95,7 +95,7 @@ pub(in crate::cluster) fn quorum_device(
 fn fencing(tree: &Tree) -> Vec<Finding> {
     let unfenced = unfenced(tree);
     let mut findings = Vec::new();
-    if let Some(first) = unfenced.first() {
+    if let Some(first) = unfenced.first().filter(|_| !lease::replaces_fencing(tree)) {
         findings.push(Finding::warning(
             &unfenced,
             "NO FENCING: if the node fails, nothing proves that it has stopped. Its services \
@@ -106,7 +106,8 @@ fn fencing(tree: &Tree) -> Vec<Finding> {
                     format!("for each node: cluster fence change {device} --node {node}:PORT")
                 }
                 None => {
-                    format!("for each node: {}", command_to_add_device(first, control::is_guest()))
+                    let add = command_to_add_device(first, control::is_guest());
+                    format!("for each node: {add}; {LEASE}")
                 }
             },
         ));
@@ -157,7 +158,8 @@ fn programs(hosts: &[Host], tree: &Tree) -> Vec<Finding> {
 
 /// Programs that the configuration requires on each node.
 fn required(tree: &Tree) -> Vec<(Program, Level)> {
-    let fenced = has_fencing(tree).then_some((Program::Fenced, Level::Problem));
+    let fenced =
+        (has_fencing(tree) || lease::is_used(tree)).then_some((Program::Fenced, Level::Problem));
     let rgmanager = has_services(tree).then_some((Program::Rgmanager, Level::Warning));
     let alerts = (!alerts::read(tree).is_empty()).then_some((Program::Alerts, Level::Warning));
     [fenced, rgmanager, alerts].into_iter().flatten().collect()

@@ -488,7 +488,7 @@ fn dropped_nodes(old: &Configuration, new: &Configuration) -> Vec<Finding> {
 fn lost_fencing(old: &Tree, new: &Tree, findings: &mut Vec<Finding>) {
     let before = unfenced(old);
     let lost: Vec<String> = unfenced(new).into_iter().filter(|it| !before.contains(it)).collect();
-    if !lost.is_empty() {
+    if !lost.is_empty() && !confdb::cluster::lease::replaces_fencing(new) {
         findings
             .retain(|it| it.level == Level::Problem || !lost.iter().any(|node| it.is_about(node)));
         let what = "no fence device is left for it, or none was added: nothing can prove that the \

@@ -163,6 +163,10 @@ pub(in crate::cluster) struct Parts {
     /// Never run on the same node as these services. "" removes this.
     #[arg(long, value_name = "SERVICE,...", value_delimiter = ',')]
     pub(super) apart_from: Vec<String>,
+    /// When another node may take over from a lost one: after its fencing (the default), or when
+    /// its lease has ended, which needs no fence device.
+    #[arg(long, value_name = "fence|lease", value_parser = ["fence", "lease"], hide_possible_values = true)]
+    pub(super) takeover: Option<String>,
     /// After a failure: restart, relocate, disable or restart-disable.
     #[arg(long, value_name = "POLICY")]
     pub(super) recovery: Option<String>,

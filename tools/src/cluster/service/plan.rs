@@ -314,7 +314,11 @@ fn colocation(tree: &Tree, parts: &Parts) -> Result<Vec<(String, String)>, Findi
 /// The attributes of the service itself.
 fn policies(parts: &Parts) -> Result<Vec<(String, String)>, Finding> {
     let option = |name: &str, value: &Option<String>| Some((name.to_owned(), value.clone()?));
-    let options = [option("domain", &parts.domain), option("recovery", &parts.recovery)];
+    let options = [
+        option("domain", &parts.domain),
+        option("recovery", &parts.recovery),
+        option("takeover", &parts.takeover),
+    ];
     let mut all: Vec<(String, String)> = options.into_iter().flatten().collect();
     all.extend(option("ready", &parts.ready));
     all.extend(option("claim", &parts.claim).into_iter().chain(option("claimed", &parts.claimed)));

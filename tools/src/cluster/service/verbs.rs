@@ -278,6 +278,8 @@ impl Session<'_, '_, '_> {
             object["checks"] = json!(checks);
             let provider = view.services.routing(&service.name).map(|it| it.to_string());
             object["provider"] = json!(provider);
+            let lease = view.services.describe_lease(&service.name);
+            object["lease"] = json!(view.services.lease(&service.name));
             object["recent_restarts"] = json!(view.services.recent_restarts(&service.name, now));
             let resources = resources.get(whole(&service.name));
             object["resources"] = json!(resources);
@@ -294,8 +296,16 @@ impl Session<'_, '_, '_> {
                 &duration(now - service.since(&assessment.times)),
                 &nodes,
                 &failed_starts,
-                [resources.map(|it| it.join(", ")), checks, provider, restarts, action, standbys]
-                    .map(Option::unwrap_or_default),
+                [
+                    resources.map(|it| it.join(", ")),
+                    lease,
+                    checks,
+                    provider,
+                    restarts,
+                    action,
+                    standbys,
+                ]
+                .map(Option::unwrap_or_default),
             ));
         }
         lines.extend(services.is_empty().then(|| "no service is configured".to_owned()));
@@ -326,7 +336,7 @@ fn describe(
     lasts: &str,
     nodes: &[(String, String)],
     failed_starts: &FailedStarts,
-    [resources, checks, provider, restarts, action, standbys]: [String; 6],
+    [resources, lease, checks, provider, restarts, action, standbys]: [String; 7],
 ) -> Vec<String> {
     let place = service.owner.as_ref().map(|node| format!(" on {node}")).unwrap_or_default();
     let frozen = if service.frozen { ", frozen" } else { "" };
@@ -337,6 +347,7 @@ fn describe(
     let mut rows = vec![
         ("reason", reason),
         ("resources", resources),
+        ("lease", lease),
         ("last check", service.unanswered.clone()),
         ("checks", checks),
         ("provider", provider),

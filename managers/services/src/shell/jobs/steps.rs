@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use resources::{Checked, Failure, Found, Outcome as Came, Runner, Service};
 use tokio::sync::mpsc;
+use tokio::time::Instant;
 
 use super::{News, SLOW_ACTION};
 use crate::machine::{CheckReport, Outcome};
@@ -14,6 +15,10 @@ use crate::shell::journal::Journal;
 
 /// Minimum time between two health checks.
 const MIN_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Time for which the wait for the end of a unit outlasts checks. Frequent checks would otherwise
+/// cancel it within the grace time of a cleanly stopped unit.
+const EXIT_WATCH_TIME: Duration = Duration::from_secs(10);
 
 /// Retry delay for probes of a service whose state is unknown, because its agents do not answer.
 const RETRY_DELAY: Duration = Duration::from_secs(5);
@@ -96,6 +101,7 @@ pub(super) async fn watch(
     let (service, older) = (&*definitions[0], &definitions[1..]);
     // The first result is always reported, because reports of earlier probes are out of date.
     let mut reported = None;
+    let mut exit = None;
     loop {
         let only_probes = maintenance.load(Ordering::Relaxed);
         if !only_probes && !runner.leftovers(service, older).is_empty() {
@@ -140,9 +146,14 @@ pub(super) async fn watch(
             return Outcome::Broken(words);
         }
         let pause = checked.next.max(MIN_CHECK_INTERVAL);
-        if let Ok(id) = tokio::time::timeout(pause, runner.await_exit(service)).await
-            && !maintenance.load(Ordering::Relaxed)
-        {
+        exit.take_if(|(since, _): &mut (Instant, _)| {
+            since.elapsed() >= EXIT_WATCH_TIME || !checked.repaired.is_empty()
+        });
+        let (_, ended) =
+            exit.get_or_insert_with(|| (Instant::now(), Box::pin(runner.await_exit(service))));
+        let Ok(id) = tokio::time::timeout(pause, ended).await else { continue };
+        exit = None;
+        if !maintenance.load(Ordering::Relaxed) {
             if let Some(words) = restart_unit(runner, service, &id, journal, reports).await {
                 return Outcome::Broken(words);
             }

@@ -30,6 +30,9 @@ const DEFAULTS: &str = "CONFIG_LOADER = ldapconfig\nCOROSYNC_LDAP_URL=ldap://\\\
 /// The option of `cluster setup` in the tutorial.
 const WITNESS: &str = " --witness http://witness/web";
 
+/// The part of the tutorial that needs a witness of our own, or three nodes.
+const LEASE: &str = " --takeover lease";
+
 const QNETD: &str = "[witness]# apt install corosync-qnetd\n\
                      [witness]# echo 'COROSYNC_QNETD_OPTIONS=\"-s req\"' \
                      >>/etc/default/corosync-qnetd";
@@ -43,7 +46,7 @@ enum Kind {
     Ldap,
 }
 
-pub(super) fn read(page: &str) -> String {
+pub(in crate::live) fn read(page: &str) -> String {
     fs::read_to_string(Path::new(SOURCE).join("docs").join(page)).expect("it is checked in")
 }
 
@@ -59,12 +62,13 @@ fn tutorial(kind: Kind) -> String {
     match kind {
         Kind::Witness | Kind::Ldap => page,
         Kind::Qnetd => page
+            .replace(LEASE, "")
             .replace(WITNESS, " --witness witness")
             .replace("[witness]# apt install ./cluster-witness_*.deb", QNETD)
             .replace("enable --now cluster-witness-server", "restart corosync-qnetd")
             .replace("./cluster-witness_*.deb", "corosync-qdevice")
             .replace("[node2]# sed ", "[node2, witness]# sed "),
-        Kind::TwoNode => page.replace(WITNESS, ""),
+        Kind::TwoNode => page.replace(WITNESS, "").replace(LEASE, ""),
         Kind::OtherPath => page
             .replace(setup, &set_path("node1, node2", setup))
             .replace(invite, &set_path("node3", invite)),

@@ -231,6 +231,10 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
         &[("diagnosis/network.rs", "open its firewall: nft insert rule")],
     ),
     (
+        "a_lapse_releases_only_what_has_run_with_a_lease",
+        &[("health/src/fencing.rs", "--takeover lease")],
+    ),
+    (
         "services_and_fence_devices_are_managed_by_command",
         &[
             ("fencing.rs", "cluster fence add NAME"),

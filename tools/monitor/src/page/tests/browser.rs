@@ -4,6 +4,7 @@
 //! Skipped with a message where Chromium or ChromeDriver is missing. `SCREENSHOTS=DIR` keeps
 //! pictures of each page.
 
+mod leases;
 mod operation;
 mod standbys;
 

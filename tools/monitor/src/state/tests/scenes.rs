@@ -252,6 +252,17 @@ pub(crate) fn report_readiness(state: &mut ClusterState, results: [CheckOutcome;
     });
 }
 
+/// `service:www` has a lease in this state.
+pub(crate) fn set_lease(state: &mut ClusterState, status: services::LeaseStatus) {
+    change_services(state, |services| {
+        let (mut json, www) = (serde_json::to_value(&*services).unwrap(), "service:www");
+        json["book"]["services"][www]["leases"] = serde_json::json!(["nginx"]);
+        json["guarded"] = serde_json::json!({ www: ["nginx"] });
+        json["lease_status"] = serde_json::json!({ www: status });
+        *services = serde_json::from_value(json).unwrap();
+    });
+}
+
 /// The unit of `service:www` was started again an hour ago.
 pub(crate) fn restart_unit(state: &mut ClusterState) {
     let at = Timestamp::now().as_second().unsigned_abs() - 3600;
