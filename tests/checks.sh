@@ -9,6 +9,8 @@ ci_live='test(/^live::(access|admission|agreed_key|callbacks|cman|conflicts|demo
 searches='test(/(^|::)long::/) - test(/^live::/) - kind(test) | test(/^(planted|run)::every_planted_bug_is_found$/)
     | test(/^key_agreement::tests::no_fault_during_(a_change|its_first_start)_/)
     | test(/^voting::(votes_set_during_a_state_transfer|a_split_during_a_return_.*_of_pcs$)/)
+    | test(/random::(a_redundant_network_hides|address_changes_exclude_no_member|busy_hosts_survive)/)
+    | test(crash_points::a_deliberate_group_membership_bug)
     | test(crash_points::interrupted_membership_changes) | test(search::seats_that_ignore_the_added_voters)'
 # These fill a limit or a file of many megabytes.
 limits='test(large_backups_are_removed_earlier) | test(parsing_needs_linear_time) | test(clients_cannot_exhaust_memory)

@@ -245,7 +245,7 @@ mod tests {
             (2, "<cman two_node='1' expected_votes='1'/>", "one of two nodes"),
             (2, "<quorumd label='q' votes='1'/>", "quorum disk"),
             (4, "<cman auto_tie_breaker='1'/>", "tie-breaker"),
-            (5, "<cman last_man_standing='1'/>", "lowered votes"),
+            (5, "<cman last_man_standing='1' wait_for_all='1'/>", "lowered votes"),
         ] {
             assert!(refused(nodes, more, &www).contains(why), "{more}");
         }

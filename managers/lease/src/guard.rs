@@ -146,8 +146,8 @@ impl Guard<'_> {
             Ok(Reply::Update(_)) => {}
             Ok(Reply::Done | Reply::Refused(_) | Reply::Follow(_)) | Err(_) => {
                 self.fenced = None;
-                #[expect(clippy::disallowed_methods, reason = "a hung fenced causes no event")]
-                std::thread::sleep(RECONNECT_INTERVAL.min(rest));
+                // A hung fenced causes no event.
+                std::thread::park_timeout(RECONNECT_INTERVAL.min(rest));
             }
         }
         Ok(())

@@ -94,8 +94,7 @@ pub(crate) struct World {
 impl World {
     /// Creates the simulated cluster for a random seed.
     fn new(seed: u64, logs: bool) -> Self {
-        let mut rng = fastrand::Rng::with_seed(seed);
-        let theme = Theme::of(seed);
+        let (mut rng, theme) = (fastrand::Rng::with_seed(seed), Theme::of(seed));
         let quiet = theme == Theme::Quiet;
         let watchdogs = watchdogs::are_used(seed).then(Watchdogs::default);
         // Watchdogs need a third vote, and a view without a manager needs two others.

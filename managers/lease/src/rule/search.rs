@@ -312,21 +312,24 @@ fn three_hosts_and_four_with_a_witness_never_have_two_owners() {
     }
 }
 
-#[test]
-fn the_search_finds_every_planted_bug() {
-    let is_missed = |bug: &&'static str| {
-        plant(Some(bug));
-        println!("searching with {bug}");
-        World::new(2, 1).search().is_some()
-    };
-    assert_eq!(Vec::from_iter(BUGS.into_iter().filter(is_missed)), [""; 0]);
-}
-
 mod long {
+    use super::{BUGS, World, plant};
+
+    #[test]
+    #[ignore = "slow"]
+    fn the_search_finds_every_planted_bug() {
+        let is_missed = |bug: &&'static str| {
+            plant(Some(bug));
+            println!("searching with {bug}");
+            World::new(2, 1).search().is_some()
+        };
+        assert_eq!(Vec::from_iter(BUGS.into_iter().filter(is_missed)), [""; 0]);
+    }
+
     #[test]
     #[ignore = "slow"]
     fn a_slow_fenced_gives_no_second_owner() {
-        let states = super::World::new(2, 1).search().expect("one owner");
+        let states = World::new(2, 1).search().expect("one owner");
         println!("FIGURE {states} states");
     }
 }

@@ -9,7 +9,7 @@ use crate::cluster::command::{Checked, Plan, Step};
 use crate::cluster::draft::Draft;
 use crate::cluster::finding::Finding;
 
-/// Refuses a lease beside an older release, and prints the takeover time and the limit of a new one.
+/// Refuses a new lease beside an older release, or prints its takeover time and its limit.
 pub(super) fn complete(draft: &Draft, service: &Service, plan: &mut Plan) -> Checked<()> {
     let leased = |text: &[u8]| {
         let conf = configuration(CONF, text).ok()?;
@@ -26,8 +26,8 @@ pub(super) fn complete(draft: &Draft, service: &Service, plan: &mut Plan) -> Che
     }
     let (name, wait, length) = (&service.name, wait(length).as_secs_f32(), length.as_secs_f32());
     plan.steps.push(Step::Note(format!(
-        "takeover after {wait:.1} s; a host that is paused as a whole may run {name} beside the new \
-         owner for {length:.0} s after it resumes"
+        "takeover after {wait:.1} s; a host that is paused as a whole may run {name} beside the \
+         new owner for {length:.0} s after it resumes"
     )));
     Ok(())
 }

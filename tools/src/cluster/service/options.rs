@@ -165,7 +165,8 @@ pub(in crate::cluster) struct Parts {
     pub(super) apart_from: Vec<String>,
     /// When another node may take over from a lost one: after its fencing (the default), or when
     /// its lease has ended, which needs no fence device.
-    #[arg(long, value_name = "fence|lease", value_parser = ["fence", "lease"], hide_possible_values = true)]
+    #[arg(long, value_name = "fence|lease", value_parser = ["fence", "lease"])]
+    #[arg(hide_possible_values = true)]
     pub(super) takeover: Option<String>,
     /// After a failure: restart, relocate, disable or restart-disable.
     #[arg(long, value_name = "POLICY")]

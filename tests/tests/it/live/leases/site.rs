@@ -172,7 +172,8 @@ impl Site {
 
     /// The status and the end of the journal of each running host.
     fn story(&self) -> String {
-        let line = "hostname; timeout 20 cluster status --full; journalctl --no-pager -o short-precise -n 70";
+        let line = "hostname; timeout 20 cluster status --full; \
+                    journalctl --no-pager -o short-precise -n 70";
         (0..3).filter(|it| self.is_on[*it]).map(|it| self.hosts.run(it, line).stdout).collect()
     }
 }

@@ -154,7 +154,8 @@ fn spare(hosts: &mut Machines, lease: &mut Rival) {
     power_on(hosts, 1 - owner);
     for (host, event) in [(1 - owner, "standby upgraded"), (owner, "owner upgraded")] {
         settle(hosts);
-        let packages = "./clusterd_*.deb ./libcluster1_*.deb ./cluster-witness_*.deb ./fenced_*.deb ./rgmanager_*.deb";
+        let packages = "./clusterd_*.deb ./libcluster1_*.deb ./cluster-witness_*.deb \
+                        ./fenced_*.deb ./rgmanager_*.deb";
         let _ = hosts.run_ok(host, &format!("cd /root/1 && apt install --reinstall {packages}"));
         report(hosts, event);
     }
