@@ -507,7 +507,9 @@ impl Fenced {
         let state = self.part.as_ref().map(|part| part.state.clone()).unwrap_or_default();
         let joined = self.part.is_some();
         let acting = state.standing == Standing::Acting;
-        View { me: self.me, joined, acting, domain: (*state.shared).clone() }
+        let exempt = state.shared.nodes().values().map(|it| it.name.clone());
+        let exempt = exempt.filter(|name| self.settings.is_exempt(name)).collect();
+        View { me: self.me, joined, acting, domain: (*state.shared).clone(), exempt }
     }
 
     fn publish(&self) {

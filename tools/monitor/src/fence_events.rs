@@ -20,7 +20,7 @@ pub(crate) fn news(at: i64, before: &View, now: &View) -> Vec<Event> {
     };
     let unknown = Node::default();
     let mut news = Vec::new();
-    for (id, node) in now.domain.nodes() {
+    for (id, node) in now.domain.nodes().iter().filter(|it| !now.exempt.contains(&it.1.name)) {
         let old = before.domain.nodes().get(id).unwrap_or(&unknown);
         let name = &node.name;
         if let (None, Some(victim)) = (&old.victim, &node.victim) {
@@ -74,4 +74,18 @@ fn failures(node: &Node) -> u32 {
 /// The output of a fence agent as one line.
 fn in_line(words: &str) -> String {
     words.replace('\n', "; ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{View, news};
+    use crate::state::tests::failed_fencing;
+
+    #[test]
+    fn a_node_whose_leases_replace_its_fencing_causes_no_event() {
+        let mut view = failed_fencing();
+        assert_eq!(news(0, &View::default(), &view).len(), 2);
+        view.exempt.insert(view.domain.nodes()[&3].name.clone());
+        assert!(news(0, &View::default(), &view).is_empty());
+    }
 }

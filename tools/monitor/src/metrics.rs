@@ -150,11 +150,13 @@ fn fence_values(values: &mut Values, view: &View) {
     for (id, node) in view.domain.nodes() {
         let id = id.to_string();
         let labels = [id.as_str(), node.name.as_str()];
-        let failures = node.victim.as_ref().map_or(0, |victim| victim.attempt);
+        let is_due = !view.exempt.contains(&node.name);
+        let victim = node.victim.as_ref().filter(|_| is_due);
+        let failures = victim.map_or(0, |victim| victim.attempt);
         values.flag("clusterd_fence_joined", &labels, node.joined);
-        values.flag("clusterd_fence_wanted", &labels, node.victim.is_some());
+        values.flag("clusterd_fence_wanted", &labels, victim.is_some());
         values.add("clusterd_fence_failures", &labels, failures.into());
-        values.flag("clusterd_fence_trouble", &labels, !node.trouble.is_empty());
+        values.flag("clusterd_fence_trouble", &labels, is_due && !node.trouble.is_empty());
         if let Some(safe) = node.safe.as_ref().filter(|safe| safe.proof != Proof::Left) {
             values.add("clusterd_fence_last_timestamp_seconds", &labels, float(safe.at));
         }

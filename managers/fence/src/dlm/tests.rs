@@ -27,7 +27,7 @@ fn join(view: &mut View, id: u32, boot: &str, at: u64) {
 fn two() -> View {
     let mut domain = Domain::default();
     domain.on_view([(1, 1), (2, 1)]);
-    let mut view = View { me: 1, joined: true, acting: true, domain };
+    let mut view = View { me: 1, joined: true, acting: true, domain, ..View::default() };
     join(&mut view, 1, "first", 0);
     join(&mut view, 2, "first", 0);
     report(&mut view, 4, seen(2, true, false));

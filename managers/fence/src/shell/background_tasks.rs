@@ -8,7 +8,7 @@ use tokio::task::{AbortHandle, JoinSet};
 
 use super::agent_metadata;
 use super::journal::Target;
-use super::{Fenced, Settings, call};
+use super::{Fenced, call};
 use crate::domain::{Domain, FenceAttempt};
 use crate::is_guest;
 use crate::node_agent::Input;
@@ -285,10 +285,8 @@ impl Fenced {
     /// without a proof for the daemon.
     pub(super) async fn show(&mut self) {
         let domain = self.part.as_ref().map(|part| &part.state.shared);
-        let Settings { plan, leases_suffice, .. } = &self.settings;
-        let has_method = |name| plan.by_name(name).is_some_and(|it| !it.methods.is_empty());
         let nodes = domain.map(|it| it.facts()).unwrap_or_default();
-        let nodes = nodes.iter().filter(|it| !leases_suffice || has_method(&it.name));
+        let nodes = nodes.iter().filter(|it| !self.settings.is_exempt(&it.name));
         let warnings = Vec::from_iter(nodes.filter_map(health::FencedNode::warning)).join("\n");
         let lost = |domain: &Domain| {
             let lost = domain.nodes().iter().filter(|(_, node)| node.needs_proof());

@@ -1,5 +1,7 @@
 //! Control protocol of `fenced`: requests of tools and other managers, and the replies.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
@@ -101,6 +103,8 @@ pub struct View {
     pub acting: bool,
     /// Replicated state of the domain.
     pub domain: Domain,
+    /// The nodes without a fence method, if leases take the place of their fencing.
+    pub exempt: BTreeSet<String>,
 }
 
 /// A request on its way to the main loop.

@@ -54,6 +54,11 @@ const LOG: &str = "fenced.log";
 const INFINITE: Duration = Duration::from_secs(10 * 365 * 86_400);
 
 impl Settings {
+    /// Whether leases take the place of the fencing of this node.
+    pub(super) fn is_exempt(&self, node: &str) -> bool {
+        self.leases_suffice && self.plan.by_name(node).is_none_or(|it| it.methods.is_empty())
+    }
+
     /// Reads the current cluster configuration.
     #[must_use]
     pub fn read(text: &[u8], options: &Options, paths: &HostPaths) -> Self {

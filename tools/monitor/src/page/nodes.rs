@@ -143,6 +143,7 @@ fn fence(node: &Node, view: &View, judgement: &Judgement) -> Markup {
         && !judgement.is_blind()
         && !judgement.is_silent(&node.name);
     let (severity, words) = match &known.victim {
+        _ if view.exempt.contains(&node.name) => (Severity::Note, "not needed with leases"),
         Some(victim) if victim.attempt > 0 => (Severity::Critical, "fencing failed, retrying"),
         Some(_) if known.work.is_some() => (Severity::Warning, "being fenced"),
         Some(_) => (Severity::Warning, "must be fenced"),

@@ -135,7 +135,7 @@ pub(crate) fn domain_of([one, two, three]: [&str; 3], missing: &[u32]) -> View {
     let nodes = names.into_iter().map(seen).collect();
     let report = Report { generation: 1, nodes, contest: false, clean_start: true };
     domain.on_command(1, Command::Report(report));
-    View { me: 1, joined: true, acting: true, domain }
+    View { me: 1, joined: true, acting: true, domain, ..View::default() }
 }
 
 /// The fence domain after node 3 was lost and its device has failed.
