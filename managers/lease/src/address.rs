@@ -51,7 +51,7 @@ struct Assigned {
 }
 
 impl Placement {
-    /// Completes a configured prefix length and interface from the smallest subnet with the address.
+    /// Completes the prefix length and the interface from the smallest subnet with the address.
     ///
     /// # Errors
     /// See [`Unplaced`].
@@ -92,13 +92,21 @@ pub(crate) fn assign(ip: IpAddr, placement: &Placement, rest: Duration) -> io::R
     let lifetimes = [preferred, valid, 0, 0].map(u32::to_ne_bytes).concat();
     let flags = libc::NLM_F_CREATE | libc::NLM_F_REPLACE;
     let mut more = attribute(libc::IFA_CACHEINFO, &lifetimes);
-    if ip.is_ipv6() {
+    if ip.is_ipv4() {
+        promote_secondaries(&placement.interface);
+    } else {
         // The lease does the job of duplicate address detection. A route of the host to the same
         // subnet must not get this lifetime.
         let route = if placement.is_routed { libc::IFA_F_NOPREFIXROUTE } else { 0 };
         more.extend(attribute(libc::IFA_FLAGS, &(libc::IFA_F_NODAD | route).to_ne_bytes()));
     }
     request(libc::RTM_NEWADDR, flags, ip, placement, &more)
+}
+
+/// Without this setting, the end of the first address of an IPv4 subnet also ends all later ones.
+/// systemd makes it the default, so a failure, as in a container, is harmless there.
+fn promote_secondaries(interface: &str) {
+    let _ = std::fs::write(format!("/proc/sys/net/ipv4/conf/{interface}/promote_secondaries"), "1");
 }
 
 /// Deletes an address from all interfaces.

@@ -71,6 +71,11 @@ impl control::Answer for Reply {
     }
 }
 
+/// Whether `fenced` runs on this host.
+pub async fn is_served(run_dir: &Path) -> bool {
+    UnixStream::connect(run_dir.join(Request::SOCKET)).await.is_ok()
+}
+
 /// Passes on the views of `fenced`, also after its restart.
 pub async fn follow(run_dir: PathBuf, views: watch::Sender<View>) {
     while !views.is_closed() {

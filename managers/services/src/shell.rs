@@ -631,7 +631,8 @@ async fn remember_former(jobs: &mut Jobs, first: bool, paths: &HostPaths, me: &c
 }
 
 async fn runner(paths: &HostPaths, journal: Journal) -> Runner {
-    let host = Host { work: paths.run_dir.join("agents"), ..Host::default() };
+    let run_dir = paths.run_dir.clone();
+    let host = Host { work: run_dir.join("agents"), run_dir, ..Host::default() };
     let runner = Runner::new(host, std::sync::Arc::new(move |line| journal.log(line)));
     // Leftover agents of an earlier manager must not finish after this manager has probed the
     // services.

@@ -96,7 +96,8 @@ pub fn is_up(text: &[u8], service: &str, scratch: &Path) -> io::Result<bool> {
         let Some(service) = plan.services.iter().find(|it| it.name == service) else {
             return false;
         };
-        let host = Host { work: scratch.join("agents"), ..Host::default() };
+        let run_dir = HostPaths::of_process().run_dir;
+        let host = Host { work: scratch.join("agents"), run_dir, ..Host::default() };
         let found = Runner::new(host, Arc::new(|_| {})).probe(service).await;
         // A service without resources of its own is never up.
         found.is_up

@@ -25,6 +25,8 @@ pub struct Host {
     pub guests: PathBuf,
     /// Directory for the pid files of running agents. The output of services is stored next to it.
     pub work: PathBuf,
+    /// The run directory of all daemons, which has the files of the leases.
+    pub run_dir: PathBuf,
 }
 
 impl Default for Host {
@@ -36,16 +38,12 @@ impl Default for Host {
             units: "/etc/systemd/system".into(),
             guests: "/etc/libvirt/qemu/autostart".into(),
             work: "/run/cluster/agents".into(),
+            run_dir: "/run/cluster".into(),
         }
     }
 }
 
 impl Host {
-    /// The run directory of all daemons.
-    pub(super) fn run_dir(&self) -> &Path {
-        self.work.parent().unwrap_or(&self.work)
-    }
-
     /// File for the output of a resource.
     pub(super) fn output(&self, resource: &str) -> PathBuf {
         self.outputs().join(plain_name(resource))

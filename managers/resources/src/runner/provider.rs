@@ -32,7 +32,7 @@ impl Runner {
     ) {
         let (began, mut schedule) = (Instant::now(), Schedule::default());
         // A lease can end before this manager learns of that.
-        let files = Files::new(self.host.run_dir());
+        let files = Files::new(&self.host.run_dir);
         let is_up = || {
             provider.leases.iter().all(|it| files.is_held(it))
                 && (provider.addresses.is_empty() || link::has_any(&provider.addresses))

@@ -66,7 +66,7 @@ impl Lab {
         let folders = Folders { own: dir.join("own"), ocf: dir.join("ocf") };
         let [systemctl, systemd, units, guests, work] =
             ["systemctl", "systemd", "units", "guests", "work"].map(|name| dir.join(name));
-        let host = Host { folders, systemctl, systemd, units, guests, work };
+        let host = Host { folders, systemctl, systemd, units, guests, work, run_dir: dir.clone() };
         let lab = Self::of(dir, host);
         lab.program("ocf/resource.d/test/thing", THING);
         lab

@@ -10,7 +10,8 @@ use self::site::{ADDRESS, Layout, Site};
 /// A unit that ignores its stop, so that only a kill ends it.
 const STUBBORN: &str = "mkdir -p /run/systemd/system/job.service.d && \
                         printf '[Service]\\nKillSignal=CONT\\nTimeoutStopSec=1h\\n' \
-                        >/run/systemd/system/job.service.d/stubborn.conf && systemctl daemon-reload";
+                        >/run/systemd/system/job.service.d/stubborn.conf && \
+                        systemctl daemon-reload";
 
 const MEEK: &str = "rm /run/systemd/system/job.service.d/stubborn.conf && systemctl daemon-reload";
 
@@ -140,4 +141,37 @@ fn a_leased_address_follows_the_instances_of_a_clone() {
     site.expect(0, "ip -6 address show dynamic", 0, "fd00::7/64");
     site.power_off(0);
     site.until(1, "ip -6 address show dynamic | grep fd00::7/64");
+}
+
+#[test]
+#[ignore = "root"]
+fn a_change_is_checked_and_awaited_like_a_new_service() {
+    let site = Site::new(Layout::Pair);
+    let unit = "[Service]\\nKillMode=process\\nExecStart=sleep infinity\\n";
+    (0..2).for_each(|host| {
+        site.ok(host, &format!("printf '{unit}' >/run/systemd/system/loose.service"));
+    });
+    site.ok(0, "cluster service add loose --systemd loose");
+    site.expect(0, "cluster service change loose --takeover lease", 3, "KillMode=process");
+    site.ok(0, "cluster service remove loose");
+    site.expect(0, "cluster service change www --ready 'curl -u a:S3cret x'", 3, "has a secret");
+
+    // The second address of a subnet that only the service has.
+    site.ok(0, "sysctl -q net.ipv4.conf.all.promote_secondaries=0");
+    site.ok(0, "sysctl -q net.ipv4.conf.eth0.promote_secondaries=0");
+    for address in ["10.9.0.1", "10.9.0.2"] {
+        let also = format!("--also --ip {address}/24%eth0");
+        site.ok(0, &format!("cluster service change www --timeout 30 {also}"));
+        site.expect(0, "ip address show dynamic", 0, address);
+    }
+    site.expect(0, "sysctl -n net.ipv4.conf.eth0.promote_secondaries", 0, "1");
+}
+
+#[test]
+#[ignore = "root"]
+fn a_standby_without_fenced_is_not_ready() {
+    let site = Site::new(Layout::Pair);
+    site.until(0, "cluster status | grep '^OK '");
+    site.ok(1, "systemctl stop fenced");
+    site.until(0, "cluster status --full | tr -s ' \\n' ' ' | grep 'which gets its lease'");
 }

@@ -358,10 +358,11 @@ impl Proposal {
     }
 }
 
-/// Whether resources other than health checks differ. A check has no start, and changes at once.
+/// Whether resources other than health checks differ, or get or lose their leases. A check has no
+/// start, and changes at once.
 fn changes_started(old: &Definition, new: &Definition) -> bool {
-    let [old, new] = [old, new].map(|it| it.resources.iter().filter(|it| !is_check(&it.0)));
-    old.ne(new)
+    let [before, after] = [old, new].map(|it| it.resources.iter().filter(|it| !is_check(&it.0)));
+    old.is_leased != new.is_leased || before.ne(after)
 }
 
 /// Waits until new and changed services run, and those that the change moves or starts.

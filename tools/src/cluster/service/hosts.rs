@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
+use confdb::cluster::lease::is_leased;
 use confdb::{Handle, Tree};
 use health::Program;
 
@@ -40,6 +41,10 @@ pub(in crate::cluster) struct Definition {
     pub(in crate::cluster) resources: Vec<(String, BTreeMap<String, String>)>,
     /// The attributes `claim` and `claimed`.
     pub(super) provider: [String; 2],
+    /// The attribute `ready`.
+    pub(super) ready: String,
+    /// Whether the resources run under guards, which accept only some units.
+    pub(in crate::cluster) is_leased: bool,
     /// The only nodes that may run the service; `None` if all may.
     only: Option<Vec<String>>,
 }
@@ -76,7 +81,8 @@ pub(in crate::cluster) fn definitions(tree: &Tree) -> BTreeMap<String, Definitio
         let resources = own.into_iter().chain(descendants(tree, element)).map(resource).collect();
         let (only, primary) = (plan::restricted_to(tree, element), service.primary(tree));
         let provider = ["claim", "claimed"].map(|key| value(tree, element, key));
-        let it = Definition { service, resources, provider, only };
+        let (ready, is_leased) = (value(tree, element, "ready"), is_leased(tree, element));
+        let it = Definition { service, resources, provider, ready, is_leased, only };
         all.extend(primary.map(|service| (service.id(), Definition { service, ..it.clone() })));
         all.insert(id, it);
     }
@@ -105,7 +111,9 @@ pub(in crate::cluster) fn check(
     let found = in_parallel(members, |node| {
         let is_checked = |(id, it): &(&String, &Definition)| {
             let is_known = |old: &Definition| {
-                old.resources == it.resources && old.provider == it.provider && old.allows(node)
+                (&old.resources, &old.provider, old.is_leased)
+                    == (&it.resources, &it.provider, it.is_leased)
+                    && old.allows(node)
             };
             it.allows(node) && !old.get(*id).is_some_and(is_known)
         };

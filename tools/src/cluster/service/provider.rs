@@ -1,4 +1,4 @@
-//! The objections of the gate to new commands `claim` and `claimed`.
+//! The objections of the gate to new commands `claim`, `claimed` and `ready`.
 
 use std::collections::BTreeMap;
 
@@ -15,16 +15,17 @@ pub(in crate::cluster) fn objections(
 ) -> Vec<Finding> {
     let is_mixed = facts.services.as_ref().is_ok_and(|it| it.acting && !it.services.has_claims());
     let objection = |(id, it): (&String, &Definition)| {
-        let is_known = old.get(id).is_some_and(|old| old.provider == it.provider);
-        if is_known || it.provider.iter().all(String::is_empty) {
-            return None;
-        }
-        let (what, remedy) = if it.provider.iter().any(|line| has_secret(line)) {
+        let old = old.get(id);
+        let has_new_claim = old.is_none_or(|old| old.provider != it.provider)
+            && it.provider.iter().any(|line| !line.is_empty());
+        let ready = old.is_none_or(|old| old.ready != it.ready).then_some(&it.ready);
+        let mut lines = it.provider.iter().filter(|_| has_new_claim).chain(ready);
+        let (what, remedy) = if lines.any(|line| has_secret(line)) {
             (
                 "has a secret in a command, which all users of its node could read",
                 "let a script read it from a file, as in /usr/share/doc/clusterd/docs/providers.md",
             )
-        } else if is_mixed {
+        } else if is_mixed && has_new_claim {
             ("would not get its address from an older rgmanager", "upgrade all nodes first")
         } else {
             return None;
@@ -38,7 +39,13 @@ pub(in crate::cluster) fn objections(
 /// is read from a file is safe, because only root can see the environment.
 fn has_secret(line: &str) -> bool {
     let is_literal = |secret: &String| !secret.trim_start_matches('"').starts_with(['$', '`', '/']);
+    let words = Vec::from_iter(line.split_whitespace());
+    let is_login = |pair: &[&str]| {
+        matches!(pair[0], "-u" | "--user")
+            && pair[1].split_once(':').is_some_and(|it| !it.1.trim_matches(['"', '\'']).is_empty())
+    };
     line.to_ascii_lowercase().contains("authorization:")
+        || line.contains("curl") && words.windows(2).any(is_login)
         || text::secrets::inside(line).iter().any(is_literal)
 }
 
@@ -54,6 +61,7 @@ mod tests {
             "HCLOUD_TOKEN=S3cret hcloud floating-ip assign 1 $CLUSTER_NODE",
             "doctl --access-token S3cret compute reserved-ip get 203.0.113.5",
             "curl https://user:S3cret@api.example/ip",
+            "curl -u user:S3cret https://api.example/ip",
         ] {
             assert!(has_secret(line), "{line}");
         }
@@ -62,6 +70,7 @@ mod tests {
             "curl -fsS -H @/etc/api.header https://api.example/ip",
             "HCLOUD_TOKEN=$(cat /etc/hcloud) hcloud floating-ip assign 1 $CLUSTER_NODE",
             "move --token-file /etc/token",
+            "runuser -u www-data -- nginx -t",
         ] {
             assert!(!has_secret(line), "{line}");
         }

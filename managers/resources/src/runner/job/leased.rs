@@ -62,6 +62,11 @@ impl Job {
         {
             return Answer::Absent("a lease needs systemd, and the package fenced".to_owned());
         }
+        if self.does == (JobAction::Validate { thorough: false })
+            && !lease::control::is_served(&self.host.run_dir).await
+        {
+            return Answer::Failed("fenced, which gets its lease, does not run".to_owned());
+        }
         match (&resource, &self.means) {
             (Resource::Address(ip), ResourceBackend::Ocf { parameters, .. }) => {
                 self.leased_address(&resource, *ip, parameters).await
@@ -74,13 +79,13 @@ impl Job {
     }
 
     fn is_held(&self, resource: &Resource) -> bool {
-        Files::new(self.host.run_dir()).is_held(&resource.name())
+        Files::new(&self.host.run_dir).is_held(&resource.name())
     }
 
     /// The status of a resource that does not run. A probe must not overlook its guard, which would
     /// keep other nodes from starting it.
     fn stopped(&self, resource: &Resource) -> Answer {
-        let has_guard = Files::new(self.host.run_dir()).exists(&resource.name());
+        let has_guard = Files::new(&self.host.run_dir).exists(&resource.name());
         if has_guard && !self.watches() {
             Answer::Failed("it has stopped, and still has its guard".to_owned())
         } else {
@@ -188,7 +193,7 @@ impl Job {
     /// Waits for the lease. The guard of an address has added it then.
     async fn start_guard(&self, resource: &Resource, placement: Option<&Placement>) -> Answer {
         if !self.is_held(resource)
-            && let Err(why) = Files::new(self.host.run_dir()).want(resource, placement)
+            && let Err(why) = Files::new(&self.host.run_dir).want(resource, placement)
         {
             return Answer::Failed(format!("its lease cannot be requested: {why}"));
         }
@@ -211,7 +216,7 @@ impl Job {
             }
         }
         // The guard may have failed to end the resource, or that may have run without one.
-        let (resource, run_dir) = (resource.clone(), self.host.run_dir().to_owned());
+        let (resource, run_dir) = (resource.clone(), self.host.run_dir.clone());
         let ended =
             tokio::task::spawn_blocking(move || lease::guard::end(&resource, &run_dir)).await;
         let ended = ended.unwrap_or_else(|why| Err(why.into()));
