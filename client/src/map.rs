@@ -30,6 +30,11 @@ pub const SERVICES: &str = "runtime.config.services";
 /// `cluster.conf`.
 pub const UNUSED: &str = "runtime.config.unused";
 
+/// Key by which `cluster accept-loss` gives up the configurations of the absent hosts, by setting
+/// it to any value. Reading it returns why not all members have stored the last consent yet, or an
+/// empty string. The key is not listed, and absent in release 0.5.
+pub const CONSENT: &str = "runtime.config.consent";
+
 /// Key in which `fenced` lists the nodes that have no proof of their stop, running ones too, each
 /// as a line with its id, a space and its name. The key is absent unless `fenced` is in the domain,
 /// and has quorum.

@@ -21,6 +21,7 @@
 //! In two-node mode both partitions are quorate, so one can switch while the other aborts.
 
 mod complete;
+mod consent;
 pub mod edition;
 pub mod message;
 pub mod output;
@@ -35,6 +36,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use self::complete::Completion;
+pub use self::consent::Consent;
 pub use self::edition::{Digest, Edition, Origin, ReplicaState, VersionStatus};
 pub use self::message::{Message, MessageError, ProposalOptions};
 pub use self::output::{Event, Outcome, Output, ProposalError};
@@ -96,6 +98,7 @@ impl Replica {
                 key_fingerprint,
                 defers: true,
                 origin: Origin::of(&text),
+                consent: Consent::UNKNOWN,
             },
             text,
             ring: BTreeMap::new(),
@@ -193,6 +196,7 @@ impl Replica {
             self.report_status(node);
             self.report_key(node);
         }
+        self.announce_consent();
         self.offer();
         self.complete();
     }
@@ -456,6 +460,7 @@ impl Replica {
         }
         let nodes: Vec<u32> = self.ring.keys().copied().collect();
         nodes.into_iter().for_each(|node| self.report_status(node));
+        self.announce_consent();
         self.offer();
         self.complete();
     }
@@ -475,6 +480,7 @@ impl Replica {
             self.report_status(by);
         }
         self.report(Event::Aborted { version, by, why });
+        self.announce_consent();
         self.complete();
     }
 

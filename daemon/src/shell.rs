@@ -11,6 +11,7 @@
 mod addresses;
 mod alarm;
 pub mod clock;
+mod consent;
 mod corosync;
 pub(crate) mod directory;
 mod directory_updates;
@@ -170,6 +171,7 @@ impl Shell {
         let now = self.clock.now();
         self.start_keys(now);
         self.start_register(now);
+        self.start_consent(now);
         self.readiness.ready();
         self.sources.directory.set_pace(Some(self.follower.pace()));
         self.drain(now);
@@ -236,6 +238,7 @@ impl Shell {
                 self.input(now, Input::Stored(seq));
             }
             LoopEvent::Register(done) => self.on_register_file(done),
+            LoopEvent::Consent(written) => self.on_consent_written(written),
             LoopEvent::Reload(done) => self.reloaded(done),
             LoopEvent::KeyFiles(done) => self.on_key_files(done),
             LoopEvent::Names(found) => self.named(found),
@@ -397,6 +400,7 @@ impl Shell {
         self.finish_unchanged_reload();
         self.follow_file(now);
         self.follow_register(now);
+        self.follow_consent();
         let mut deadline = self.execute(now, Until::Wait);
         if self.faults.due <= now {
             self.report_faults(now);
@@ -525,6 +529,7 @@ impl Shell {
             .chain(self.key_owner.as_ref().and_then(KeyOwner::trouble))
             .chain(lost)
             .chain(names.outdated())
+            .chain(self.consent_wait())
             .chain(self.reporter.waits())
             .chain(self.last_quorum_wait())
             .chain(self.record_trouble())

@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 
 use sha2::{Digest as _, Sha256};
 
+use super::consent::{self, Consent};
 use super::version::{has_revision, number, rank};
 use crate::cluster::identity::{UUID, Uuid};
 pub use crate::digest::Digest;
@@ -97,6 +98,8 @@ pub struct ReplicaState {
     pub defers: bool,
     /// The cluster that the configuration of the node belongs to.
     pub origin: Origin,
+    /// The last consent to a loss that this configuration descends from.
+    pub consent: Consent,
 }
 
 /// The `uuid` of a configuration. Version numbers of different origins are not comparable.
@@ -184,6 +187,7 @@ impl VersionStatus {
 /// 1. The members of a quorate cluster take precedence, so that a joining node cannot change a
 ///    running cluster. If there are none, as after a cold start, the nodes of the most frequent
 ///    [`Origin`] count, so that a host of another cluster does not keep the others out.
+///    Among the nodes that count, one that has missed the [`Consent`] of another has no say.
 /// 2. The highest version number wins, because only a quorate cluster or an operator can have
 ///    created it. Former members do not take precedence: they may have missed a later commit (seed
 ///    13511).
@@ -192,11 +196,12 @@ impl VersionStatus {
 /// 4. A newer version on any node wins if a node with the winning version had accepted it. It may
 ///    have been committed before that node was lost.
 pub(super) fn target(ring: &BTreeMap<u32, ReplicaState>) -> Option<Edition> {
-    let quorate = ring.values().any(|state| state.quorate);
     let origins = prevailing_origins(ring);
+    let quorate = ring.values().any(|state| state.quorate);
     let counts = |state: &ReplicaState| {
         if quorate { state.quorate } else { origins.contains(&state.origin) }
     };
+    let ring = &consent::kept(ring, counts);
     let candidates = || ring.iter().filter(|(_, state)| counts(state));
     let highest = candidates().map(|(_, state)| rank(state.edition.version)).max()?;
     let count =
@@ -247,7 +252,8 @@ pub(super) fn decided(
     }
     let members = || ring.values().filter(|state| state.edition == *target);
     let accepted = |edition: &Edition| members().any(|member| member.accepted.contains(edition));
-    let held = ring.iter().map(|(&node, state)| (node, state.edition));
+    let kept = consent::kept(ring, |state| state.edition == *target);
+    let held = kept.into_iter().map(|(node, state)| (node, state.edition));
     let newer = held.filter(|(_, held)| held.is_newer(target) && accepted(held));
     newer.max_by_key(|(node, held)| (*held, Reverse(*node)))
 }

@@ -14,8 +14,8 @@
 use bytes::{Buf, TryGetError};
 use thiserror::Error;
 
-use super::Rejection;
 use super::edition::{Digest, Edition, MAX_ACCEPTED, Origin, ReplicaState};
+use super::{Consent, Rejection};
 use crate::cluster::identity::Uuid;
 use crate::load::text::MAX_TEXT_LEN;
 
@@ -260,6 +260,23 @@ impl Origin {
     }
 }
 
+impl Consent {
+    /// The beginning of the digest that carries a consent in its last 8 bytes.
+    const TAG: [u8; 24] = [0xfe; 24];
+
+    /// A consent travels like the origin.
+    fn encode(self) -> Option<Edition> {
+        let digest = [&Self::TAG[..], &self.0.to_be_bytes()].concat().try_into().ok()?;
+        (self != Self::UNKNOWN).then(|| Edition { version: 0, digest: Digest::from_bytes(digest) })
+    }
+
+    fn decode(edition: &Edition) -> Option<Self> {
+        let rest =
+            edition.digest.bytes().strip_prefix(&Self::TAG).filter(|_| edition.version == 0)?;
+        Some(Self(u64::from_be_bytes(rest.try_into().ok()?)))
+    }
+}
+
 impl ReplicaState {
     /// Encodes the state: quorate flag (1), edition (40), key fingerprint (8), number of accepted
     /// editions (1), accepted editions (40 each).
@@ -269,7 +286,8 @@ impl ReplicaState {
         put_edition(&mut bytes, &self.edition);
         bytes.extend(self.key_fingerprint.to_be_bytes());
         let defers = self.defers.then_some(Edition::NONE);
-        let markers: Vec<Edition> = defers.into_iter().chain(self.origin.encode()).collect();
+        let markers: Vec<Edition> =
+            [defers, self.origin.encode(), self.consent.encode()].into_iter().flatten().collect();
         let room = MAX_ACCEPTED - markers.len();
         let newest = &self.accepted[self.accepted.len().saturating_sub(room)..];
         bytes.push(u8::try_from(newest.len() + markers.len()).unwrap_or(0));
@@ -302,8 +320,11 @@ impl ReplicaState {
             (0..count).map(|_| self::edition(rest)).collect::<Result<Vec<_>, _>>()?;
         let defers = accepted.first() == Some(&Edition::NONE);
         let origin = accepted.iter().find_map(Origin::decode).unwrap_or(Origin::Unknown);
-        accepted.retain(|it| *it != Edition::NONE && Origin::decode(it).is_none());
-        Ok((Self { edition, quorate, accepted, key_fingerprint, defers, origin }, bytes))
+        let consent = accepted.iter().find_map(Consent::decode).unwrap_or_default();
+        accepted.retain(|it| {
+            *it != Edition::NONE && Origin::decode(it).is_none() && Consent::decode(it).is_none()
+        });
+        Ok((Self { edition, quorate, accepted, key_fingerprint, defers, origin, consent }, bytes))
     }
 }
 

@@ -258,6 +258,9 @@ impl Shell {
         if let Some(reply) = self.guard_replacements(request.session, &command) {
             return self.sources.ipc.reply(request, &reply);
         }
+        if let Some(reply) = self.consent_request(&command) {
+            return self.sources.ipc.reply(request, &reply);
+        }
         if matches!(command, Command::Leave(Leave { remove: true, .. }))
             && self.recorder.as_ref().is_some_and(Recorder::is_unwritable)
         {

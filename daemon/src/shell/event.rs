@@ -23,6 +23,8 @@ pub(super) enum LoopEvent {
     Stored(RingSeq),
     /// The file of the register was read or written.
     Register(super::register::Done),
+    /// A write of the last consent has ended.
+    Consent(super::consent::Written),
     /// A file operation on the configuration has finished.
     Reload(Done),
     /// A file about the key was written.

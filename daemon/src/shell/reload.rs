@@ -120,6 +120,8 @@ pub(super) struct Text {
     pub text: Arc<[u8]>,
     /// The cluster uses it already. It is staged again until this node can use it, too.
     pub in_use: bool,
+    /// The cluster has had a consent without this node, which has given up its file.
+    pub is_given_up: bool,
 }
 
 /// Runs jobs on the configuration file, one at a time.
@@ -508,6 +510,9 @@ impl Worker {
             match own_file {
                 Some(it) if text.in_use => {
                     let own = it.file.read().unwrap_or_default();
+                    if text.is_given_up && !it.gives_way(&own, &text) {
+                        return Err(ReloadError::GivenUp);
+                    }
                     evaluation.has_newer_file =
                         it.standing(&own, text.version, &text.text) == Standing::Newer;
                 }

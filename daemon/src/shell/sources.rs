@@ -10,6 +10,7 @@ use tokio::task::yield_now;
 use tokio::time::{Interval, MissedTickBehavior, interval};
 
 use super::alarm::Alarm;
+use super::consent::ConsentStore;
 use super::directory::Directory;
 use super::disk::Disk;
 use super::event::LoopEvent;
@@ -36,6 +37,8 @@ pub(super) struct Sources {
     pub disk: Disk,
     /// The file of the register; `None` in an embedded node, and without a configuration.
     pub register: Option<RegisterStore>,
+    /// The file of the last consent; `None` like the register, and with an LDAP directory.
+    pub consent: Option<ConsentStore>,
     /// Changes of the configuration file.
     pub reload: Reload,
     /// The files about the key.
@@ -85,6 +88,7 @@ impl Sources {
             incoming = self.ipc.next() => LoopEvent::Client(incoming),
             stored = self.disk.stored() => LoopEvent::Stored(stored),
             done = RegisterStore::next(self.register.as_mut()) => LoopEvent::Register(done),
+            done = ConsentStore::next(self.consent.as_mut()) => LoopEvent::Consent(done),
             done = self.reload.next() => LoopEvent::Reload(done),
             done = self.key_files.next() => LoopEvent::KeyFiles(done),
             found = self.names.found() => LoopEvent::Names(found),

@@ -40,6 +40,7 @@ use self::persistent_state::{PersistentState, recall};
 use self::waiting::Waited;
 use super::alarm::Alarm;
 use super::clock::{self, Clock};
+use super::consent::ConsentStore;
 use super::corosync::Corosync;
 use super::directory::Directory;
 use super::directory::follower::Follower;
@@ -118,6 +119,9 @@ pub enum StartError {
         /// Minimum length of a key.
         least: usize,
     },
+    /// A consent to a loss has given up the configuration; the remedy.
+    #[error("{0}")]
+    GivenUp(String),
     /// Another daemon is running.
     #[error("another clusterd is running: it holds {}", .0.display())]
     Running(PathBuf),
@@ -480,12 +484,12 @@ fn open(
         ),
     };
     let is_daemon = !embedded && !options.no_config;
-    let register = is_daemon.then(|| RegisterStore::open(options, &settings));
     let sources = Sources {
         net,
         ipc,
         disk: Disk::new(prepared.store),
-        register: register.transpose().map_err(system("start the register"))?,
+        register: open_register(options, &settings, is_daemon)?,
+        consent: if is_daemon { ConsentStore::open(options, &config.held.text)? } else { None },
         reload,
         key_files: KeyFiles::new(options.lib_dir.clone()),
         names,
@@ -521,6 +525,15 @@ fn open(
     })
 }
 
+fn open_register(
+    options: &Options,
+    settings: &Settings,
+    is_daemon: bool,
+) -> Result<Option<RegisterStore>, StartError> {
+    let register = is_daemon.then(|| RegisterStore::open(options, settings)).transpose();
+    register.map_err(|why| StartError::System("start the register", why.to_string()))
+}
+
 fn configure(
     net: &mut Net,
     options: &Options,
@@ -554,6 +567,7 @@ impl StartError {
         match self {
             Self::Configuration(_)
             | Self::Directory(_)
+            | Self::GivenUp(_)
             | Self::Local(LocalError::Unknown { .. }) => 8,
             Self::Read { what, .. } if *what == CONFIGURATION => 8,
             Self::Running(_) => 18,

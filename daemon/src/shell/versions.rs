@@ -48,6 +48,7 @@ impl Shell {
                 let result = result.map(|new| Box::new(Reconfiguration { separates, ..*new }));
                 self.stack.tried(now, request, as_text(result));
             }
+            Done::Staged(_, Err(ReloadError::GivenUp)) => self.give_up_configuration(),
             Done::Staged(ticket, staged) => {
                 let staged = staged.and_then(|new| self.accept_key(ticket, new));
                 let separates = staged.as_ref().ok().and_then(|new| self.objection(new));
@@ -145,7 +146,8 @@ impl Shell {
             FileJob::Fetch(request) => self.fetch(request),
             FileJob::Try { request, text } => self.sources.reload.try_out(request, text),
             FileJob::Stage { ticket, version, text, in_use } => {
-                self.sources.reload.stage(Text { ticket, version, text, in_use });
+                let is_given_up = in_use && self.stack.is_given_up();
+                self.sources.reload.stage(Text { ticket, version, text, in_use, is_given_up });
             }
             FileJob::Unstage(ticket) => {
                 self.forget_key(ticket);

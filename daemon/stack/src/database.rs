@@ -16,6 +16,7 @@
 //! |   | 4: defined in `files/message.rs` |
 
 pub(crate) mod arbiter;
+mod consent;
 mod files;
 pub(crate) mod quorum_check;
 mod requests;
@@ -74,6 +75,8 @@ pub(crate) struct Database {
     staged: Option<(Ticket, Box<Reconfiguration>)>,
     /// Version applied last, until its file is written, and the client request that waits for this.
     switched: Option<(Ticket, Option<PendingChange>)>,
+    /// Version applied last, until a write of its file has succeeded.
+    unwritten: Option<Ticket>,
     /// Whether the text is a copy from an LDAP directory.
     copied: bool,
     /// Whether this node has tried to read the directory and cannot.
@@ -140,6 +143,7 @@ impl Database {
             pending: None,
             staged: None,
             switched: None,
+            unwritten: None,
             copied: config.held.copied,
             blind: false,
             blinds: NodeSet::new(),
@@ -381,6 +385,7 @@ impl Database {
         ticket: Ticket,
         result: Result<(), String>,
     ) -> Option<(Requester, Reloaded)> {
+        self.unwritten.take_if(|last| *last == ticket && result.is_ok());
         let (_, waiting) = self.switched.take_if(|(last, _)| *last == ticket)?;
         let PendingChange { author, warnings } = waiting?;
         let (version, unwritten) = (self.config_version(), result.err());
@@ -414,6 +419,7 @@ impl Database {
                     let staged = self.staged.take_if(|(staged, _)| *staged == ticket);
                     let (_, revision) = staged.expect("what was accepted here was staged here");
                     (self.switched, self.has_new_key) = (Some((ticket, None)), false);
+                    self.unwritten = Some(ticket);
                     return Some(StackAction::Switch(revision));
                 }
                 Output::Announce => return Some(StackAction::Introduce),

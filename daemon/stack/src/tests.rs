@@ -329,6 +329,7 @@ pub(crate) fn config(id: u32, boot: u64, last: RingSeq, file: File) -> Config {
     }
 }
 
+mod consents;
 mod departing;
 mod faults;
 mod hazards;

@@ -15,6 +15,7 @@ fn side(nodes: &[u32], claim: &Claim, version: u64) -> Ring {
         key_fingerprint: 0,
         defers: true,
         origin: Origin::Unnamed,
+        consent: confdb::replica::Consent::UNKNOWN,
     };
     let (configured, claim) = (claim.seats.clone(), claim.arbiter().claim);
     let candidate = Candidate { state, configured, claim };

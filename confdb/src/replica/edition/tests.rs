@@ -17,6 +17,7 @@ fn ring(nodes: &[(u32, u64, &str, bool)]) -> BTreeMap<u32, ReplicaState> {
                 key_fingerprint: 0,
                 defers: false,
                 origin: Origin::Unnamed,
+                consent: Consent::UNKNOWN,
             },
         )
     };
@@ -164,4 +165,55 @@ fn the_newest_revision_wins_after_a_cold_start() {
         Some(edition(old, "a {")),
         "a joining node does not change a running cluster"
     );
+}
+
+/// Node 1 has version 5 and a consent. The others have missed that, and have a higher version.
+fn after_consent(quorate: [bool; 2]) -> BTreeMap<u32, ReplicaState> {
+    let [kept, lost] = quorate;
+    let mut ring = ring(&[(1, 5, "kept", kept), (2, 9, "lost", lost), (3, 9, "lost", lost)]);
+    for (node, state) in &mut ring {
+        state.defers = true;
+        state.consent = if *node == 1 { Consent(7) } else { Consent::NEVER };
+    }
+    ring
+}
+
+#[test]
+fn a_consent_outranks_a_higher_version_unless_only_the_others_are_quorate() {
+    for quorate in [[false, false], [true, false], [true, true]] {
+        assert_eq!(target(&after_consent(quorate)), Some(edition(5, "kept")), "{quorate:?}");
+    }
+    assert_eq!(target(&after_consent([false, true])), Some(edition(9, "lost")));
+}
+
+#[test]
+fn a_given_up_version_is_not_completed_for_a_node_that_had_accepted_it() {
+    let mut ring = after_consent([true, false]);
+    ring.get_mut(&1).expect("it is there").accept(edition(9, "lost"));
+    assert_eq!(target(&ring), Some(edition(5, "kept")));
+    assert_eq!(decided(&ring, &edition(5, "kept")), None);
+}
+
+#[test]
+fn a_consent_counts_neither_in_another_cluster_nor_beside_release_0_5() {
+    for (node, origin) in [(1, Origin::Named(Uuid(1))), (3, Origin::Unknown)] {
+        for quorate in [false, true] {
+            let mut ring = after_consent([quorate; 2]);
+            ring.get_mut(&node).expect("it is there").origin = origin;
+            assert_eq!(target(&ring), Some(edition(9, "lost")), "{origin:?}");
+        }
+    }
+}
+
+#[test]
+fn a_node_without_a_record_is_not_given_up() {
+    let mut ring = after_consent([false; 2]);
+    ring.get_mut(&2).expect("it is there").consent = Consent::UNKNOWN;
+    assert_eq!(target(&ring), Some(edition(9, "lost")));
+}
+
+#[test]
+fn a_consent_outranks_the_previous_one_whatever_the_clock_shows() {
+    assert_eq!([0, 7, 9].map(|now| Consent(7).next(now)), [8, 8, 9].map(Consent));
+    assert!(Consent::UNKNOWN.next(0) > Consent::NEVER);
 }

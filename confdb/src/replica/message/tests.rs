@@ -41,11 +41,12 @@ fn state() -> impl Strategy<Value = ReplicaState> {
     let accepted = vec(edition(), 0..=MAX_ACCEPTED);
     let named = (1..=u128::MAX).prop_map(|it| Origin::Named(Uuid(it)));
     let origin = prop_oneof![Just(Origin::Unknown), Just(Origin::Unnamed), named];
-    (edition(), any::<(bool, bool)>(), accepted, any::<u64>(), origin).prop_map(
-        |(edition, (quorate, defers), mut accepted, key_fingerprint, origin)| {
+    let consent = prop_oneof![Just(0), any::<u64>()].prop_map(Consent);
+    (edition(), any::<(bool, bool)>(), accepted, any::<u64>(), origin, consent).prop_map(
+        |(edition, (quorate, defers), mut accepted, key_fingerprint, origin, consent)| {
             let markers = usize::from(defers) + usize::from(origin != Origin::Unknown);
-            accepted.truncate(MAX_ACCEPTED - markers);
-            ReplicaState { edition, quorate, accepted, key_fingerprint, defers, origin }
+            accepted.truncate(MAX_ACCEPTED - markers - usize::from(consent != Consent::UNKNOWN));
+            ReplicaState { edition, quorate, accepted, key_fingerprint, defers, origin, consent }
         },
     )
 }
@@ -67,8 +68,8 @@ proptest! {
     fn only_the_newest_accepted_versions_are_sent(state in state()) {
         let accepted: Vec<Edition> =
             (1..=8).map(|version| Edition { version, digest: Digest::of(b"x") }).collect();
-        let origin = Origin::Unnamed;
-        let all = ReplicaState { accepted: accepted.clone(), defers: true, origin, ..state };
+        let (origin, consent) = (Origin::Unnamed, Consent::UNKNOWN);
+        let all = ReplicaState { accepted: accepted.clone(), defers: true, origin, consent, ..state };
         let (read, _) = ReplicaState::decode(&all.encode()).expect("it is valid");
         prop_assert_eq!(&read.accepted[..], &accepted[2..]);
     }

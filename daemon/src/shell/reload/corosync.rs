@@ -93,6 +93,18 @@ impl OwnFile {
         }
     }
 
+    /// Whether the file with the content `own` has this text, or [`OwnFile::update`] replaces it.
+    /// Any other file could count as the newer one after the next start.
+    pub(super) fn gives_way(&self, own: &[u8], new: &Text) -> bool {
+        match self.standing(own, new.version, &new.text) {
+            Standing::Equal => true,
+            Standing::Outdated => {
+                config_version(own) <= config_version(&new.text) && self.file.closed().is_none()
+            }
+            Standing::Newer | Standing::Diverged => false,
+        }
+    }
+
     /// Stores a version of the cluster as that of the file, if the file has its text.
     fn record(&self, version: u64, text: &[u8]) -> Result<(), DiskError> {
         let own = self.file.read().ok().filter(|own| common_digest(own) == common_digest(text));

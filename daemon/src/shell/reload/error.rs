@@ -31,6 +31,8 @@ pub(crate) enum ReloadError {
         quoted = text::operand(.0)
     )]
     Removed(String),
+    #[error("a consent to a loss has given up the file of this node")]
+    GivenUp,
     #[error(transparent)]
     NeedsRestart(#[from] NeedsRestart),
     #[error("{0}, which follows once fenced and rgmanager have stopped")]

@@ -290,7 +290,10 @@ impl Members {
             return false;
         }
         if from != me && !self.nodes.is_admitted(me) {
-            self.missed.note(MissedEvent::States(votes));
+            // A member introduces itself again when it has stored a consent.
+            if !self.missed.members().contains(&from) {
+                self.missed.note(MissedEvent::States(votes));
+            }
             return false;
         }
         // Other nodes that wait for this version join when they introduce themselves.

@@ -1,6 +1,7 @@
 //! Clusters with a `corosync.conf` of `pcs`, `crm`, `pvecm` and others. The tests use the tools of
 //! Debian's package `corosync`.
 
+mod consent;
 mod effects;
 mod last_quorum;
 mod ownership;

@@ -7,6 +7,7 @@
 //! `SEEDS=A..B` selects the clusters. A seed fixes the random numbers, but not the timing.
 
 mod campaign;
+mod configuration;
 mod ledger;
 mod past;
 mod recovery;

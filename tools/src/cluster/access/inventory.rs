@@ -111,7 +111,7 @@ pub(in crate::cluster) const STATE_DIR: &str = "\"${CLUSTER_LIB_DIR:-/var/lib/cl
 
 /// The state that is no secret, but that a later cluster would take for its own. Ring sequences and
 /// lock numbers stay, because they must only rise, and so do the logs.
-const STATE: [&str; 14] = [
+const STATE: [&str; 15] = [
     "register*",
     "incomplete_*",
     "files",
@@ -123,6 +123,7 @@ const STATE: [&str; 14] = [
     "guarded_services.json",
     "lease_terms.json",
     "last_quorum_*",
+    "last_consent",
     "qdisk-identity",
     "wrong-fence-ports",
     "key_holders.json",

@@ -1,10 +1,16 @@
-//! The part of a consent that keeps the configuration of this side. Among nodes that start together
-//! the highest version number wins, so the consent raises it above that of any absent host.
+//! The part of a consent that keeps the configuration of this side: all members store the consent,
+//! which then outranks every version of an absent host.
+//!
+//! The version number also rises above any that such a host is likely to have. A running node never
+//! goes back to a lower one, so the host would otherwise wait for the operator.
 
+use client::Error;
 use client::confdb::Edit;
+use client::map::{CONSENT, Map, Value};
+use client::proto::Reason;
 use confdb::Configuration;
 
-use super::Side;
+use super::{Side, connect};
 use crate::cluster::command::Step;
 use crate::cluster::draft::written_file;
 use crate::cluster::finding::Finding;
@@ -45,17 +51,42 @@ fn raised(version: u32, now: i64) -> u32 {
     time.max(version.saturating_add(if is_repeated { 1 } else { MIN_STEP }))
 }
 
-/// The steps that raise the version. An LDAP directory has only one history, and needs none.
+/// An LDAP directory has only one history, and needs no step.
 pub(super) fn steps(side: &Side, here: &Host, conf: &Configuration) -> Vec<Step> {
-    let now = || jiff::Timestamp::now().as_second();
     if Environment::from_env().uses_directory() {
         return Vec::new();
     }
-    if conf.tree.original().is_some() {
-        let what = "a host that returns with a later corosync.conf may replace this one";
-        let warning = Finding::warning([&here.name], what, "copy the file to it before it starts");
-        let steps = corosync::set_version(here, raised(conf.cluster.config_version, now()));
-        return steps.unwrap_or_else(|| vec![Step::Warn(warning)]);
+    let own = side.clone();
+    let give = Step::call("give up the configurations of the absent hosts".to_owned(), move || {
+        Ok(Vec::from_iter(give().map_err(|why| own.failure(&why))?))
+    });
+    [give].into_iter().chain(raise(side, here, conf)).collect()
+}
+
+/// Passes the consent to the daemon, and returns the wait for the disks. That keeps the connection,
+/// because a daemon that restarts forgets a consent that it has not stored.
+fn give() -> Result<Option<Step>, Error> {
+    let mut daemon = connect()?;
+    // Release 0.5 has no such key.
+    if let Err(Error::Refused { reason: Reason::Absent, .. }) = daemon.map_get(Map::Keys, CONSENT) {
+        return Ok(None);
+    }
+    daemon.map_set(Map::Keys, CONSENT, Value::U8(1))?;
+    let missing = move || match daemon.map_get(Map::Keys, CONSENT) {
+        Ok(lack) => lack.as_text().filter(|it| !it.is_empty()).map(str::to_owned),
+        Err(why) => Some(why.to_string()),
+    };
+    Ok(Some(Step::Until("all members have stored the consent".to_owned(), Box::new(missing))))
+}
+
+fn raise(side: &Side, here: &Host, conf: &Configuration) -> Vec<Step> {
+    let now = || jiff::Timestamp::now().as_second();
+    if conf.tree.original().is_some() && corosync::is_of_proxmox() {
+        let what = "Proxmox VE may replace corosync.conf with that of a host that returns";
+        let remedy = "reinstall that host before it starts";
+        return vec![Step::Warn(Finding::warning([&here.name], what, remedy))];
+    } else if conf.tree.original().is_some() {
+        return corosync::set_version(here, raised(conf.cluster.config_version, now()));
     }
     vec![side.call("raise the version of the configuration".to_owned(), move |daemon| {
         let old = daemon.status().map_err(|why| why.to_string())?.config_version;

@@ -16,8 +16,10 @@ use crate::cluster::host_report::Host;
 use crate::cluster::plan::{Action, CONF_MODE, HostTask, shell_quote};
 use crate::loader::Environment;
 
-/// Proxmox VE overwrites the file of each node with this one.
-const OF_PROXMOX: &str = "/etc/pve/corosync.conf";
+/// Whether Proxmox VE overwrites the file of each node with one of its own.
+pub(in crate::cluster) fn is_of_proxmox() -> bool {
+    Path::new("/etc/pve/corosync.conf").exists()
+}
 
 pub(super) fn switch(
     here: &Host,
@@ -31,7 +33,7 @@ pub(super) fn switch(
     };
     // The reload would also activate these differences.
     let unused = here.report.unused.lines().next().unwrap_or_default();
-    if Path::new(OF_PROXMOX).exists() {
+    if is_of_proxmox() {
         return refuse("Proxmox VE writes its corosync.conf, so this command cannot change it");
     } else if !unused.is_empty() {
         let what = format!("its files differ from the settings in use: {unused}");
@@ -48,11 +50,12 @@ pub(super) fn switch(
     Ok(Switch { forth: activate(here, changed), back: activate(here, former) })
 }
 
-/// The steps that set `config_version`. `None` if this command cannot change the file.
-pub(in crate::cluster) fn set_version(here: &Host, version: u32) -> Option<Vec<Step>> {
-    let text = here.report.corosync_conf.as_deref()?;
-    let is_ours = !Path::new(OF_PROXMOX).exists() && here.report.unused.is_empty();
-    is_ours.then(|| activate(here, with_version(text, version)))
+/// The steps that set `config_version`. There are none if the reload would also activate other
+/// changes of the files.
+pub(in crate::cluster) fn set_version(here: &Host, version: u32) -> Vec<Step> {
+    let text =
+        here.report.corosync_conf.as_deref().filter(|_| here.report.unused.trim().is_empty());
+    text.map(|text| activate(here, with_version(text, version))).unwrap_or_default()
 }
 
 fn activate(here: &Host, text: String) -> Vec<Step> {

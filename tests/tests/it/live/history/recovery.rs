@@ -15,7 +15,12 @@ fn commands(section: &str) -> Vec<String> {
 
 /// Runs each command of a section once. `adapt` replaces the arguments that are examples.
 #[track_caller]
-fn run_section(site: &Site<'_>, host: usize, section: &str, adapt: impl Fn(&str) -> String) {
+pub(super) fn run_section(
+    site: &Site<'_>,
+    host: usize,
+    section: &str,
+    adapt: impl Fn(&str) -> String,
+) {
     let commands = commands(section);
     assert!(!commands.is_empty(), "{section}");
     for line in commands {
@@ -62,18 +67,18 @@ pub(super) fn until_primary(site: &Site<'_>, host: usize) {
 }
 
 /// A command that changes the configuration.
-fn set_token(millis: u32) -> String {
+pub(super) fn set_token(millis: u32) -> String {
     format!("VISUAL='sed -i s/token=.1.../token=\"{millis}/' cluster config edit")
 }
 
-fn has_token(site: &Site<'_>, host: usize, millis: u32) -> bool {
+pub(super) fn has_token(site: &Site<'_>, host: usize, millis: u32) -> bool {
     let text = fs::read_to_string(site.lab.home(host).config()).unwrap_or_default();
     text.contains(&format!("token=\"{millis}\""))
 }
 
 /// The first host continues alone with a push and this many changes of the configuration, and is
 /// lost. The second one starts.
-fn leave_second_host_behind(site: &Site<'_>, changes: u32) {
+pub(super) fn leave_second_host_behind(site: &Site<'_>, changes: u32) {
     site.set_up(1);
     push(site, 0, "common");
     site.wait("both hosts have the file", || site.file(1, "common").exists());
@@ -410,7 +415,7 @@ mod long {
         });
     }
 
-    /// The first host meets the history of the two others, which has the higher version and runs
+    /// The first host meets the history of the two others, which has the later consent and runs
     /// the service `b`. Then these are switched off.
     fn leave_first_host_alone(site: &Site<'_>) {
         site.set_up(1);
@@ -420,15 +425,18 @@ mod long {
         follow(site, 0, "no quorum here", "The majority is lost");
         push(site, 0, "kept");
         site.off(0);
-        (1..3).for_each(|host| site.on(host));
+        site.on(1);
+        follow(site, 1, "no quorum here", "The majority is lost");
         push(site, 1, "forked");
         site.until(1, "cluster service enable b");
-        let raise = "s/config_version=.[0-9]*./config_version=\"2000000000\"/";
-        site.until(1, &format!("sed -i '{raise}' $CLUSTER_CONF && cman_tool version -r"));
         site.until(1, &set_token(1200));
-        site.hosts().for_each(|host| site.off(host));
+        site.off(1);
+        // With the third host, the second one would continue its history before they meet.
+        site.wait("the histories meet", || {
+            (0..2).for_each(|host| site.on(host));
+            site.run(0, "cluster status --full | grep 'has another history'").code == Some(0)
+        });
         site.until_complete();
-        site.until(0, "cluster status --full | grep 'has another history'");
         site.until(0, "cluster service show b | grep started");
         (1..3).for_each(|host| site.off(host));
     }
@@ -502,11 +510,6 @@ mod long {
             push(site, 0, "kept");
             // The first host fences the second one before it promotes.
             until_primary(site, 0);
-            site.on(1);
-            site.until(0, "cluster status --full | grep 'iscsi2 is not admitted'");
-            let raise =
-                "sed -i 's/config_version=.1./config_version=\"2000000000\"/' $CLUSTER_CONF";
-            run_section(site, 0, "A node has another", |it| format!("{raise} && {it}"));
             site.until_complete();
             follow(site, 0, "has another history than iscsi2", "Two histories meet");
             push(site, 0, "later");
