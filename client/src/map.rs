@@ -31,8 +31,8 @@ pub const SERVICES: &str = "runtime.config.services";
 pub const UNUSED: &str = "runtime.config.unused";
 
 /// Key by which `cluster accept-loss` gives up the configurations of the absent hosts, by setting
-/// it to any value. Reading it returns why not all members have stored the last consent yet, or an
-/// empty string. The key is not listed, and absent in release 0.5.
+/// it to any value. Reading it returns why this node has not stored that consent, or an empty
+/// string. The key is not listed, and absent in release 0.5.
 pub const CONSENT: &str = "runtime.config.consent";
 
 /// Key in which `fenced` lists the nodes that have no proof of their stop, running ones too, each

@@ -7,7 +7,7 @@
 //!
 //! A node sends only a consent that is on its disk.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use super::edition::{Origin, ReplicaState, VersionStatus};
 use super::version::has_revision;
@@ -23,7 +23,7 @@ impl Consent {
     /// on. It may descend from any consent, so it is never given up.
     pub const UNKNOWN: Self = Self(0);
 
-    /// The node has been quorate, and no member had a consent.
+    /// All nodes have met, and none had a consent.
     pub const NEVER: Self = Self(1);
 
     /// The consent that follows this one at a Unix time.
@@ -59,21 +59,24 @@ fn all_have_consents(ring: &BTreeMap<u32, ReplicaState>) -> bool {
 }
 
 impl Replica {
-    fn current_states(&self) -> impl Iterator<Item = &ReplicaState> {
-        self.current().map(|node| &self.ring[&node])
+    fn is_current(&self, state: &ReplicaState) -> bool {
+        self.target
+            .is_some_and(|it| VersionStatus::of(&state.edition, &it) == VersionStatus::Current)
     }
 
     /// The latest consent of this node, and of those that use the version of the cluster.
     #[must_use]
     pub fn latest_consent(&self) -> Consent {
-        self.current_states().map(|it| it.consent).fold(self.state.consent, Ord::max)
+        let own = self.state.consent;
+        let later = self.ring.values().filter(|it| it.consent > own && self.is_current(it));
+        later.map(|it| it.consent).max().unwrap_or(own)
     }
 
     /// Whether this node has missed a consent of one that uses the version of the cluster.
     #[must_use]
     pub fn is_given_up(&self) -> bool {
-        all_have_consents(&self.ring)
-            && self.current_states().any(|it| self.state.has_missed_consent_of(it))
+        self.ring.values().any(|it| self.state.has_missed_consent_of(it) && self.is_current(it))
+            && all_have_consents(&self.ring)
     }
 
     /// Whether this node has a given-up `cluster.conf` that the one of the cluster cannot replace,
@@ -87,27 +90,18 @@ impl Replica {
             && self.is_given_up()
     }
 
-    /// The consent that this node must store instead of its own.
-    #[must_use]
-    pub fn consent_to_store(&self) -> Option<Consent> {
-        let due = if !self.uses_target() {
-            return None;
-        } else if self.current_states().any(|it| it.origin == Origin::Unknown) {
-            Consent::UNKNOWN
-        } else if self.state.quorate {
-            self.latest_consent().max(Consent::NEVER)
-        } else {
-            self.latest_consent()
+    /// The consent that this node must store instead of its own. Any of the `configured` nodes that
+    /// is absent may have one.
+    pub fn consent_to_store(&self, mut configured: impl Iterator<Item = u32>) -> Option<Consent> {
+        let is_old = |it: &ReplicaState| it.origin == Origin::Unknown && self.is_current(it);
+        let is_here = |node| self.status(node) == Some(VersionStatus::Current);
+        let due = match self.latest_consent() {
+            _ if self.ring.values().any(is_old) => Consent::UNKNOWN,
+            latest if latest > Consent::NEVER || self.state.consent == Consent::NEVER => latest,
+            _ if configured.all(is_here) => Consent::NEVER,
+            _ => Consent::UNKNOWN,
         };
-        (due != self.state.consent).then_some(due)
-    }
-
-    /// The nodes that use the version of the cluster, and have not reported this consent yet. There
-    /// are none beside a node of release 0.5.
-    #[must_use]
-    pub fn without_consent(&self, consent: Consent) -> BTreeSet<u32> {
-        let lacks = |node: &u32| self.ring[node].consent < consent && all_have_consents(&self.ring);
-        self.current().filter(lacks).collect()
+        (due != self.state.consent && self.uses_target()).then_some(due)
     }
 
     /// Sets the consent that is on the disk of this node.

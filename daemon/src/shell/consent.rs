@@ -40,8 +40,8 @@ pub(super) type Written = (Consent, io::Result<()>);
 pub(super) struct ConsentStore {
     file: ConsentFile,
     stored: Consent,
-    /// The last consent that was given to this daemon.
-    given: Consent,
+    /// A consent that was given to this daemon and is not stored, or why it is dropped.
+    given: Result<Option<Consent>, String>,
     /// The version of the last write. Another one may rename the cluster.
     edition: Option<Edition>,
     /// At most one write.
@@ -66,7 +66,7 @@ impl ConsentStore {
         if record.is_given_up {
             return Err(StartError::GivenUp(given_up(&file.config, &file.path)));
         }
-        let (stored, given) = (record.consent, Consent::UNKNOWN);
+        let (stored, given) = (record.consent, Ok(None));
         Ok(Some(Self { file, stored, given, edition: None, writes: JoinSet::new(), error: None }))
     }
 
@@ -131,8 +131,8 @@ impl Shell {
             return self.give_up_configuration();
         }
         let Some(store) = &mut self.sources.consent else { return };
-        let due = self.stack.consent_to_store().unwrap_or(store.stored);
-        let due = if store.given > store.stored { due.max(store.given) } else { due };
+        let given = store.given.as_ref().ok().copied().flatten();
+        let due = given.or_else(|| self.stack.consent_to_store()).unwrap_or(store.stored);
         store.update(due, self.stack.edition(), self.stack.text());
     }
 
@@ -156,8 +156,8 @@ impl Shell {
                 if consent > store.stored.max(Consent::NEVER) {
                     info!(target: "confdb", "stored the consent to a loss");
                 }
-                if consent >= store.given {
-                    store.given = Consent::UNKNOWN;
+                if store.given == Ok(Some(consent)) {
+                    store.given = Ok(None);
                 }
                 (store.stored, store.error) = (consent, None);
                 self.stack.consent_stored(now, consent);
@@ -166,6 +166,9 @@ impl Shell {
                 let why = format!("cannot write {}: {why}", store.file.path.display());
                 if store.error.is_none() {
                     warn!(target: "confdb", "{why}");
+                }
+                if store.given == Ok(Some(consent)) {
+                    store.given = Err(why.clone());
                 }
                 (store.edition, store.error) = (None, Some(why));
             }
@@ -176,7 +179,7 @@ impl Shell {
     /// The wait for a write of a consent that has failed.
     pub(super) fn consent_wait(&self) -> Option<String> {
         let store = self.sources.consent.as_ref()?;
-        let is_due = store.given.max(self.stack.latest_consent()) > Consent::NEVER;
+        let is_due = self.stack.latest_consent() > store.stored.max(Consent::NEVER);
         let why = store.error.as_ref().filter(|_| is_due)?;
         Some(format!("the disk to store the consent to a loss: {why}"))
     }
@@ -184,24 +187,20 @@ impl Shell {
     /// The reply to a request about the key [`CONSENT`]; `None` for other requests.
     pub(super) fn consent_request(&mut self, command: &Command) -> Option<Reply> {
         let store = self.sources.consent.as_mut()?;
-        let latest = store.given.max(self.stack.latest_consent());
         if let Command::Map(MapCommand::Set { map: Which::Keys, key, .. }) = command
             && key == CONSENT
             && self.stack.is_member()
         {
-            store.given = latest.next(clock::wall().as_secs());
+            store.given = Ok(Some(self.stack.latest_consent().next(clock::wall().as_secs())));
             self.follow_consent();
             Some(Reply::Map(Ok(Found::Done)))
         } else if let Command::Map(MapCommand::Get { map: Which::Keys, key }) = command
             && key == CONSENT
         {
-            let lack = match (&store.error, self.stack.without_consent(latest)) {
-                (Some(why), _) => why.clone(),
-                (None, None) => "the members are changing".to_owned(),
-                (None, Some(nodes)) => {
-                    let lacks = |id| format!("{} has not stored it", self.reporter.name(id));
-                    Vec::from_iter(nodes.into_iter().map(lacks)).join(", ")
-                }
+            let lack = match &store.given {
+                Ok(None) => String::new(),
+                Ok(Some(_)) => "the disk has not replied".to_owned(),
+                Err(why) => why.clone(),
             };
             Some(Reply::Map(Ok(Found::Value(Value::from(lack)))))
         } else {

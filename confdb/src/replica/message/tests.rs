@@ -68,8 +68,8 @@ proptest! {
     fn only_the_newest_accepted_versions_are_sent(state in state()) {
         let accepted: Vec<Edition> =
             (1..=8).map(|version| Edition { version, digest: Digest::of(b"x") }).collect();
-        let (origin, consent) = (Origin::Unnamed, Consent::UNKNOWN);
-        let all = ReplicaState { accepted: accepted.clone(), defers: true, origin, consent, ..state };
+        let (defers, origin, consent) = (true, Origin::Unnamed, Consent::UNKNOWN);
+        let all = ReplicaState { accepted: accepted.clone(), defers, origin, consent, ..state };
         let (read, _) = ReplicaState::decode(&all.encode()).expect("it is valid");
         prop_assert_eq!(&read.accepted[..], &accepted[2..]);
     }

@@ -3,7 +3,9 @@
 
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
 
+use confdb::load::corosync::is_corosync;
 use confdb::replica::{Consent, Digest, MAX_TEXT_LEN};
 use os::file::{PUBLIC, replace};
 
@@ -25,11 +27,13 @@ pub(super) struct ConsentFile {
     pub path: PathBuf,
     /// The configuration file, which may differ from the text in use.
     pub config: PathBuf,
+    /// Whether the file has the mark of a given-up configuration. A late write must not erase it.
+    is_final: Arc<Mutex<bool>>,
 }
 
 impl ConsentFile {
     pub(super) fn new(lib_dir: &Path, config: PathBuf) -> Self {
-        Self { path: lib_dir.join("last_consent"), config }
+        Self { path: lib_dir.join("last_consent"), config, is_final: Arc::default() }
     }
 
     /// Reads the record of the cluster that has this configuration.
@@ -44,19 +48,25 @@ impl ConsentFile {
         if cluster != cluster_of(text) {
             return Ok(Record::default());
         }
-        Ok(Record { consent, is_given_up: digest != NO_DIGEST && digest == self.digest()? })
+        Ok(Record { consent, is_given_up: digest != NO_DIGEST && digest == self.digest(text)? })
     }
 
     pub(super) fn write(&self, record: Record, text: &[u8]) -> io::Result<()> {
-        let digest = if record.is_given_up { self.digest()? } else { NO_DIGEST.to_owned() };
+        let mut is_final = self.is_final.lock().unwrap_or_else(PoisonError::into_inner);
+        if *is_final {
+            return Ok(());
+        }
+        *is_final = record.is_given_up;
+        let digest = if record.is_given_up { self.digest(text)? } else { NO_DIGEST.to_owned() };
         let line = format!("{} {digest} {}\n", record.consent.0, cluster_of(text));
         self.path.parent().map_or(Ok(()), std::fs::create_dir_all)?;
         replace(&self.path, PUBLIC, line.as_bytes())
     }
 
-    fn digest(&self) -> io::Result<String> {
-        let text = text::read_file(&self.config, MAX_TEXT_LEN)?;
-        Ok(const_hex::encode(Digest::of(&text).bytes()))
+    /// The digest of the given-up text: a `cluster.conf` in use, or the file of a `corosync.conf`.
+    fn digest(&self, used: &[u8]) -> io::Result<String> {
+        let file = is_corosync("", used).then(|| text::read_file(&self.config, MAX_TEXT_LEN));
+        Ok(const_hex::encode(Digest::of(file.transpose()?.as_deref().unwrap_or(used)).bytes()))
     }
 }
 
@@ -107,10 +117,10 @@ mod tests {
         let dir = Scratch::new("given-up").unwrap();
         let file = ConsentFile::new(dir.path(), dir.path().join("cluster.conf"));
         let (lost, kept) = (text("name='a' alias='lost'"), text("name='a'"));
-        std::fs::write(&file.config, &lost).unwrap();
-        file.write(Record { consent: Consent::NEVER, is_given_up: true }, &lost).unwrap();
-        assert!(file.read(&lost).unwrap().is_given_up);
         std::fs::write(&file.config, &kept).unwrap();
+        file.write(Record { consent: Consent::NEVER, is_given_up: true }, &lost).unwrap();
+        file.write(Record::default(), &lost).unwrap();
+        assert!(file.read(&lost).unwrap().is_given_up);
         assert_eq!(
             file.read(&kept).unwrap(),
             Record { consent: Consent::NEVER, is_given_up: false }

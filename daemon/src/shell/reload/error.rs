@@ -31,7 +31,7 @@ pub(crate) enum ReloadError {
         quoted = text::operand(.0)
     )]
     Removed(String),
-    #[error("a consent to a loss has given up the file of this node")]
+    #[error("the file of this node has other changes, or is read-only")]
     GivenUp,
     #[error(transparent)]
     NeedsRestart(#[from] NeedsRestart),

@@ -1,7 +1,7 @@
 //! The consent that the configuration descends from, for the shell, which stores it.
 
 use confdb::replica::Consent;
-use totem::{Instant, NodeId, NodeSet};
+use totem::{Instant, NodeId};
 
 use crate::Stack;
 
@@ -37,15 +37,7 @@ impl Stack {
     #[must_use]
     pub fn consent_to_store(&self) -> Option<Consent> {
         let database = &self.members.database;
-        database.replica.consent_to_store().filter(|_| database.unwritten.is_none())
-    }
-
-    /// The members that have not reported this consent; `None` while this node is no member, or
-    /// the members change.
-    #[must_use]
-    pub fn without_consent(&self, consent: Consent) -> Option<NodeSet> {
-        let database = &self.members.database;
-        let nodes = database.replica.without_consent(consent).into_iter();
-        database.is_current(database.me).then(|| nodes.filter_map(NodeId::new).collect())
+        let configured = self.members.nodes.configured().map(NodeId::get);
+        database.replica.consent_to_store(configured).filter(|_| database.unwritten.is_none())
     }
 }

@@ -96,23 +96,29 @@ fn a_given_up_version_neither_replaces_nor_excludes_the_kept_one() {
 fn all_members_store_a_consent_and_pass_it_on() {
     let mut cluster = Cluster::new([(KEPT, 1), (KEPT, 1), (9, 1)]);
     cluster.start(&[1, 2]);
-    let lacking = |it: &Cluster| it.world.stacks[&node(1)].without_consent(Consent(7));
-    assert_eq!(lacking(&cluster), Some(set(&[1, 2])));
     cluster.store(1, Consent(7));
     cluster.settle();
-    assert_eq!(lacking(&cluster), Some(set(&[])));
     cluster.cut_power();
     cluster.start(&[2, 3]);
     assert_eq!([2, 3].map(|id| cluster.is_member(id)), [true, false]);
 }
 
 #[test]
-fn only_a_quorum_shows_that_there_has_been_no_consent() {
-    let mut cluster = Cluster::new([(KEPT, 0); 3]);
-    cluster.start(&[1]);
+fn only_all_nodes_together_show_that_there_has_been_no_consent() {
+    let mut cluster = Cluster::new([(KEPT, 0), (KEPT, Consent::NEVER.0), (KEPT, 0)]);
+    cluster.start(&[1, 2]);
     assert_eq!(cluster.disks[&1].1, Consent::UNKNOWN);
-    cluster.start(&[2]);
-    assert_eq!([1, 2].map(|id| cluster.disks[&id].1), [Consent::NEVER; 2]);
+    cluster.start(&[3]);
+    assert_eq!([1, 2, 3].map(|id| cluster.disks[&id].1), [Consent::NEVER; 3]);
+}
+
+#[test]
+fn nodes_that_have_lost_a_consent_keep_their_later_changes() {
+    let mut cluster = Cluster::new([(KEPT, 7), (9, 0), (9, 0)]);
+    cluster.start(&[2, 3]);
+    cluster.cut_power();
+    cluster.start(&[1, 2]);
+    assert_eq!([1, 2].map(|id| cluster.disks[&id]), [(9, Consent(7)); 2]);
 }
 
 #[test]

@@ -157,6 +157,8 @@ fn a_change_is_checked_and_awaited_like_a_new_service() {
     site.expect(0, "cluster service change www --ready 'curl -u a:S3cret x'", 3, "has a secret");
 
     // The second address of a subnet that only the service has.
+    // A container has the settings of its own network read-only, unlike a host.
+    site.ok(0, "mount -m -t proc proc /run/proc && mount --bind /run/proc/sys/net /proc/sys/net");
     site.ok(0, "sysctl -q net.ipv4.conf.all.promote_secondaries=0");
     site.ok(0, "sysctl -q net.ipv4.conf.eth0.promote_secondaries=0");
     for address in ["10.9.0.1", "10.9.0.2"] {

@@ -1,5 +1,5 @@
-//! The part of a consent that keeps the configuration of this side: all members store the consent,
-//! which then outranks every version of an absent host.
+//! The part of a consent that keeps the configuration of this side: the daemon stores the consent and
+//! passes it to the members. It outranks every version of an absent host.
 //!
 //! The version number also rises above any that such a host is likely to have. A running node never
 //! goes back to a lower one, so the host would otherwise wait for the operator.
@@ -63,7 +63,7 @@ pub(super) fn steps(side: &Side, here: &Host, conf: &Configuration) -> Vec<Step>
     [give].into_iter().chain(raise(side, here, conf)).collect()
 }
 
-/// Passes the consent to the daemon, and returns the wait for the disks. That keeps the connection,
+/// Passes the consent to the daemon, and returns the wait for its disk. That keeps the connection,
 /// because a daemon that restarts forgets a consent that it has not stored.
 fn give() -> Result<Option<Step>, Error> {
     let mut daemon = connect()?;
@@ -76,7 +76,7 @@ fn give() -> Result<Option<Step>, Error> {
         Ok(lack) => lack.as_text().filter(|it| !it.is_empty()).map(str::to_owned),
         Err(why) => Some(why.to_string()),
     };
-    Ok(Some(Step::Until("all members have stored the consent".to_owned(), Box::new(missing))))
+    Ok(Some(Step::Until("the consent is stored".to_owned(), Box::new(missing))))
 }
 
 fn raise(side: &Side, here: &Host, conf: &Configuration) -> Vec<Step> {
@@ -86,7 +86,10 @@ fn raise(side: &Side, here: &Host, conf: &Configuration) -> Vec<Step> {
         let remedy = "reinstall that host before it starts";
         return vec![Step::Warn(Finding::warning([&here.name], what, remedy))];
     } else if conf.tree.original().is_some() {
-        return corosync::set_version(here, raised(conf.cluster.config_version, now()));
+        let what = "config_version stays, so a host that returns may not start with its own file";
+        let warning = Finding::warning([&here.name], what, "copy corosync.conf to that host");
+        let steps = corosync::set_version(here, raised(conf.cluster.config_version, now()));
+        return steps.unwrap_or_else(|| vec![Step::Warn(warning)]);
     }
     vec![side.call("raise the version of the configuration".to_owned(), move |daemon| {
         let old = daemon.status().map_err(|why| why.to_string())?.config_version;

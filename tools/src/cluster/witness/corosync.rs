@@ -6,6 +6,7 @@ use std::path::Path;
 use confdb::Configuration;
 use confdb::load::configuration;
 use confdb::witness::Address;
+use rustix::fs::{Access, access};
 
 use super::Switch;
 use super::store::attributes;
@@ -50,12 +51,15 @@ pub(super) fn switch(
     Ok(Switch { forth: activate(here, changed), back: activate(here, former) })
 }
 
-/// The steps that set `config_version`. There are none if the reload would also activate other
-/// changes of the files.
-pub(in crate::cluster) fn set_version(here: &Host, version: u32) -> Vec<Step> {
-    let text =
-        here.report.corosync_conf.as_deref().filter(|_| here.report.unused.trim().is_empty());
-    text.map(|text| activate(here, with_version(text, version))).unwrap_or_default()
+/// The steps that set `config_version`. `None` if the file is read-only, or if the reload would
+/// also activate other changes of the files.
+pub(in crate::cluster) fn set_version(here: &Host, version: u32) -> Option<Vec<Step>> {
+    let (report, environment) = (&here.report, Environment::from_env());
+    let text = report.corosync_conf.as_ref().or(report.conf.as_ref())?;
+    let mut paths = environment.file_in_use().ancestors().take(2);
+    let is_writable = paths.all(|it| access(it, Access::WRITE_OK).is_ok());
+    (is_writable && report.unused.trim().is_empty())
+        .then(|| activate(here, with_version(text, version)))
 }
 
 fn activate(here: &Host, text: String) -> Vec<Step> {

@@ -46,10 +46,8 @@ mod long {
         let mut cluster = give_up("config_version: 2100000000\n");
         let kept = cluster.text(KEPT);
         cluster.lab.start(LOST, &[]);
-        let stored = cluster.lab.home(LOST).dir().join("lib/last_consent");
-        cluster.lab.written(LOST, &stored, |it| !it.is_empty() && !it.contains(" - "));
-        cluster.lab.kill(LOST);
-        let refused = cluster.lab.run(LOST, "clusterd -f");
+        assert_eq!(cluster.lab.ended(LOST).code(), Some(1));
+        let refused = cluster.lab.run(LOST, "clusterd");
         assert!(refused.stderr.contains("replace it with the file of a member"), "{refused:?}");
         assert_eq!(cluster.text(KEPT), kept);
 

@@ -21,7 +21,7 @@ mod long {
             std::fs::read_to_string(&record).is_ok_and(|it| !it.contains(" - "))
         });
         site.off(lost);
-        let refused = site.run(lost, "clusterd -f");
+        let refused = site.run(lost, "clusterd");
         let remedy = "replace it with the file of a member";
         assert!(refused.code == Some(8) && refused.stderr.contains(remedy), "{refused:?}");
     }

@@ -510,6 +510,11 @@ mod long {
             push(site, 0, "kept");
             // The first host fences the second one before it promotes.
             until_primary(site, 0);
+            site.on(1);
+            site.until(0, "cluster status --full | grep 'iscsi2 is not admitted'");
+            let raise =
+                "sed -i 's/config_version=.1./config_version=\"2000000000\"/' $CLUSTER_CONF";
+            run_section(site, 0, "A node has another", |it| format!("{raise} && {it}"));
             site.until_complete();
             follow(site, 0, "has another history than iscsi2", "Two histories meet");
             push(site, 0, "later");
