@@ -124,6 +124,7 @@ impl World {
         self.read_delay = 15_000;
         self.run_for(START);
         for autostart in [true, false] {
+            self.host_mut(1).dark = true;
             self.power_off(1);
             self.policies.version += 1;
             self.policies.services.get_mut(SERVICE).expect("it exists").autostart = autostart;
@@ -131,6 +132,7 @@ impl World {
             self.run_for(STEP);
             let ids = Vec::from_iter(self.hosts.keys().copied());
             ids.iter().for_each(|id| self.power_off(*id));
+            self.host_mut(1).dark = false;
             let up = self.now + 3000;
             for id in ids {
                 self.boot(id);
