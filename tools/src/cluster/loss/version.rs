@@ -1,5 +1,5 @@
-//! The part of a consent that keeps the configuration of this side: the daemon stores the consent and
-//! passes it to the members. It outranks every version of an absent host.
+//! The part of a consent that keeps the configuration of this side: the daemon stores the consent,
+//! and passes it to the members. It outranks every version of an absent host.
 //!
 //! The version number also rises above any that such a host is likely to have. A running node never
 //! goes back to a lower one, so the host would otherwise wait for the operator.

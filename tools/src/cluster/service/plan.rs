@@ -189,7 +189,8 @@ pub(super) fn change(
             continue;
         }
         let object = service.require(editor.tree())?;
-        match same(editor.tree(), object, &it)?.filter(|_| !also && !removed.contains(&it.kind)) {
+        let is_new = also || removed.contains(&it.kind);
+        match if is_new { None } else { same(editor.tree(), object, &it)? } {
             Some(found) => update(editor, found, &it)?,
             None => add_resource(editor, &own, &service, &it)?,
         }
