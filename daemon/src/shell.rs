@@ -443,6 +443,7 @@ impl Shell {
                 Effect::Report(report) => {
                     self.report(&report);
                     self.dismiss_guests(now, &report);
+                    self.give_up_after(&report);
                     self.faults.on_report(now, &report);
                 }
                 Effect::File(job) => self.file(job),

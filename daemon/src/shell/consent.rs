@@ -14,17 +14,18 @@ use std::time::Duration;
 
 use client::map::CONSENT;
 use confdb::Value;
-use confdb::replica::{Consent, Edition};
+use confdb::replica::{Consent, Edition, Event};
 use tokio::task::JoinSet;
 use totem::Instant;
 use tracing::{info, warn};
 
 use self::file::{ConsentFile, Record};
+use super::reload::{Done, ReloadError};
 use super::start::StartError;
 use super::{End, Shell, clock};
 use crate::options::{Loader, Options};
 use crate::stack::command::{Command, MapCommand};
-use crate::stack::effect::{Found, Reply};
+use crate::stack::effect::{Found, Reply, Report};
 use crate::stack::map::Which;
 
 /// Longest wait for the disk at the start and at the end.
@@ -48,6 +49,8 @@ pub(super) struct ConsentStore {
     writes: JoinSet<Written>,
     /// Why the last write has failed.
     error: Option<String>,
+    /// Whether the last attempt to use a text of the cluster has only been delayed.
+    is_delayed: bool,
 }
 
 impl ConsentStore {
@@ -66,8 +69,15 @@ impl ConsentStore {
         if record.is_given_up {
             return Err(StartError::GivenUp(given_up(&file.config, &file.path)));
         }
-        let (stored, given) = (record.consent, Ok(None));
-        Ok(Some(Self { file, stored, given, edition: None, writes: JoinSet::new(), error: None }))
+        Ok(Some(Self {
+            file,
+            stored: record.consent,
+            given: Ok(None),
+            edition: None,
+            writes: JoinSet::new(),
+            error: None,
+            is_delayed: false,
+        }))
     }
 
     /// Waits for the end of a write. Cancel safe.
@@ -78,6 +88,15 @@ impl ConsentStore {
             return written;
         }
         std::future::pending().await
+    }
+
+    /// Notes the result of a job on the configuration file.
+    pub(super) const fn on_job(&mut self, done: &Done) {
+        if let Done::Staged(_, staged) = done {
+            self.is_delayed = matches!(staged, Err(ReloadError::Timeout { .. }));
+        } else if matches!(done, Done::Adopted(..)) {
+            self.is_delayed = true;
+        }
     }
 
     /// Starts a write if the file may be outdated for this configuration.
@@ -110,8 +129,8 @@ fn in_time<T: Send + 'static>(
 
 fn given_up(config: &Path, record: &Path) -> String {
     format!(
-        "a consent to a loss has given up {}: replace it with the file of a member. To keep it \
-         instead, delete {}",
+        "a consent to a loss has given up {}: replace it with the file of a member. To keep it, \
+         or if it is that file, delete {}",
         config.display(),
         record.display()
     )
@@ -136,9 +155,19 @@ impl Shell {
         store.update(due, self.stack.edition(), self.stack.text());
     }
 
+    /// Ends a given-up node that cannot use the version of the cluster.
+    pub(super) fn give_up_after(&mut self, report: &Report) {
+        if matches!(report, Report::Version { event: Event::CatchUpFailed { .. }, .. })
+            && self.sources.consent.as_ref().is_some_and(|store| !store.is_delayed)
+            && self.stack.is_given_up()
+        {
+            self.give_up_configuration();
+        }
+    }
+
     /// Ends this node, and refuses its next start with the same file. Given-up nodes that only
     /// stayed out would form a quorum with that file as soon as the members are gone.
-    pub(super) fn give_up_configuration(&mut self) {
+    fn give_up_configuration(&mut self) {
         let Some(store) = self.sources.consent.take() else { return };
         let (file, text) = (store.file.clone(), self.stack.text().to_vec());
         let record = Record { consent: store.stored, is_given_up: true };

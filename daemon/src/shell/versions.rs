@@ -28,6 +28,7 @@ impl Shell {
             self.expect_guests(now, new);
         }
         self.faults.protect_after(now, &done);
+        self.sources.consent.iter_mut().for_each(|store| store.on_job(&done));
         match done {
             Done::Fetched(request, fetched) => self.stack.fetched(now, request, as_text(fetched)),
             Done::FileRead { text, new, is_outdated, before_restore } => {
@@ -48,7 +49,6 @@ impl Shell {
                 let result = result.map(|new| Box::new(Reconfiguration { separates, ..*new }));
                 self.stack.tried(now, request, as_text(result));
             }
-            Done::Staged(_, Err(why)) if self.must_give_up(&why) => self.give_up_after(&why),
             Done::Staged(ticket, staged) => {
                 let staged = staged.and_then(|new| self.accept_key(ticket, new));
                 let separates = staged.as_ref().ok().and_then(|new| self.objection(new));
@@ -82,18 +82,6 @@ impl Shell {
         }
         self.faults.due = now;
         self.drain(now);
-    }
-
-    /// Whether this failure leaves a given-up node with its own configuration.
-    fn must_give_up(&self, why: &ReloadError) -> bool {
-        self.stack.is_given_up()
-            && !self.stack.is_member()
-            && !matches!(why, ReloadError::Timeout { .. })
-    }
-
-    fn give_up_after(&mut self, why: &ReloadError) {
-        warn!(target: "confdb", "cannot use the version of the cluster: {why}");
-        self.give_up_configuration();
     }
 
     /// Admits the new nodes of a staged version, unless it is refused whatever the votes are.

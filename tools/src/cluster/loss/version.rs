@@ -87,7 +87,8 @@ fn raise(side: &Side, here: &Host, conf: &Configuration) -> Vec<Step> {
         return vec![Step::Warn(Finding::warning([&here.name], what, remedy))];
     } else if conf.tree.original().is_some() {
         let what = "config_version stays, so a host that returns may not start with its own file";
-        let warning = Finding::warning([&here.name], what, "copy corosync.conf to that host");
+        let remedy = "reload corosync.conf, and then copy it to that host";
+        let warning = Finding::warning([&here.name], what, remedy);
         let steps = corosync::set_version(here, raised(conf.cluster.config_version, now()));
         return steps.unwrap_or_else(|| vec![Step::Warn(warning)]);
     }
