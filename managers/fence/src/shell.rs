@@ -355,6 +355,7 @@ impl Fenced {
                 self.query_agents();
                 self.checks.reset();
                 self.replace_checks(&before.plan);
+                self.publish();
                 self.update_members().await
             }
             // A member of the fence domain refuses the shutdown: the others could not fence it any

@@ -273,8 +273,15 @@ impl ClusterState {
 
     /// Stores a view of the fence domain and returns the new events. `None` means that `fenced`
     /// does not run.
-    pub fn update_fencing(&mut self, at: i64, view: Option<View>) -> Vec<Event> {
+    pub fn update_fencing(&mut self, at: i64, mut view: Option<View>) -> Vec<Event> {
         self.fencing_error = None;
+        // A service whose lease does not count yet waits for the fencing of a lost node.
+        if self.received.as_ref().is_some_and(|it| !it.services.needs_no_fencing())
+            && let Some(View { domain, exempt, .. }) = &mut view
+        {
+            let lost = domain.nodes().values().filter(|it| it.victim.is_some());
+            lost.for_each(|it| _ = exempt.remove(&it.name));
+        }
         let before = std::mem::replace(&mut self.fencing, view);
         let Some(now) = &self.fencing else { return Vec::new() };
         let new = fence_events::news(at, &before.unwrap_or_default(), now);

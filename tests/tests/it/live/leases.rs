@@ -151,7 +151,11 @@ fn a_change_is_checked_and_awaited_like_a_new_service() {
     (0..2).for_each(|host| {
         site.ok(host, &format!("printf '{unit}' >/run/systemd/system/loose.service"));
     });
+    site.ok(0, "systemd-run cluster-monitor --listen 127.0.0.1:9999");
+    let trouble = "curl -s http://127.0.0.1:9999/metrics | grep '^clusterd_fence_trouble.*";
+    site.until(0, &format!("{trouble} 0'"));
     site.ok(0, "cluster service add loose --systemd loose");
+    site.until(0, &format!("{trouble} 1'"));
     site.expect(0, "cluster service change loose --takeover lease", 3, "KillMode=process");
     site.ok(0, "cluster service remove loose");
     site.expect(0, "cluster service change www --ready 'curl -u a:S3cret x'", 3, "has a secret");

@@ -325,7 +325,10 @@ impl Proposal {
         }
         let Some(view) = view else { return found };
         let is_changed = |id: &&String| {
-            self.after.get(*id).is_some_and(|new| new.resources != self.before[*id].resources)
+            let old = &self.before[*id];
+            let differs =
+                |new: &Definition| new.is_leased != old.is_leased || new.resources != old.resources;
+            self.after.get(*id).is_some_and(differs)
         };
         let changed = self.before.keys().filter(is_changed).flat_map(|id| live::parts(view, id));
         for (name, _) in changed.filter(|(_, it)| it.frozen && it.owner.is_some()) {

@@ -63,7 +63,8 @@ fn image(layout: Layout, token: u32) -> Image {
     );
     let mut image =
         with_managers(node(Some(&conf))).with("/etc/systemd/system/job.service", JOB, 0o644);
-    for program in ["cluster-lease", "cluster-witness", "rg_test", "fence_node"] {
+    for program in ["cluster-lease", "cluster-monitor", "cluster-witness", "rg_test", "fence_node"]
+    {
         image = image.copy(&programs().join(program), &format!("/usr/sbin/{program}"));
     }
     for (part, unit) in [("lease", "lease@"), ("witness", "witness"), ("witness", "witness-server")]
