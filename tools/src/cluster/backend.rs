@@ -9,10 +9,12 @@ use client::{Connection, Error, NodeState, Step};
 use confdb::load::configuration;
 use control::{Code, Facts, Managers, Operation, Unknown};
 
+use super::condition::Unmet;
 use super::edit::{ActivationError, Editor};
 use super::execute::{FailedStep, run_tasks};
 use super::finding::Finding;
 use super::plan::HostTask;
+use super::question::Question;
 use super::remote::{Remote, RemoteError, hostname, in_parallel};
 use super::source::{no_cluster, uses_corosync_conf};
 use super::witness::record::Voters;
@@ -60,6 +62,11 @@ pub(super) trait Inspect {
 
     /// Names of the nodes that run `rgmanager`.
     fn managers(&self) -> Result<Vec<String>, Finding>;
+
+    /// Whether these services run, as another node sees it.
+    fn running_on(&self, _host: &str, _names: &[String]) -> Result<Result<(), Unmet>, RemoteError> {
+        Ok(Ok(()))
+    }
 
     /// The output of a shell command on each of these hosts.
     fn query(&self, hosts: &[String], line: &str) -> Vec<Result<String, RemoteError>>;
@@ -194,6 +201,10 @@ impl Inspect for RealCluster {
         let (group, nodes) = self.daemon(|it| Ok((it.group_members(GROUP)?, it.nodes()?)))?;
         let name = |id: u32| nodes.iter().find(|node| node.id == id).map(|node| node.name.clone());
         Ok(group.into_iter().filter_map(|it| name(it.node)).collect())
+    }
+
+    fn running_on(&self, host: &str, names: &[String]) -> Result<Result<(), Unmet>, RemoteError> {
+        Question::Running(names.to_vec()).send(&self.remote, host)
     }
 
     fn query(&self, hosts: &[String], line: &str) -> Vec<Result<String, RemoteError>> {

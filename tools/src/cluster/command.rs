@@ -64,6 +64,8 @@ pub(super) enum Step {
     /// Confirms that the node with this id and name is off.
     Confirm(u32, String),
     Wait(Condition),
+    /// Waits until this other node sees these services run.
+    WaitOn(String, Vec<String>),
     /// Waits for the state with this description. The function returns what is still missing.
     Until(String, Box<dyn FnMut() -> Option<String>>),
     /// Prints a line.

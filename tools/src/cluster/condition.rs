@@ -10,6 +10,7 @@ use control::forecast::jobs;
 use control::{
     CheckOutcome, Facts, Goal, Job, Phase, Routing, ServiceRecord, ServiceView, Unknown,
 };
+use serde::{Deserialize, Serialize};
 
 use super::doubt::{Doubt, Doubts};
 use super::finding::list;
@@ -58,7 +59,7 @@ pub(super) enum Condition {
 }
 
 /// Why a condition does not hold.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(super) enum Unmet {
     Pending(String),
     /// Waiting would not help.

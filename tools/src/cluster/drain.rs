@@ -6,7 +6,7 @@
 //! service with its next start. `cluster standby` is for longer absences.
 
 use client::Node;
-use control::forecast::Change;
+use control::forecast::{Change, EffectKind};
 use control::{Facts, ServiceView, Unknown};
 use text::quote;
 
@@ -57,6 +57,12 @@ pub(super) fn vacate(
         }
         // Returns when the unit has stopped. Without an `rgmanager` on this host, only this waits.
         steps.push(Step::run(host, "systemctl stop rgmanager"));
+        // The `rgmanager` of this host ends before the services have started elsewhere.
+        let target = effects.iter().find_map(|it| {
+            let EffectKind::Moves(to) = &it.kind else { return None };
+            (node.name == facts.here() && !force).then(|| to.clone())
+        });
+        steps.extend(target.map(|to| Step::WaitOn(to, gate::expected(&effects))));
     }
     let has_left = |view: &ServiceView| {
         let state = view.services.nodes().get(&node.id);

@@ -61,6 +61,7 @@ pub(super) fn check(
             if !changes.iter().all(|it| matches!(it, Change::Operate(_, Operation::Disable))) {
                 objections.extend(predicted.stranded().map(stranded));
             }
+            objections.extend(predicted.effects.iter().filter_map(|it| unready(view, changes, it)));
             effects = predicted.effects;
         }
         Ok(None) => {}
@@ -113,6 +114,26 @@ pub(super) fn hanging(view: &ServiceView, changes: &[Change]) -> Vec<Finding> {
 fn stranded(effect: &Effect) -> Finding {
     let remedy = "make another node able to run it, or accept that with --force";
     Finding::problem([&effect.node], effect.to_string(), remedy)
+}
+
+/// A move to a standby that is known not to be ready. A service that leaves its node without a
+/// target tries all standbys, and a new configuration may be the repair.
+fn unready(view: &ServiceView, changes: &[Change], effect: &Effect) -> Option<Finding> {
+    let (Effect { service, .. }, EffectKind::Moves(to)) = (effect, &effect.kind) else {
+        return None;
+    };
+    let services = &view.services;
+    let unready = [services.failed_ready_commands(service), services.obstacles(service)].concat();
+    let (_, why) = unready.iter().find(|it| services.policies().name(it.0) == *to)?;
+    let is_able = |id: &u32| view.members.contains(id) && unready.iter().all(|it| it.0 != *id);
+    let is_harmless = |change: &Change| {
+        matches!(change, Change::Configure(_))
+            || !matches!(change, Change::Operate(..))
+                && services.standbys(service).iter().any(is_able)
+    };
+    let what = format!("{service} would move to {to}, which is not ready: {why}");
+    let remedy = "repair it there, or accept that with --force";
+    (!changes.iter().any(is_harmless)).then(|| Finding::problem([to], what, remedy))
 }
 
 /// Services that would stay on a node that leaves. Without a node, all nodes leave.

@@ -11,6 +11,8 @@ use serde_json::{Value, json};
 
 use super::NAME;
 use super::access::{AccessList, State};
+use super::backend::{Inspect, RealCluster};
+use super::condition::{Condition, Unmet};
 use super::host_report::FenceCheck;
 use super::inspect::is_installed;
 use super::remote::{Remote, RemoteError};
@@ -35,6 +37,8 @@ pub(super) enum Question {
         conf: String,
         service: String,
     },
+    /// Whether these services run on any node.
+    Running(Vec<String>),
     HangingManagers,
     Access,
     /// The view of `cluster-witness vote`, after a new access to the witness.
@@ -57,6 +61,11 @@ impl Question {
             Self::FenceDevices => json!(Devices { devices: questions::fence_devices(NAME)? }),
             Self::IsUp { conf, service } => {
                 json!(questions::is_up(conf.as_bytes(), service, tempfile::tempdir()?.path())?)
+            }
+            Self::Running(names) => {
+                let facts = RealCluster::at(&Environment::from_env().socket).facts();
+                let facts = facts.map_err(|why| Unmet::Pending(why.what));
+                json!(facts.and_then(|it| Condition::Running(names.clone()).check(&it)))
             }
             Self::Access => json!(State::local()),
             Self::Witness => json!(super::witness::record::probe()),

@@ -183,6 +183,7 @@ impl<'a> Steps<'a> {
                     condition.check(&cluster.facts().map_err(|why| Unmet::Pending(why.what))?)
                 })
             }
+            Step::WaitOn(host, services) => self.wait_on(&host, &services),
             Step::Until(what, missing) => self.wait(&what, missing),
             Step::Note(line) => {
                 if !self.dry_run {
@@ -452,6 +453,18 @@ impl<'a> Steps<'a> {
         mut missing: impl FnMut() -> Option<String>,
     ) -> StepResult {
         self.poll(what, || missing().map_or(Ok(()), |why| Err(Unmet::Pending(why))))
+    }
+
+    fn wait_on(&mut self, host: &str, services: &[String]) -> StepResult {
+        let (cluster, mut unknown) = (self.cluster, None);
+        self.poll(&Condition::Running(services.to_vec()).to_string(), || {
+            cluster.running_on(host, services).unwrap_or_else(|why| {
+                unknown = Some(why.finding(host, "not checked whether the services run there"));
+                Ok(())
+            })
+        })?;
+        unknown.into_iter().for_each(|it| self.warn(it.into_warning()));
+        Ok(())
     }
 
     /// Waits until `check` succeeds, and prints each new reason why it does not.

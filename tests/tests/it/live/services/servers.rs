@@ -120,6 +120,9 @@ fn a_standby_that_is_broken_or_runs_the_unit_is_reported() {
     site.until("cluster status --full | grep 'WARNING iscsi2 is not ready for service:www'");
     site.expect("cluster service show www", 0, "not ready: its ready command exits with 1");
     site.expect("cluster drill --yes", 3, "repair it there, or try it with --force");
+    for command in ["stop iscsi1", "standby iscsi1", "service move www"] {
+        site.expect(&format!("cluster {command}"), 3, "would move to iscsi2, which is not ready");
+    }
     site.ok(1, REPAIR);
     site.until("cluster service show www | grep 'standby *iscsi2: ready'");
 
@@ -127,6 +130,14 @@ fn a_standby_that_is_broken_or_runs_the_unit_is_reported() {
     let force = "rm /etc/systemd/system/nginx.service.d/* && systemctl daemon-reload";
     site.ok(1, &format!("{force} && systemctl start nginx"));
     site.until("cluster status | grep 'PROBLEM a part of service:www runs on iscsi2'");
+}
+
+#[test]
+#[ignore = "root"]
+fn the_stop_of_this_node_fails_if_its_service_starts_nowhere() {
+    let site = Site::new("");
+    site.ok(1, BREAK);
+    site.expect("cluster stop iscsi1 --timeout 30", 1, "service:www");
 }
 
 #[test]
