@@ -21,7 +21,7 @@
 //! In two-node mode both partitions are quorate, so one can switch while the other aborts.
 
 mod complete;
-mod consent;
+pub mod consent;
 pub mod edition;
 pub mod message;
 pub mod output;

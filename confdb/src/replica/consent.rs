@@ -9,7 +9,7 @@
 
 use std::collections::BTreeMap;
 
-use super::edition::{Origin, ReplicaState, VersionStatus};
+use super::edition::{Digest, Origin, ReplicaState, VersionStatus};
 use super::version::has_revision;
 use super::{Output, Replica};
 
@@ -31,6 +31,21 @@ impl Consent {
     pub fn next(self, unix_time: u64) -> Self {
         Self(unix_time.max(self.max(Self::NEVER).0.saturating_add(1)))
     }
+}
+
+/// Name of the file in the state directory that has the consent of a node.
+pub const FILE: &str = "last_consent";
+
+/// The second word of that file, once the configuration with this text is given up.
+#[must_use]
+pub fn mark(text: &[u8]) -> String {
+    const_hex::encode(Digest::of(text).bytes())
+}
+
+/// Whether the content of [`FILE`] marks this text as given up.
+#[must_use]
+pub fn has_mark(record: &[u8], text: &[u8]) -> bool {
+    record.split(|it| *it == b' ').nth(1) == Some(mark(text).as_bytes())
 }
 
 impl ReplicaState {

@@ -63,6 +63,8 @@ pub(super) struct HostReport {
     /// Whether it has stored that, promotions, or versions of files.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(super) has_history: bool,
+    /// Whether the daemon does not start, because a consent has given up its configuration.
+    pub(super) is_given_up: bool,
     /// Whether it is the copy of an LDAP directory.
     pub(super) in_directory: bool,
     /// Whether the daemon uses exactly this content.

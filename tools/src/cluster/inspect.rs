@@ -13,6 +13,7 @@ use client::names::look_up;
 use confdb::cluster::ring::Key;
 use confdb::edit::Document;
 use confdb::load::corosync;
+use confdb::replica::consent;
 use control::{FenceRequest, Managers, ServiceRequest};
 
 use super::access::ring::stored_keys;
@@ -55,6 +56,7 @@ pub(super) fn inspect(request: &ReportRequest, environment: &Environment) -> Hos
         state_dir: super::access::inventory::moved_state_dir(),
         has_register: super::access::inventory::has_register(),
         has_history: super::access::inventory::has_history(),
+        is_given_up: is_given_up(environment),
         in_directory: environment.uses_directory(),
         next_key: request.next_key.as_deref().map(|path| key_file(path).unwrap_or_default()),
         edited_keys: request.next_key.iter().chain([&key_path]).filter_map(edited_key).collect(),
@@ -162,6 +164,12 @@ fn unwritable(path: &str) -> Option<(String, Unwritable)> {
         return None;
     };
     Some((path.to_owned(), why))
+}
+
+fn is_given_up(environment: &Environment) -> bool {
+    let record = read_file(&environment.lib_dir().join(consent::FILE)).ok();
+    let text = read_file(environment.file_in_use()).ok();
+    record.zip(text).is_some_and(|(record, text)| consent::has_mark(&record, &text))
 }
 
 /// Whether a program is in `PATH`.

@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use confdb::load::corosync::is_corosync;
-use confdb::replica::{Consent, Digest, MAX_TEXT_LEN};
+use confdb::replica::consent::{FILE, mark};
+use confdb::replica::{Consent, MAX_TEXT_LEN};
 use os::file::{PUBLIC, replace};
 
 /// Maximum length of the file, bytes.
@@ -33,7 +34,7 @@ pub(super) struct ConsentFile {
 
 impl ConsentFile {
     pub(super) fn new(lib_dir: &Path, config: PathBuf) -> Self {
-        Self { path: lib_dir.join("last_consent"), config, is_final: Arc::default() }
+        Self { path: lib_dir.join(FILE), config, is_final: Arc::default() }
     }
 
     /// Reads the record of the cluster that has this configuration.
@@ -66,7 +67,7 @@ impl ConsentFile {
     /// The digest of the given-up text: a `cluster.conf` in use, or the file of a `corosync.conf`.
     fn digest(&self, used: &[u8]) -> io::Result<String> {
         let file = is_corosync("", used).then(|| text::read_file(&self.config, MAX_TEXT_LEN));
-        Ok(const_hex::encode(Digest::of(file.transpose()?.as_deref().unwrap_or(used)).bytes()))
+        Ok(mark(file.transpose()?.as_deref().unwrap_or(used)))
     }
 }
 

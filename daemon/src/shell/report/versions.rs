@@ -92,7 +92,7 @@ fn kept_out(node: u32, me: bool, status: VersionStatus, held: &str, wanted: &str
         (false, VersionStatus::Ahead) => format!(
             "Node {node} conflict, remote config version id={held}, local={wanted}: it cannot \
              be a member. Raise config_version above {held} here, and run cman_tool version -r: \
-             that node then receives this version"
+             that node then receives this version, unless a consent to a loss has given it up"
         ),
         (true, VersionStatus::Conflicting | VersionStatus::Current) => format!(
             "this node has another config version {held} than the cluster: it cannot be a member. \

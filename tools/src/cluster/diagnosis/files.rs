@@ -33,6 +33,8 @@ pub(in crate::cluster) fn files(hosts: &[Host]) -> Vec<Finding> {
 }
 
 fn configurations(hosts: &[Host]) -> Vec<Finding> {
+    // A given-up file has a finding of its own.
+    let hosts = &Vec::from_iter(hosts.iter().filter(|it| !it.report.is_given_up).cloned())[..];
     if hosts.iter().any(has_corosync_conf) {
         let mut findings = corosync_files(hosts);
         let is_known = |host: &Host| findings.iter().any(|it| it.is_about(&host.name));

@@ -54,6 +54,14 @@ pub(in crate::cluster) fn members(
 }
 
 fn not_running(host: &Host) -> Finding {
+    if host.report.is_given_up {
+        let what = "clusterd does not start: a consent to a loss has given up its configuration";
+        return Finding::problem(
+            [&host.name],
+            what,
+            "copy the file of a member to it, and start it",
+        );
+    }
     let last_line = host.report.complaints.last();
     let last_line = last_line.map_or(String::new(), |line| format!("; last log line: {line}"));
     let (daemon, remedy) = if has_corosync_conf(host) {

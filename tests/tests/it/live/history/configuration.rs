@@ -24,6 +24,7 @@ mod long {
         let refused = site.run(lost, "clusterd");
         let remedy = "replace it with the file of a member";
         assert!(refused.code == Some(8) && refused.stderr.contains(remedy), "{refused:?}");
+        site.until(lost, "cluster check --here | grep 'a consent to a loss has given up'");
     }
 
     fn copy_configuration(site: &Site<'_>, from: usize, to: usize) {
