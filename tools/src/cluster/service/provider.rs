@@ -39,14 +39,22 @@ pub(in crate::cluster) fn objections(
 /// is read from a file is safe, because only root can see the environment.
 fn has_secret(line: &str) -> bool {
     let is_literal = |secret: &String| !secret.trim_start_matches('"').starts_with(['$', '`', '/']);
-    let words = Vec::from_iter(line.split_whitespace());
-    let is_login = |pair: &[&str]| {
-        matches!(pair[0], "-u" | "--user")
-            && pair[1].split_once(':').is_some_and(|it| !it.1.trim_matches(['"', '\'']).is_empty())
-    };
     line.to_ascii_lowercase().contains("authorization:")
-        || line.contains("curl") && words.windows(2).any(is_login)
+        || line.split_once("curl ").is_some_and(|it| has_login(it.1))
         || text::secrets::inside(line).iter().any(is_literal)
+}
+
+/// Whether the arguments of `curl` have a password in its option `--user`.
+fn has_login(arguments: &str) -> bool {
+    let mut words = arguments.split_whitespace();
+    let value = words.find_map(|word| {
+        let short = word.strip_prefix('-').filter(|it| !it.starts_with('-'));
+        word.strip_prefix("--user=")
+            .or((word == "--user").then_some(""))
+            .or_else(|| Some(short?.split_once('u')?.1))
+    });
+    let value = value.and_then(|it| if it.is_empty() { words.next() } else { Some(it) });
+    value.and_then(|it| it.split_once(':')).is_some_and(|it| it.1.contains(char::is_alphanumeric))
 }
 
 #[cfg(test)]
@@ -62,6 +70,9 @@ mod tests {
             "doctl --access-token S3cret compute reserved-ip get 203.0.113.5",
             "curl https://user:S3cret@api.example/ip",
             "curl -u user:S3cret https://api.example/ip",
+            "curl -fsSu user:S3cret https://api.example/ip",
+            "curl -uuser:S3cret https://api.example/ip",
+            "curl --user=user:S3cret https://api.example/ip",
         ] {
             assert!(has_secret(line), "{line}");
         }
