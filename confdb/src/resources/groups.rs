@@ -50,7 +50,7 @@ pub(super) const TYPES: &[ResourceType] = &[
                 policy("max_restarts", "0"),
                 policy("restart_expire_time", "0"),
                 policy("priority", "0"),
-                policy("takeover", "fence"),
+                policy("takeover", ""),
                 policy("claim", ""),
                 policy("claimed", ""),
                 policy("ready", ""),
