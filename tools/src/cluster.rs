@@ -308,10 +308,10 @@ impl Session<'_, '_, '_> {
     ) -> io::Result<u8> {
         if self.options.json {
             let mut object = json!({});
-            let findings = check(&mut |news| {
-                if let News::Register(copies) = news {
-                    object["register"] = json!(copies);
-                }
+            let findings = check(&mut |news| match news {
+                News::Register(copies) => object["register"] = json!(copies),
+                News::Silences(silences) => object["silences"] = json!(silences),
+                News::Progress(_) | News::Findings(_) => {}
             });
             let wrong = any_problem(&findings);
             object["works"] = json!(!wrong);
@@ -327,6 +327,7 @@ impl Session<'_, '_, '_> {
                 News::Register(copies) => {
                     writeln!(out, "{}", printable(&diagnosis::register::line(copies)))
                 }
+                News::Silences(silences) => writeln!(out, "{}", printable(&silences.line())),
                 News::Findings(findings) => {
                     finding::print(findings, out).and_then(|()| out.flush())
                 }

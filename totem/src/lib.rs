@@ -91,6 +91,7 @@ mod instant;
 mod invariants;
 pub mod links;
 mod local;
+mod longest_silence;
 mod negotiation;
 mod node_set;
 mod old_nodes;

@@ -18,6 +18,7 @@ use crate::input::Input;
 use crate::instant::Instant;
 use crate::invariants::Invariants;
 use crate::local::Local;
+use crate::longest_silence::LongestSilences;
 use crate::node_set::NodeSet;
 use crate::output::{Attempt, Destination, Guarantee, Lane, Output};
 use crate::pause::{ClockReading, PauseEvent, PauseReport};
@@ -36,6 +37,7 @@ pub struct Ring {
     /// `None` only during a protocol step.
     pub(crate) phase: Option<Phase>,
     pub(crate) silence: SilenceProbes,
+    pub(crate) longest_silences: LongestSilences,
     invariants: Invariants,
     attempt: Attempt,
 }
@@ -72,6 +74,7 @@ impl Ring {
             local,
             phase: Some(phase),
             silence: SilenceProbes::default(),
+            longest_silences: LongestSilences::default(),
             invariants: Invariants::default(),
             attempt: Attempt::FIRST,
         }
@@ -117,7 +120,10 @@ impl Ring {
             return Ok(());
         }
         let event = match packet {
-            Packet::Token(token) => PhaseEvent::Token(token),
+            Packet::Token(token) => {
+                self.measure_silence(now, from);
+                PhaseEvent::Token(token)
+            }
             Packet::Frame(frame) => PhaseEvent::Frame(Stored::new(frame, bytes.clone())),
             Packet::Join(join) => {
                 let boot = join.boot;

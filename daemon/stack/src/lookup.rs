@@ -189,6 +189,7 @@ impl Lookup {
 
     fn count(&mut self, ring: &Ring, outbox: &mut Outbox) {
         let mut stats = statistics::keys(&ring.stats(), &ring.gauges());
+        stats.extend(statistics::silences(ring));
         stats.extend(self.connections.keys());
         stats.extend(statistics::links(&self.links));
         stats.extend(self.traffic.iter().flat_map(statistics::traffic));

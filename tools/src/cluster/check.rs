@@ -18,6 +18,7 @@ use health::{Severity, hang_remedy};
 use super::backend::{Backend, Inspect, RealCluster};
 use super::collect::{self, Unreached, apply_corosync_conf, request};
 use super::condition::{Condition, Unmet};
+use super::diagnosis::silence::Silences;
 use super::diagnosis::{self, has_known_cause};
 use super::edit::finding_of;
 use super::finding::{Finding, News, list};
@@ -60,6 +61,10 @@ impl Report<'_> {
 
     /// The last checks: would the cluster survive a failure?
     fn finish(mut self, remote: &Remote, hosts: &mut [Host], conf: &Configuration) -> Vec<Finding> {
+        if let Some(silences) = Silences::of(hosts, &conf.cluster.ring.timers) {
+            (self.show)(News::Silences(&silences));
+            self.add(silences.findings(hosts));
+        }
         self.add(diagnosis::memory_root(hosts));
         self.add(super::adopt::findings(hosts, conf));
         self.add(diagnosis::safety::safety(hosts, &conf.cluster, &conf.tree, &self.findings));

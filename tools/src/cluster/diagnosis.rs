@@ -12,6 +12,7 @@ pub(super) mod names;
 pub(super) mod network;
 pub(super) mod register;
 pub(super) mod safety;
+pub(super) mod silence;
 pub(super) mod witness;
 
 use std::collections::BTreeMap;

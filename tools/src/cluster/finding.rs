@@ -124,6 +124,7 @@ pub(super) enum News<'a> {
     Progress(&'a str),
     Findings(&'a [Finding]),
     Register(&'a super::diagnosis::register::Copies),
+    Silences(&'a super::diagnosis::silence::Silences),
 }
 
 /// The remedy for an unknown name: a similar one, or else `otherwise`.

@@ -212,6 +212,8 @@ pub(super) struct Daemon {
     /// Paths to the other nodes.
     #[serde(rename = "ways")]
     pub(super) paths: Vec<PeerPath>,
+    /// The longest silences that this daemon has measured, by node, in milliseconds.
+    pub(super) silences: BTreeMap<String, u64>,
 }
 
 impl Host {

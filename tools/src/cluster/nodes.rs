@@ -15,7 +15,7 @@ use super::draft::Draft;
 use super::edit::NODES;
 use super::elements::names;
 use super::fence::probe;
-use super::finding::{Finding, any_problem, list};
+use super::finding::{Finding, News, any_problem, list};
 use super::flags::StepOptions;
 use super::host_report::{Host, QdeviceState, ReportRequest};
 use super::plan::{self, config::NewCluster};
@@ -288,8 +288,14 @@ impl Session<'_, '_, '_> {
             outcome.status = if any_problem(&found) { EXIT_PROBLEM } else { 0 };
             outcome.findings.extend(found);
         } else {
-            outcome.status =
-                self.report(nodes.len(), |show| check::all(remote, &nodes, &conf, show))?;
+            outcome.status = self.report(nodes.len(), |show| {
+                // A ring that has just formed has hardly any measurements.
+                check::all(remote, &nodes, &conf, &mut |news| {
+                    if !matches!(news, News::Silences(_)) {
+                        show(news);
+                    }
+                })
+            })?;
         }
         if outcome.status != 0 {
             outcome.result += ", but the check has found problems";

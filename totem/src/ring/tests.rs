@@ -25,6 +25,7 @@ mod recovery;
 mod relays;
 mod rotation;
 mod script;
+mod silences;
 mod stalls;
 mod timeouts;
 

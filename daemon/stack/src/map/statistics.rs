@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use confdb::Value;
-use totem::{Gauges, Stats};
+use totem::{Gauges, Ring, Stats};
 
 use super::ring_counters::numbers;
 use crate::api::links::{LinkReport, LinkTraffic};
@@ -44,6 +44,14 @@ pub(crate) fn keys(stats: &Stats, pace: &Gauges) -> Vec<(String, Value)> {
     let milliseconds = u32::try_from(pace.rotation.as_millis()).unwrap_or(u32::MAX);
     let rotation = ("stats.srp.mtt_rx_token".to_owned(), Value::U32(milliseconds));
     known.chain(own).chain([rotation]).collect()
+}
+
+/// The longest silences that this node has measured.
+pub(crate) fn silences(ring: &Ring) -> impl Iterator<Item = (String, Value)> {
+    ring.longest_silences().into_iter().map(|(node, silence)| {
+        let millis = u64::try_from(silence.as_millis()).unwrap_or(u64::MAX);
+        (format!("stats.longest_silence_ms.{node}"), Value::U64(millis))
+    })
 }
 
 /// Statistics of the links of this node, with the names that Corosync uses for knet.

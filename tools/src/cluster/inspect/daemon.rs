@@ -1,8 +1,10 @@
 //! The state of the cluster daemon of this host, `clusterd` or Corosync, for its report.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
+use client::map::Value;
 use client::{Connection, Error, Link, Map, Node, NodeState};
 use health::corosync::CorosyncState;
 use health::picture::Picture;
@@ -14,6 +16,9 @@ const REPLY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Time that a daemon needs to test the paths to a new member, in seconds.
 const PATH_TEST: i64 = 15;
+
+/// Prefix of the statistics with the longest silence of a node, whose id follows.
+const SILENCES: &str = "stats.longest_silence_ms.";
 
 /// Unix time in milliseconds.
 pub(in crate::cluster) fn now() -> i64 {
@@ -27,8 +32,20 @@ pub(in crate::cluster) fn clusterd(socket: &Path) -> Option<(Daemon, Option<Vec<
     let picture = Picture::take(&mut daemon).ok()?;
     let running = daemon.running().ok().map(|running| running.text.to_vec());
     let device_unregistered = matches!(daemon.device(), Ok(None));
+    let silences = silences(&mut daemon, &picture.nodes);
     let state = state(picture, daemon.welcome().daemon.clone());
-    Some((Daemon { device_unregistered, ..state }, running))
+    Some((Daemon { device_unregistered, silences, ..state }, running))
+}
+
+/// The longest silences by the name of the node. Missing ones are shown as unknown.
+fn silences(daemon: &mut Connection, nodes: &[Node]) -> BTreeMap<String, u64> {
+    let page = daemon.map_list(Map::Statistics, SILENCES, "");
+    let named = page.into_iter().flat_map(|it| it.entries).filter_map(|entry| {
+        let id: u32 = entry.key.strip_prefix(SILENCES)?.parse().ok()?;
+        let Value::U64(millis) = entry.value else { return None };
+        Some((nodes.iter().find(|node| node.id == id)?.name.clone(), millis))
+    });
+    named.collect()
 }
 
 /// The value of [`client::map::UNUSED`]; empty if no daemon with that key runs.
@@ -68,6 +85,7 @@ fn state(Picture { status, nodes }: Picture, release: String) -> Daemon {
         has_exposed_key: status.key.changing || !status.key.former_nodes.is_empty(),
         foreign_packets: foreign.map_or(0, |(_, packets)| *packets),
         waits: status.waits,
+        silences: BTreeMap::new(),
         paths: tested(&status.ways, &status.links, &nodes)
             .filter_map(|it| peer_path(it, &nodes))
             .collect(),
