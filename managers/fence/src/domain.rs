@@ -15,6 +15,7 @@ mod guard;
 mod ports;
 mod table;
 mod tasks;
+mod vacancy;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -201,6 +202,7 @@ impl Domain {
             Command::Ports { node, incarnation, ports } => self.set_ports(node, incarnation, ports),
             Command::Runs { off } => self.runs(from, &off),
             Command::Guest { is_guest } => self.set_guest(from, is_guest),
+            Command::Vacant { node, is_vacant } => self.set_vacant(from, node, is_vacant),
             Command::Recall(record) => self.recall(record),
             Command::Weigh { weight, known } => {
                 let node = self.nodes.entry(from).or_default();

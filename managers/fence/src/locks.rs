@@ -28,4 +28,4 @@ pub(crate) mod record;
 mod service;
 pub mod table;
 
-pub(crate) use self::service::{KILL_DELAY, Locks, MAX_COMMAND_LEN};
+pub(crate) use self::service::{KILL_DELAY, LockNews, Locks, MAX_COMMAND_LEN};

@@ -12,6 +12,7 @@ mod ports;
 pub(crate) mod race;
 mod register;
 mod round;
+mod vacancy;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -30,6 +31,7 @@ use self::race::{LastContact, Race};
 pub use self::register::Needs;
 use self::register::Proofs;
 use self::round::{AgentCall, Round};
+use self::vacancy::Vacancy;
 use crate::domain::{
     CRASH_GRACE, Call, Command, Domain, Duty, FENCE_NODE, FenceAttempt, FenceRecord, Host, Node,
     Order, Proof, Report, RoundResult, Wait, shorten,
@@ -150,6 +152,7 @@ pub struct NodeAgent {
     /// Whether this host is a virtual machine; `None` until the shell has set it.
     is_guest: Option<bool>,
     contact: LastContact,
+    vacancy: Vacancy,
     /// Fencing records that the other nodes do not have.
     recalled: Vec<FenceRecord>,
     seen: Option<Report>,
@@ -191,6 +194,7 @@ impl NodeAgent {
             ports: PortReports::default(),
             is_guest: None,
             contact: LastContact::default(),
+            vacancy: Vacancy::default(),
             recalled: Vec::new(),
             seen: None,
             tasks: BTreeMap::new(),
@@ -446,6 +450,7 @@ impl NodeAgent {
             }
             let begun = domain.work(self.me, shooting);
             let wait = self.race(domain, wait, shooting).map_or(wait, |race| race.wait(wait));
+            let wait = self.spare(now, domain, wait);
             let task = match (begun, self.tasks.get(&shooting)) {
                 (_, Some(Task::Waiting { why: Wait::Startup, until }))
                     if wait == Wait::Startup && *until > now =>
@@ -466,9 +471,14 @@ impl NodeAgent {
                 (None, Some(Task::Waiting { why, .. })) if *why == wait => continue,
                 // The other node does not learn of services that start or stop during a fence race.
                 (None, Some(Task::Waiting { why: Wait::Failure | Wait::Contest, .. }))
-                    if matches!(wait, Wait::Failure | Wait::Contest) =>
+                    if matches!(wait, Wait::Failure | Wait::Contest | Wait::Vacant) =>
                 {
                     continue;
+                }
+                (None, Some(Task::Waiting { why: Wait::Vacant, until }))
+                    if wait == Wait::Failure =>
+                {
+                    Task::Waiting { why: wait, until: (now + self.delays.post_fail).min(*until) }
                 }
                 (None, _) => {
                     let pause = self.pause(domain, wait, shooting);
@@ -557,6 +567,7 @@ impl NodeAgent {
         };
         match wait {
             Wait::Failure | Wait::Contest => after(Duration::ZERO),
+            Wait::Vacant => after(self.vacant_delay()),
             Wait::Startup => post_join,
             Wait::Restart(grace) => after(Duration::from_secs(grace.into())),
             Wait::Refusal => after(CRASH_GRACE),
@@ -648,6 +659,7 @@ impl NodeAgent {
             wanted.push(Command::Join(self.host.clone()));
         }
         wanted.extend(node.filter(|_| is_in).and_then(|node| self.weigh(node)));
+        wanted.extend(self.vacancies(domain, is_in));
         wanted.extend(self.ports.wanted(is_in.then_some(self.me), domain));
         wanted
             .extend(node.filter(|_| is_in && domain.records_ports()).and_then(|it| self.guest(it)));

@@ -20,6 +20,7 @@ mod register;
 mod requests;
 mod serve;
 mod settings;
+mod users;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -47,9 +48,10 @@ pub(crate) use self::register::NO_KEYS;
 pub(crate) use self::serve::RESERVE;
 pub use self::serve::serve;
 pub use self::settings::{Options, Settings};
+use self::users::Users;
 use crate::domain::{Command, Domain, FenceAttempt, Report, Seen};
 use crate::event_log::{EventLog, FENCING_LOG, LogEntry, added};
-use crate::locks::Locks;
+use crate::locks::{LockNews, Locks};
 use crate::node_agent::{Action, Input, NodeAgent};
 use crate::plan::Agents;
 use crate::tools::HostPaths;
@@ -90,6 +92,7 @@ pub struct Fenced {
     checks: Checks,
     wrong_ports: PortStore,
     power: PowerWatch,
+    users: Users,
     /// Time of the next check of fence devices.
     check_at: Duration,
     /// Warnings that the cluster's tools show; `None` before they are first published.
@@ -197,8 +200,7 @@ pub enum End {
 enum Own {
     Finished(Finished),
     Overridden(String),
-    /// No command with a cluster-wide lock runs here any more.
-    LocksEnded,
+    Locks(LockNews),
     Register(Box<client::register::View>),
 }
 
@@ -238,6 +240,7 @@ impl Fenced {
             finished: mpsc::unbounded_channel(),
             checks: Checks::default(),
             power: PowerWatch::default(),
+            users: Users::default(),
             check_at: Duration::MAX,
             shown: None,
             known: Agents::default(),
@@ -293,7 +296,8 @@ impl Fenced {
                     }
                 }
                 Event::Own(Own::Overridden(name)) => self.overridden(&name),
-                Event::Own(Own::LocksEnded) => self.leave(),
+                Event::Own(Own::Locks(LockNews::Ended)) => self.leave(),
+                Event::Own(Own::Locks(LockNews::FreeNodes)) => self.update_locks(),
                 Event::Timeout => self.step(Input::Nothing),
                 Event::Signal(()) => {
                     self.restarts.store(self.is_restarting(), Ordering::Relaxed);
@@ -309,6 +313,7 @@ impl Fenced {
             }
             self.check();
             self.update_trust();
+            self.poll_users().await;
             self.show().await;
         }
     }
@@ -323,12 +328,13 @@ impl Fenced {
         stop: &mut mpsc::Receiver<()>,
     ) -> Event<Domain, control::ControlRequest, (), Own> {
         let until = self.deadline().unwrap_or(Duration::MAX).min(self.check_at);
+        let until = self.users.poll_at.map_or(until, |at| at.min(until));
         let own = async {
             tokio::select! {
                 biased;
                 Some(finished) = self.finished.1.recv() => Own::Finished(finished),
                 name = self.overrides.next() => Own::Overridden(name),
-                () = self.locks.ended() => Own::LocksEnded,
+                news = self.locks.next() => Own::Locks(news),
                 Update::View(view) = self.register.next() => Own::Register(Box::new(view)),
             }
         };

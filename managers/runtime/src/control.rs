@@ -67,6 +67,8 @@ pub struct PendingRequest<Q: Question> {
     pub ask: Q,
     /// Whether the client runs as root or as the user of this daemon.
     pub trusted: bool,
+    /// Process id of the client, if the kernel has reported it.
+    pub pid: Option<i32>,
     pub answer: oneshot::Sender<Q::Answer>,
 }
 
@@ -113,6 +115,7 @@ async fn converse<Q: Question>(
     trusted: bool,
     to: mpsc::Sender<PendingRequest<Q>>,
 ) -> io::Result<()> {
+    let pid = stream.peer_cred().ok().and_then(|peer| peer.pid());
     let (reads, mut writes) = stream.split();
     let mut reads = BufReader::new(reads);
     let gone = || io::Error::from(io::ErrorKind::BrokenPipe);
@@ -136,7 +139,7 @@ async fn converse<Q: Question>(
             }
         };
         let (answer, answered) = oneshot::channel();
-        to.send(PendingRequest { ask, trusted, answer }).await.map_err(|_| gone())?;
+        to.send(PendingRequest { ask, trusted, pid, answer }).await.map_err(|_| gone())?;
         let mut views = match answered.await.map_err(|_| gone())?.followed() {
             Ok(views) => views,
             Err(answer) => {

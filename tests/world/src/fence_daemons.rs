@@ -36,7 +36,7 @@ fn plan(nodes: u32) -> Plan {
 
 impl World {
     pub(crate) fn start_fenced(&mut self, id: u32) {
-        let delays = Delays {
+        let mut delays = Delays {
             post_fail: Duration::ZERO,
             post_join: Duration::from_secs(6),
             retry: Duration::from_secs(3),
@@ -45,6 +45,10 @@ impl World {
             silence: domain::CRASH_GRACE,
             agents: Duration::from_millis(VALIDATION_TIMEOUT),
         };
+        if let Some(vacancies) = &mut self.vacancies {
+            vacancies.reported.remove(&id);
+            delays.silence = crate::vacancy::TOKEN_TIMEOUT;
+        }
         let nodes = u32::try_from(self.hosts.len()).expect("they are few");
         let now = self.now;
         let host = self.hosts.get_mut(&id).expect("it exists");

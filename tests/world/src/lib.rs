@@ -21,6 +21,7 @@
 //! Others leave a manager out whose state must not continue (`left_out.rs`), or follow a script
 //! that exposes a rare planted bug (`scripts.rs`). `locks.rs` simulates `cluster-lock` on the same
 //! group, and `pairs.rs` the fence race of two nodes, with slow and lying devices.
+//! In the worlds of `vacancy.rs`, a node that runs nothing is fenced late.
 //!
 //! `SEEDS=0..20000 cargo test -p world worlds` simulates more clusters, and
 //! `SEEDS=7` a single one.
@@ -77,6 +78,8 @@ mod run;
 mod scripts;
 #[cfg(test)]
 mod stalls;
+#[cfg(test)]
+mod vacancy;
 #[cfg(test)]
 mod voters;
 #[cfg(test)]

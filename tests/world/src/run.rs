@@ -38,6 +38,11 @@ fn simulated_worlds_violate_no_property() {
 }
 
 #[test]
+fn late_fencing_of_vacant_nodes_violates_no_property() {
+    check(crate::vacancy::FIRST_SEED, kit::seeds(0..12));
+}
+
+#[test]
 fn a_resource_has_one_user_through_renames_and_moves() {
     check(crate::resources::FIRST_SEED, kit::seeds(0..24));
 }

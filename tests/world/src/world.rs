@@ -21,6 +21,7 @@ use crate::oracle::Ledger;
 use crate::power::PowerStates;
 use crate::ring::Ring;
 use crate::stalls::Stall;
+use crate::vacancy::Vacancies;
 use crate::watchdogs::{self, Watchdogs};
 use crate::{configurations, left_out, scripts};
 
@@ -88,20 +89,21 @@ pub(crate) struct World {
     /// Configurations let services run together or apart.
     pub(crate) colocated: bool,
     pub(crate) database: Option<Database>,
+    /// Present if the token timeout is short.
+    pub(crate) vacancies: Option<Vacancies>,
     log: Option<RefCell<Vec<String>>>,
 }
 
 impl World {
     /// Creates the simulated cluster for a random seed.
-    fn new(seed: u64, logs: bool) -> Self {
+    pub(crate) fn new(seed: u64, logs: bool) -> Self {
         let (mut rng, theme) = (fastrand::Rng::with_seed(seed), Theme::of(seed));
         let quiet = theme == Theme::Quiet;
         let watchdogs = watchdogs::are_used(seed).then(Watchdogs::default);
         // Watchdogs need a third vote, and a view without a manager needs two others.
         let needs_three = watchdogs.is_some() || seed >= left_out::FIRST_SEED;
         let nodes = rng.u32(2..=4).max(if needs_three { 3 } else { 2 });
-        let lame = !quiet && rng.u32(0..5) == 0;
-        let lame = lame.then(|| (rng.u32(1..=nodes), "service:a".to_owned()));
+        let lame = (!quiet && rng.u32(0..5) == 0).then(|| (rng.u32(1..=nodes), "service:a".into()));
         let mut policies = configurations::policies(&mut rng, nodes, 1, lame.is_some());
         if quiet {
             policies.domains.values_mut().for_each(|domain| domain.nofailback = true);
@@ -155,6 +157,7 @@ impl World {
             crashes: seed % 48 == 23,
             colocated,
             database: None,
+            vacancies: Vacancies::new(seed, nodes),
             log: logs.then(RefCell::default),
         }
     }
@@ -274,6 +277,7 @@ impl World {
         if host.waits.is_none() {
             self.follow_configuration(id);
         }
+        self.report_users(id);
         let host = &self.hosts[&id];
         let late = |at: Option<Duration>| at.is_some_and(|at| at <= span);
         let fenced = late(host.fenced.node_agent.as_ref().and_then(|it| it.deadline()));

@@ -73,6 +73,8 @@ pub enum Command {
     Runs { off: BTreeSet<String> },
     /// Whether the sender is a virtual machine.
     Guest { is_guest: bool },
+    /// Whether a node runs nothing that a failover would wait for.
+    Vacant { node: u32, is_vacant: bool },
     /// A fencing record that only the sender has, because both sides of a partition fenced nodes.
     Recall(FenceRecord),
     /// Cost of losing the sender.
@@ -111,6 +113,7 @@ impl Command {
             | Self::Ports { .. }
             | Self::Runs { .. }
             | Self::Guest { .. }
+            | Self::Vacant { .. }
             | Self::Recall(_)
             | Self::Alive { .. }
             | Self::Guard { .. }

@@ -50,6 +50,9 @@ impl Domain {
         if !self.records_ports() {
             self.nodes.values_mut().for_each(|node| (node.ports, node.guest) = (None, None));
         }
+        if !self.records_vacancy() {
+            self.nodes.values_mut().for_each(|node| node.vacant = false);
+        }
     }
 
     pub(super) fn set_ports(&mut self, id: u32, incarnation: u64, mut ports: Ports) {

@@ -68,6 +68,10 @@ pub struct Node {
     /// Whether the node is a virtual machine; `None` until it has reported that.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub guest: Option<bool>,
+    /// The node has reported that `rgmanager` runs there without services, and no other program
+    /// that may rely on fencing. It is fenced late.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub vacant: bool,
 }
 
 /// Fencing in progress on a node.

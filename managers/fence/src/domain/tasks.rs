@@ -39,6 +39,9 @@ pub enum Wait {
     /// same while the node fences this one. The node agent uses this in place of a `Restart` that
     /// was not announced.
     Refusal,
+    /// The node ran nothing, and may only be paused. The node agent uses this in place of
+    /// `Failure`.
+    Vacant,
     /// Backoff after a failed round.
     Retry,
     /// The node that was fencing the victim is lost itself, and its agents may still be running.

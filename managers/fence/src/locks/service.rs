@@ -57,6 +57,8 @@ pub(crate) struct Locks {
     names: watch::Sender<BTreeMap<u32, String>>,
     leaves: mpsc::Sender<()>,
     ended: mpsc::Receiver<()>,
+    /// See [`Table::without_locks`].
+    pub(crate) free_nodes: watch::Receiver<BTreeSet<u32>>,
 }
 
 impl Locks {
@@ -81,8 +83,9 @@ impl Locks {
         let (leaves, orders) = mpsc::channel(1);
         let (service_ended, ended) = mpsc::channel(1);
         let inputs = Inputs { requests, domain, names: known, leaves: orders, written };
+        let free_nodes = service.free_nodes.subscribe();
         tokio::spawn(service.run(agent, inputs, service_ended));
-        Ok(Self { names, leaves, ended })
+        Ok(Self { names, leaves, ended, free_nodes })
     }
 
     /// Sets the names of the configured nodes.
@@ -100,12 +103,21 @@ impl Locks {
         let _ = self.leaves.try_send(());
     }
 
-    /// Waits until no command runs any more after [`Locks::leave`].
-    pub(crate) async fn ended(&mut self) {
-        if self.ended.recv().await.is_none() {
-            std::future::pending::<()>().await;
+    pub(crate) async fn next(&mut self) -> LockNews {
+        tokio::select! {
+            Some(()) = self.ended.recv() => LockNews::Ended,
+            Ok(()) = self.free_nodes.changed() => LockNews::FreeNodes,
+            else => std::future::pending().await,
         }
     }
+}
+
+/// Events for the main loop of `fenced`.
+pub(crate) enum LockNews {
+    /// No command runs any more after [`Locks::leave`].
+    Ended,
+    /// [`Locks::free_nodes`] has changed.
+    FreeNodes,
 }
 
 fn unix_time() -> Duration {
@@ -165,6 +177,7 @@ struct Service {
     faults: FaultReporter,
     /// A lock was requested on this node.
     is_used: bool,
+    free_nodes: watch::Sender<BTreeSet<u32>>,
 }
 
 impl Service {
@@ -172,6 +185,7 @@ impl Service {
         Self {
             faults: FaultReporter::start(&paths.socket, "locks"),
             is_used: false,
+            free_nodes: watch::Sender::default(),
             paths,
             me,
             began: Instant::now(),
@@ -233,6 +247,10 @@ impl Service {
             let names = inputs.names.borrow_and_update().clone();
             self.follow_domain(&mut agent, &domain);
             self.step(&mut agent, &domain, &names);
+            let free = self.state.shared.without_locks();
+            if *self.free_nodes.borrow() != free {
+                self.free_nodes.send_replace(free);
+            }
             if self.leaving.is_some_and(|since| self.has_left(&agent, since)) && !self.left {
                 self.left = true;
                 // The queue is empty: the main loop has received the notification of the last time.
@@ -387,7 +405,7 @@ impl Service {
     }
 
     fn handle(&mut self, agent: &mut Agent, domain: &View, request: PendingRequest) {
-        let PendingRequest { ask, trusted, answer } = request;
+        let PendingRequest { ask, trusted, answer, .. } = request;
         let reply = match ask {
             ControlRequest::List => Answer::List(Box::new(self.list(domain, trusted))),
             _ if !trusted => Answer::Refused("only root may lock".to_owned()),

@@ -205,6 +205,19 @@ impl Table {
         self.nodes.iter().filter(move |(_, node)| !proven(node)).map(|(id, node)| (*id, node))
     }
 
+    /// The nodes that hold no lock. Empty while a request waits, because the loss of any node
+    /// delays that.
+    pub(super) fn without_locks(&self) -> BTreeSet<u32> {
+        let mut nodes: BTreeSet<u32> = self.nodes.keys().copied().collect();
+        for entry in &self.entries {
+            if entry.number == 0 {
+                return BTreeSet::new();
+            }
+            nodes.remove(&entry.node);
+        }
+        nodes
+    }
+
     /// Whether the table has the commands of all nodes.
     pub(super) fn is_complete(&self) -> bool {
         self.listed && self.unproven().next().is_none() || planted!(GrantsWithoutProof)

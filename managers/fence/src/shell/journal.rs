@@ -105,6 +105,9 @@ impl Journal {
             }
             if node.victim.is_some() && old.is_none_or(|old| old.victim.is_none()) {
                 self.note(&format!("add_victims node {id} {name}"));
+                if after.is_vacant_victim(*id) {
+                    self.log_node(*id, &format!("{name} ran nothing, so its fencing may wait"));
+                }
             }
             let contest =
                 |node: &crate::domain::Node| node.victim.as_ref().is_some_and(|it| it.contest);

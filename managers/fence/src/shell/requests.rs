@@ -25,11 +25,12 @@ pub(super) const NOT_ANNOUNCED: &str = "the fencing was not announced";
 
 impl Fenced {
     pub(super) async fn handle(&mut self, request: control::PendingRequest) {
-        let control::PendingRequest { ask, trusted, answer } = request;
+        let control::PendingRequest { ask, trusted, pid, answer } = request;
         let refuse = |text: &str| Answer::Refused(text.to_owned());
         let reply = match ask {
             ControlRequest::Domain => Answer::Domain(Box::new(self.view())),
             ControlRequest::Follow => {
+                self.users.add_follower(pid);
                 self.views.send_replace(self.view());
                 Answer::Follow(self.views.subscribe())
             }
@@ -178,6 +179,7 @@ impl Fenced {
         node_agent.set_agents(self.known.clone());
         node_agent.set_wrong_ports(self.wrong_ports.get().clone());
         node_agent.set_guest(crate::is_guest());
+        node_agent.set_without_locks(self.locks.free_nodes.borrow().clone());
         if !service_marker::may_have_left_services(&self.paths.run_dir, &boot) {
             node_agent.set_weight(0);
         }

@@ -344,7 +344,7 @@ impl Service {
     }
 
     fn handle(&mut self, request: PendingRequest) {
-        let PendingRequest { ask, trusted, answer } = request;
+        let PendingRequest { ask, trusted, answer, .. } = request;
         let wants_times = matches!(ask, ControlRequest::Times { .. });
         let result = match ask {
             ControlRequest::Status { node } | ControlRequest::Times { node } => {
@@ -383,7 +383,7 @@ mod tests {
         let mut service = Service::new(paths, 1, "boot".to_owned());
         let ask = ControlRequest::Stop { node: "node2".to_owned(), boot: String::new() };
         let (answer, mut answered) = oneshot::channel();
-        service.handle(PendingRequest { ask, trusted: true, answer });
+        service.handle(PendingRequest { ask, trusted: true, pid: None, answer });
         let Ok(Answer::Refused(why)) = answered.try_recv() else { panic!("it was not refused") };
         assert_eq!(why, "no node has a watchdog in the configuration");
     }

@@ -15,7 +15,7 @@ use crate::hosts;
 impl Manager {
     /// Replies are dropped if the user has given up.
     pub(super) fn on_request(&self, request: PendingRequest<Request>) {
-        let PendingRequest { ask: request, trusted, answer } = request;
+        let PendingRequest { ask: request, trusted, answer, .. } = request;
         let (mut context, summaries) = (self.context(), self.summaries.subscribe());
         tokio::spawn(async move {
             let reply = match request {

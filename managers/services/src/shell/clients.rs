@@ -23,7 +23,7 @@ impl Manager {
     }
 
     pub(super) fn handle(&mut self, request: control::PendingRequest) {
-        let control::PendingRequest { ask, trusted, answer } = request;
+        let control::PendingRequest { ask, trusted, answer, .. } = request;
         let refuse = |code| Answer::Done { code, node: String::new() };
         let reply = match ask {
             ControlRequest::Services => Answer::Services(Box::new(self.view())),

@@ -59,7 +59,7 @@ fn lab(conf: &str) -> Lab {
 }
 
 /// Waits until the fence domain satisfies `wanted` on a host. Returns the domain, and the time.
-fn until(
+pub(super) fn until(
     lab: &Lab,
     host: usize,
     what: &str,

@@ -28,6 +28,7 @@ mod removed;
 mod restarts;
 mod servers;
 pub(super) mod units;
+mod vacancy;
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
