@@ -85,7 +85,7 @@ codes! {
     StopUnfinished, "stop_unfinished", Waiting, Critical,
         "services are stopped and nodes are locked, as after an interrupted stop of all nodes";
     AdoptionUnfinished, "adoption_unfinished", Maintenance, Critical,
-        "this host has not finished a switch of the engine";
+        "this host has not finished a switch of the engine, or its restart in an upgrade";
     RegisterWaits, "register_waits", RegisterWaits, Warning,
         "pushes and promotions wait, because this side may have missed changes";
     RegisterDamaged, "register_damaged", RegisterWaits, Warning,

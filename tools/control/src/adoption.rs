@@ -1,4 +1,4 @@
-//! Finds an unfinished `cluster adopt` on this host.
+//! Finds an unfinished `cluster adopt` on this host, or a `cluster upgrade` under Pacemaker.
 
 use std::path::PathBuf;
 
@@ -10,8 +10,15 @@ pub fn adoption_journal() -> PathBuf {
     os::paths::lib_dir().join("adoption.json")
 }
 
-/// The problem if this host, which has the name `host`, has the journal.
+/// The same for the restart of one daemon under Pacemaker.
+#[must_use]
+pub fn upgrade_journal() -> PathBuf {
+    os::paths::lib_dir().join("upgrade.json")
+}
+
+/// The problem if this host, which has the name `host`, has one of the journals.
 #[must_use]
 pub fn unfinished_adoption(host: &str) -> Option<Problem> {
-    adoption_journal().exists().then(|| health::adopt::unfinished(host))
+    let switch = adoption_journal().exists().then(|| health::adopt::unfinished(host));
+    switch.or_else(|| upgrade_journal().exists().then(|| health::adopt::unfinished_upgrade(host)))
 }

@@ -38,7 +38,7 @@ pub use services::shell::control::{
     Answer as ServiceReply, ControlRequest as ServiceRequest, ServiceView,
 };
 
-pub use self::adoption::{adoption_journal, unfinished_adoption};
+pub use self::adoption::{adoption_journal, unfinished_adoption, upgrade_journal};
 pub use self::facts::{Assessment, Facts, Sources, modes};
 pub use self::failures::{
     action_text, check_problem, checks_text, missing_part_problem, restarts_text, standby_problems,

@@ -5,16 +5,19 @@
 //! [`transaction`]. If a node does not come back, all return to the old engine. After an
 //! interruption, another run finishes the work.
 
+mod attributes;
 mod differences;
 mod hosts;
 mod journal;
 mod pacemaker;
 mod prediction;
 mod proxmox;
+mod restarts;
 mod step;
 mod transaction;
 mod watchdogs;
 
+use std::fs::File;
 use std::io::{self, Write};
 use std::time::{Duration, Instant};
 
@@ -27,6 +30,7 @@ use rustix::io::Errno;
 use text::printable_lines;
 
 use self::hosts::{Failure, Hosts, Reports};
+pub(super) use self::restarts::Restarts;
 use self::step::Step;
 use self::transaction::Outcome;
 use super::engine::{COROSYNC_CONF, Engine};
@@ -35,7 +39,7 @@ use super::host_report::{Host, ReportRequest};
 use super::remote::{Remote, RemoteError, hostname, in_parallel};
 use super::{EXIT_PROBLEM, NAME, Session, collect, diagnosis, node_names};
 
-/// Held while the command runs on this host.
+/// Held while this command, or `cluster upgrade` under Pacemaker, runs on this host.
 const LOCK: &str = "/run/cluster-adopt.lock";
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -78,15 +82,10 @@ impl Session<'_, '_, '_> {
                 findings
             });
         }
-        // A user without access to the file takes no lock here. The steps still take theirs.
-        let lock = os::file::open_lock(LOCK.as_ref()).ok();
-        if lock
-            .as_ref()
-            .is_some_and(|it| flock(it, NonBlockingLockExclusive) == Err(Errno::WOULDBLOCK))
-        {
-            let what = "this command is already running there";
-            return self.refuse(&[Finding::problem([hostname()], what, "wait until it has ended")]);
-        }
+        let _lock = match lock() {
+            Ok(lock) => lock,
+            Err(finding) => return self.refuse(&[finding]),
+        };
         // The inspection reports the nodes that do not answer.
         let idle = Step::AwaitIdle;
         in_parallel(&nodes, |node| remote.run(node, &idle.line(), &[], idle.timeout()).is_ok());
@@ -121,6 +120,17 @@ impl Session<'_, '_, '_> {
         };
         self.failed(&format!("{}\n{state}", printable_lines(&why)))
     }
+}
+
+/// A user without access to the file takes no lock here. The steps still take theirs.
+fn lock() -> Result<Option<File>, Finding> {
+    let lock = os::file::open_lock(LOCK.as_ref()).ok();
+    if lock.as_ref().is_some_and(|it| flock(it, NonBlockingLockExclusive) == Err(Errno::WOULDBLOCK))
+    {
+        let what = "this command is already running there";
+        return Err(Finding::problem([hostname()], what, "wait until it has ended"));
+    }
+    Ok(lock)
 }
 
 fn unfinished() -> String {
@@ -188,7 +198,8 @@ impl Hosts for Ssh<'_, '_> {
     }
 
     fn inspect(&mut self) -> (Reports, Vec<Failure>) {
-        let request = ReportRequest { engine: true, ..ReportRequest::default() };
+        let request =
+            ReportRequest { engine: true, keeps_engine: true, ..ReportRequest::default() };
         let (hosts, unreached) = collect::reports(self.remote, self.nodes, &request);
         let failure = |it: Finding| format!("{}: {}", it.nodes.join(" "), it.what);
         (reports(hosts), unreached.into_iter().map(failure).collect())
@@ -206,7 +217,7 @@ impl Hosts for Ssh<'_, '_> {
 }
 
 /// The `corosync.conf` of this host.
-fn corosync_conf() -> Result<Configuration, Finding> {
+pub(super) fn corosync_conf() -> Result<Configuration, Finding> {
     let here = hostname();
     let text = std::fs::read(COROSYNC_CONF).map_err(|why| {
         let remedy = "run this on a node of a Corosync cluster; pcs cluster setup creates one";

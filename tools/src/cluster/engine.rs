@@ -16,6 +16,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use clap::ValueEnum;
+use health::adopt::{FINISH_UPGRADE, UNFINISHED_UPGRADE};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -131,10 +132,12 @@ pub(super) fn report(environment: &Environment, keeps_engine: bool) -> EngineRep
     let unready =
         other.filter(|_| !keeps_engine).and_then(|other| ready(&files, other, true).err());
     let read = |path| fs::read(path).map(|text| String::from_utf8_lossy(&text).into_owned());
+    let upgrade = control::upgrade_journal().exists();
+    let upgrade = upgrade.then(|| (UNFINISHED_UPGRADE.to_owned(), FINISH_UPGRADE.to_owned()));
     EngineReport {
         votes: now.votes,
         users: users::units(unit),
-        obstacles: users::obstacles().into_iter().chain(unready).collect(),
+        obstacles: users::obstacles().into_iter().chain(unready).chain(upgrade).collect(),
         wrong_libraries: running.zip(host::libraries()).is_some_and(|(one, other)| one != other),
         sbd_timeout: users::sbd_timeout(),
         journal: fs::read(control::adoption_journal())

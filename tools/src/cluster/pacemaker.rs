@@ -27,7 +27,7 @@ pub(super) fn standby(cluster: &dyn Inspect, facts: &Facts, node: &Node) -> Opti
 }
 
 /// Reads the output of `crm_mon`. `None` if it lists no nodes.
-fn is_vacated(xml: &str, id: u32) -> Option<bool> {
+pub(super) fn is_vacated(xml: &str, id: u32) -> Option<bool> {
     let tree = confdb::load::xml::load("crm_mon", xml.as_bytes()).tree;
     let all = descendants(&tree, Handle::ROOT);
     let nodes = all.into_iter().find(|it| tree.name(*it) == "nodes")?;

@@ -207,7 +207,12 @@ impl<'a> Steps<'a> {
         }
     }
 
-    fn call(&mut self, what: &str, work: impl FnOnce() -> Checked<Vec<Step>>) -> StepResult {
+    /// Runs work that is no shell command, unless this is a dry run.
+    pub(super) fn call(
+        &mut self,
+        what: &str,
+        work: impl FnOnce() -> Checked<Vec<Step>>,
+    ) -> StepResult {
         self.announce(what, json!({ "call": what }));
         self.note_reply(false);
         let steps = if self.dry_run { Ok(Vec::new()) } else { work() };

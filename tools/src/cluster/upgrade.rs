@@ -1,5 +1,6 @@
 //! `cluster upgrade`: upgrades the packages of the cluster, one node after the other. The services
 //! of a node move before, and the next node follows when this one is back in service.
+//! The resources of Pacemaker stay where they are, while it is in maintenance mode.
 
 mod changes;
 mod consents;
@@ -8,20 +9,23 @@ mod packages;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use client::NodeState;
+use control::Facts;
 
 use self::packages::{Manager, QUERY_FORMAT};
-use super::backend::Inspect;
-use super::command::{Checked, Status, Step};
+use super::adopt::{self, Restarts};
+use super::backend::{Inspect, RealCluster};
+use super::command::{Checked, Detail, Status, Step};
 use super::condition::Condition;
 use super::drain::{await_return, vacate};
 use super::execute::FailedStep;
 use super::finding::{Finding, list};
 use super::flags::AbsenceOptions;
 use super::plan::HostTask;
-use super::remote::RemoteError;
+use super::remote::{RemoteError, hostname};
+use super::source::uses_corosync_conf;
 use super::steps::{StepResult, Steps};
 use super::{NAME, Session, live};
+use crate::loader::Environment;
 
 /// Packages of the cluster. Those that a node does not have are not installed.
 pub(super) const PACKAGES: &str =
@@ -42,35 +46,82 @@ pub(super) const CLEAN: &str = "rm -rf /var/cache/cluster-upgrade";
 const GUARD: &str = include_str!("upgrade/guard.sh");
 const REFUSED: i32 = 3;
 
+/// Prints the program of the running daemon, with the suffix [`REPLACED`] after an upgrade.
+const DAEMON_PROGRAM: &str = "readlink /proc/$(systemctl show clusterd.service -P MainPID)/exe || \
+                              readlink /proc/$(systemctl show corosync.service -P MainPID)/exe";
+const REPLACED: &str = "(deleted)";
+
 impl Session<'_, '_, '_> {
     pub(super) fn upgrade(&mut self, files: &[PathBuf], options: &AbsenceOptions) -> Status {
-        let remedy = "on one node after the other: apt install --only-upgrade clusterd; then, when \
-                      services may stop there, systemctl restart corosync";
-        live::require_own_units(remedy)?;
-        let ((cluster, facts), packages) = (self.connect()?, read(files)?);
+        let ((cluster, facts), packages) = (self.connect_for_upgrade()?, read(files)?);
         let mut members = live::members(&facts);
         require_upgradable(&cluster, &members)?;
         let changes = changes::pending(&facts)?;
         // This host is the last one: by then the others have shown that the upgrade works.
         members.sort_by_key(|name| name == facts.here());
-        let absent = facts.picture.nodes.iter().filter(|node| node.state != NodeState::Member);
-        let absent: Vec<&String> = absent.map(|node| &node.name).collect();
+        let restarts = has_pacemaker(&facts).then(|| Restarts::new(&cluster.remote, &members));
+        let mut restarts = restarts.transpose()?;
+        let unfinished = restarts.as_mut().map(Restarts::unfinished).transpose()?.flatten();
+        let stopped = unfinished.as_ref().map(|it| it.node.clone());
+        members.splice(..0, stopped.filter(|it| !members.contains(it)));
+        let absent = facts.picture.nodes.iter().map(|node| &node.name);
+        let absent: Vec<&String> = absent.filter(|it| !members.contains(it)).collect();
         let (what, remedy) = ("it is not a member, and is left out", "run this again later");
         let warning = (!absent.is_empty()).then(|| Finding::warning(&absent, what, remedy));
         let recovery = "this node and those after it were not upgraded; fix the problem, then run \
-                       the command again, which continues here";
+                        the command again, which continues here";
+        let run = Run {
+            files: packages.iter().map(|(name, _)| name.clone()).collect(),
+            force: options.force,
+            has_other_units: uses_corosync_conf(&Environment::from_env()),
+            restarts,
+        };
         Ok(self.in_steps(&cluster, options.steps, recovery, |steps| {
             steps.all(changes.into_iter().chain(warning).map(Step::Warn))?;
+            if let Some((restarts, earlier)) = run.restarts.as_ref().zip(unfinished) {
+                let node = earlier.node.clone();
+                let what = format!("{node}: finishing the restart of an earlier run");
+                run_restart(steps, &what, || restarts.resume(earlier))?;
+                run.start_managers(&node, false, steps)?;
+            }
             for (name, content) in &packages {
                 steps.write(&members, &format!("{FOLDER}/{name}"), content)?;
             }
-            let names: Vec<String> = packages.iter().map(|(name, _)| name.clone()).collect();
-            members.iter().try_for_each(|it| one(it, &names, options.force, steps))?;
+            members.iter().try_for_each(|it| run.one(it, steps))?;
             // A dry run does not refresh the lists of the repositories.
             let limit = if steps.dry_run { ", as far as their package lists know" } else { "" };
             Ok(format!("the packages of {} are the newest ones{limit}", list(&members)))
         })?)
     }
+
+    /// Connects to the cluster. One with a `corosync.conf` needs `clusterd` and Pacemaker, because
+    /// the effect of a restart on other programs is unknown.
+    fn connect_for_upgrade(&self) -> Result<(RealCluster, Facts), Finding> {
+        let connected = self.connect();
+        if connected.is_err() && control::upgrade_journal().exists() {
+            let what = "an upgrade has stopped its daemon, and Pacemaker is in maintenance mode";
+            let remedy = "start it with systemctl start corosync, and run this again";
+            return Err(Finding::problem([hostname()], what, remedy));
+        }
+        if !connected.as_ref().is_ok_and(|(_, facts)| has_pacemaker(facts)) {
+            live::require_own_units(
+                "on one node after the other: apt install --only-upgrade clusterd; then, when \
+                 services may stop there, systemctl restart corosync",
+            )?;
+        }
+        let (mut cluster, facts) = connected?;
+        if let Ok(conf) = adopt::corosync_conf()
+            && uses_corosync_conf(&Environment::from_env())
+        {
+            cluster.remote = cluster.remote.with_addresses(&conf.cluster.nodes);
+        }
+        Ok((cluster, facts))
+    }
+}
+
+/// Whether Pacemaker runs on a member, or an earlier run has stopped it.
+fn has_pacemaker(facts: &Facts) -> bool {
+    !facts.pacemaker.is_empty() || control::upgrade_journal().exists()
 }
 
 /// Fails unless all members have found that the running cluster would survive the upgrade.
@@ -111,40 +162,102 @@ pub(super) fn read(files: &[PathBuf]) -> Result<Vec<(String, Vec<u8>)>, Finding>
     files.iter().map(one).collect()
 }
 
-/// Upgrades one node, unless it has the newest packages.
-pub(super) fn one(name: &str, files: &[String], force: bool, steps: &mut Steps<'_>) -> StepResult {
-    let host = [name.to_owned()];
-    let manager = Manager::of(&steps.query(name, QUERY_FORMAT)?);
-    if files.is_empty() {
-        steps.run_all(&[HostTask::ensure(name, manager.refresh())])?;
-    }
-    // In a dry run, the files have not been copied.
-    if files.is_empty() || !steps.dry_run {
-        let new = steps.query(name, &manager.pending(files))?;
-        if new.trim().is_empty() {
+/// One run of the command.
+#[derive(Default)]
+pub(super) struct Run<'a> {
+    /// Names of the package files; none if the packages come from repositories.
+    files: Vec<String>,
+    force: bool,
+    /// The cluster has a `corosync.conf`, and does not use `cman.target`.
+    has_other_units: bool,
+    /// Present if the cluster has Pacemaker.
+    restarts: Option<Restarts<'a>>,
+}
+
+impl Run<'_> {
+    /// Upgrades one node, unless it has the newest packages and runs their daemon.
+    pub(super) fn one(&self, name: &str, steps: &mut Steps<'_>) -> StepResult {
+        let manager = Manager::of(&steps.query(name, QUERY_FORMAT)?);
+        let is_pending = self.has_new_packages(name, manager, steps)?;
+        let clean = (!self.files.is_empty()).then(|| HostTask::ensure(name, CLEAN));
+        if !is_pending && !self.needs_restart(name, steps)? {
             steps.print(format_args!("{name}: up to date"));
-            let clean = (!files.is_empty()).then(|| HostTask::ensure(name, CLEAN));
             return steps.run_all(clean.as_slice());
         }
-        new.lines().for_each(|line| steps.print(format_args!("{name}: {line}")));
+        let refused = |why: &[Finding]| FailedStep::refused(name, "taking it out of service", why);
+        // An instance on the node that was upgraded last may not be ready for a promotion yet.
+        if !self.force && live::has_primary(&steps.facts()?) {
+            steps.step(Step::Wait(Condition::SecondariesReady))?;
+        }
+        let facts = steps.facts()?;
+        let node = live::node(&facts, Some(name)).map_err(|why| refused(&[why]))?;
+        // In a dry run, the journal of an earlier run is still there.
+        let is_resumable = steps.dry_run && control::upgrade_journal().exists();
+        if let Some(restarts) = self.restarts.as_ref().filter(|_| !is_resumable) {
+            restarts.check(node).map_err(|why| refused(&why))?;
+        }
+        let (plan, manages) =
+            vacate(steps.cluster, &facts, node, self.force).map_err(|why| refused(&why))?;
+        steps.all(plan.steps)?;
+        let host = [name.to_owned()];
+        if is_pending {
+            steps.run(&host, &manager.upgrade(&self.files))?;
+        }
+        if clean.is_some() {
+            steps.run(&host, CLEAN)?;
+        }
+        if let Some(restarts) = &self.restarts
+            && (steps.dry_run || self.needs_restart(name, steps)?)
+        {
+            let what = format!("{name}: restarting its daemon, with Pacemaker in maintenance mode");
+            run_restart(steps, &what, || restarts.restart(name))?;
+        }
+        self.start_managers(name, manages, steps)?;
+        steps.all(await_return(&facts, name, manages))
     }
-    let refused = |why: &[Finding]| FailedStep::refused(name, "taking it out of service", why);
-    // An instance on the node that was upgraded last may not be ready for a promotion yet.
-    if !force && live::has_primary(&steps.facts()?) {
-        steps.step(Step::Wait(Condition::SecondariesReady))?;
+
+    /// Prints the packages that an upgrade would install. Returns whether there may be any.
+    fn has_new_packages(
+        &self,
+        name: &str,
+        manager: Manager,
+        steps: &mut Steps<'_>,
+    ) -> StepResult<bool> {
+        if self.files.is_empty() {
+            steps.run_all(&[HostTask::ensure(name, manager.refresh())])?;
+        } else if steps.dry_run {
+            // The files have not been copied.
+            return Ok(true);
+        }
+        let new = steps.query(name, &manager.pending(&self.files))?;
+        new.trim().lines().for_each(|line| steps.print(format_args!("{name}: {line}")));
+        Ok(!new.trim().is_empty())
     }
-    let facts = steps.facts()?;
-    let node = live::node(&facts, Some(name)).map_err(|why| refused(&[why]))?;
-    let (plan, manages) =
-        vacate(steps.cluster, &facts, node, force).map_err(|why| refused(&why))?;
-    steps.all(plan.steps)?;
-    steps.run(&host, &manager.upgrade(files))?;
-    if !files.is_empty() {
-        steps.run(&host, CLEAN)?;
+
+    /// Whether a daemon has outlived its package. Without Pacemaker, the packages restart it.
+    fn needs_restart(&self, name: &str, steps: &Steps<'_>) -> StepResult<bool> {
+        Ok(self.restarts.is_some() && steps.query(name, DAEMON_PROGRAM)?.trim().ends_with(REPLACED))
     }
-    let units = if manages { "cman.target rgmanager" } else { "cman.target" };
-    steps.run(&host, &format!("systemctl start {units}"))?;
-    steps.all(await_return(&facts, name, manages))
+
+    fn start_managers(&self, name: &str, manages: bool, steps: &mut Steps<'_>) -> StepResult {
+        if self.has_other_units {
+            return Ok(());
+        }
+        let units = if manages { "cman.target rgmanager" } else { "cman.target" };
+        steps.run(&[name.to_owned()], &format!("systemctl start {units}"))
+    }
+}
+
+/// Runs a restart as one step. It takes a while, so it is always announced.
+fn run_restart(
+    steps: &mut Steps<'_>,
+    what: &str,
+    work: impl FnOnce() -> Checked<()>,
+) -> StepResult {
+    let detail = std::mem::replace(&mut steps.detail, Detail::Steps);
+    let done = steps.call(what, || work().map(|()| Vec::new()));
+    steps.detail = detail;
+    done
 }
 
 #[cfg(test)]

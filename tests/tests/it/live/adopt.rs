@@ -5,6 +5,7 @@
 mod calls;
 mod interruptions;
 mod story;
+mod upgrade;
 
 use std::fs;
 use std::path::Path;

@@ -36,8 +36,7 @@ pub(super) fn begin_maintenance(hosts: &mut dyn Hosts) -> Result<(), Failure> {
     })
 }
 
-/// Waits until Pacemaker is online on all `nodes` and has probed their resources, and restores the
-/// value from before the maintenance.
+/// Waits for [`await_online`], and restores the value from before the maintenance.
 ///
 /// # Errors
 /// Nodes are missing. Maintenance mode stays on, because Pacemaker would recover their resources.
@@ -47,6 +46,13 @@ pub(super) fn end_maintenance(
     before: Option<&String>,
 ) -> Result<(), Failure> {
     let Some(first) = nodes.first() else { return Ok(()) };
+    await_online(hosts, nodes)?;
+    hosts.on(first, Step::SetMaintenance(before.cloned())).map(drop)
+}
+
+/// Waits until Pacemaker is online on all `nodes`, and has probed their resources.
+pub(super) fn await_online(hosts: &mut dyn Hosts, nodes: &[&String]) -> Result<(), Failure> {
+    let Some(first) = nodes.first() else { return Ok(()) };
     hosts.retry(ONLINE_TIMEOUT, &mut |hosts| {
         let (online, all) = (online(&hosts.on(first, Step::QueryPacemaker)?), nodes.len());
         if online < all {
@@ -54,8 +60,7 @@ pub(super) fn end_maintenance(
         }
         Ok(())
     })?;
-    hosts.on(first, Step::Settle)?;
-    hosts.on(first, Step::SetMaintenance(before.cloned())).map(drop)
+    hosts.on(first, Step::Settle).map(drop)
 }
 
 /// Number of nodes that are online, in the XML output of `crm_mon`.

@@ -12,6 +12,12 @@ const LOCK: &str = "/run/cluster-adopt-step.lock";
 
 const MAINTENANCE: &str = "crm_attribute --type crm_config --name maintenance-mode";
 
+/// Prints the transient attributes of this node. The status 105 means that it has none.
+const ATTRIBUTES: &str = "id=$(crm_node --cluster-id) && { cibadmin --query --xpath \
+                          \"//node_state[@id='$id']/transient_attributes\" || test $? = 105; }";
+
+const SAVED_ATTRIBUTES: &str = "/run/cluster-upgrade-attributes.xml";
+
 /// Output of [`Step::QueryMaintenance`] if the property is not set.
 pub(super) const UNSET: &str = "unset";
 
@@ -30,6 +36,8 @@ pub(super) enum Step {
     AwaitIdle,
     WriteJournal(Journal),
     RemoveJournal,
+    /// Prints the journal of an upgrade, if there is one.
+    QueryUpgradeJournal,
     /// Erases the last quorum and the agreed key of an earlier run of `clusterd`.
     EraseState,
     QueryMaintenance,
@@ -39,6 +47,12 @@ pub(super) enum Step {
     Settle,
     /// Prints the state of Pacemaker as XML.
     QueryPacemaker,
+    /// Prints the transient attributes that the node has in Pacemaker, as XML.
+    QueryAttributes,
+    /// Keeps these until the journal is removed, or the host reboots.
+    SaveAttributes,
+    QuerySavedAttributes,
+    SetAttribute(String, String),
     QueryProxmox,
     DisarmProxmox,
     ArmProxmox,
@@ -54,7 +68,11 @@ impl Step {
     pub(super) fn line(&self) -> String {
         let words =
             |units: &[String]| units.iter().map(|unit| quote(unit)).collect::<Vec<_>>().join(" ");
-        let journal = format!("{STATE_DIR}/adoption.json");
+        let [adoption, upgrade] =
+            ["adoption", "upgrade"].map(|it| format!("{STATE_DIR}/{it}.json"));
+        let is_upgrade = matches!(self, Self::WriteJournal(it) if it.restarts.is_some());
+        let journal = if is_upgrade { &upgrade } else { &adoption };
+        let print = |file: &str| format!("test ! -e {file} || cat {file}");
         let line = match self {
             Self::AwaitIdle => "true".to_owned(),
             // The journal arrives on stdin, and a lost connection may cut it off.
@@ -65,7 +83,10 @@ impl Step {
                  sync {STATE_DIR} {STATE_DIR}/..",
                 self.input().len()
             ),
-            Self::RemoveJournal => format!("rm -f {journal} && sync {STATE_DIR}"),
+            Self::RemoveJournal => {
+                format!("rm -f {SAVED_ATTRIBUTES} {adoption} {upgrade} && sync {STATE_DIR}")
+            }
+            Self::QueryUpgradeJournal => print(&upgrade),
             Self::EraseState => {
                 format!("rm -f {LAST_QUORUM} {} && sync {STATE_DIR}", agreed::FILES)
             }
@@ -74,6 +95,12 @@ impl Step {
             Self::SetMaintenance(None) => format!("{MAINTENANCE} --delete"),
             Self::Settle => format!("crm_resource --wait --timeout {SETTLE_TIMEOUT}"),
             Self::QueryPacemaker => "crm_mon --one-shot --output-as=xml".to_owned(),
+            Self::QueryAttributes => ATTRIBUTES.to_owned(),
+            Self::SaveAttributes => format!("umask 077 && {ATTRIBUTES} >{SAVED_ATTRIBUTES}"),
+            Self::QuerySavedAttributes => print(SAVED_ATTRIBUTES),
+            Self::SetAttribute(name, value) => {
+                format!("attrd_updater --name={} --update={}", quote(name), quote(value))
+            }
             Self::QueryProxmox => "ha-manager status".to_owned(),
             Self::DisarmProxmox => "ha-manager crm-command disarm-ha freeze".to_owned(),
             Self::ArmProxmox => "ha-manager crm-command arm-ha".to_owned(),

@@ -15,6 +15,8 @@
 //! No progress is recorded. Every run derives the remaining work from the state of the nodes and
 //! the journal, so it can follow an interruption at any point, in either direction.
 
+pub(super) mod restart;
+
 use std::time::Duration;
 
 use super::hosts::{Failure, Hosts, Reports, none};
@@ -59,7 +61,8 @@ fn find_journal(reports: &Reports) -> Result<Option<Journal>, Failure> {
 
 /// Records the state of a cluster that no run has changed.
 fn new_journal(hosts: &mut dyn Hosts, reports: &Reports, to: Engine) -> Result<Journal, Failure> {
-    let mut journal = Journal { to, units: [].into(), maintenance: None, proxmox: None };
+    let mut journal =
+        Journal { to, units: [].into(), maintenance: None, proxmox: None, restarts: None };
     if let Some((node, _)) = reports.iter().find(|(_, it)| it.users.contains(PACEMAKER)) {
         journal.maintenance = pacemaker::maintenance(hosts, node)?;
     }
@@ -167,9 +170,13 @@ impl Transaction<'_> {
         self.connect(&nodes, journal.to, votes)
     }
 
-    fn replace_engines(&mut self, nodes: &[String], to: Engine) -> Result<(), Failure> {
+    fn stop_engines(&mut self, nodes: &[String]) -> Result<(), Failure> {
         self.for_units(nodes, |unit| unit == QDEVICE, Step::Stop)?;
-        self.hosts.on_each(nodes, &|_| Some(Step::Stop(vec![COROSYNC.to_owned()])))?;
+        self.hosts.on_each(nodes, &|_| Some(Step::Stop(vec![COROSYNC.to_owned()])))
+    }
+
+    fn replace_engines(&mut self, nodes: &[String], to: Engine) -> Result<(), Failure> {
+        self.stop_engines(nodes)?;
         self.hosts.on_each(nodes, &|_| Some(Step::Select(to)))?;
         self.hosts.on_each(nodes, &|_| Some(Step::Start(vec![COROSYNC.to_owned()])))
     }
@@ -213,7 +220,7 @@ impl Transaction<'_> {
         let nodes = self.nodes.clone();
         self.for_units(&nodes, is_user, Step::Start)?;
         let journal = &self.journal;
-        let managed: Vec<_> = nodes.iter().filter(|it| journal.has_unit(it, PACEMAKER)).collect();
+        let managed = journal.nodes_with(PACEMAKER);
         pacemaker::end_maintenance(self.hosts, &managed, journal.maintenance.as_ref())?;
         journal.proxmox.map_or(Ok(()), |it| it.arm(self.hosts, &nodes))?;
         self.hosts.on_each(&nodes, &|_| Some(Step::RemoveJournal))

@@ -421,7 +421,7 @@ fn an_upgrade_waits_for_a_secondary_that_restarts() {
     let upgraded = with_ssh(ssh, |remote| {
         let (options, mut out) = (StepOptions { dry_run: false, seconds: 15 }, Vec::new());
         let mut steps = Steps::new(&model, remote, options, &mut out);
-        upgrade::one("n3", &[], false, &mut steps)
+        upgrade::Run::default().one("n3", &mut steps)
     });
     assert!(upgraded.is_err() && model.world().managers.contains(&3), "{upgraded:?}");
     assert_eq!(ready(), Ok(()));

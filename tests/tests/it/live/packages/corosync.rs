@@ -68,6 +68,12 @@ pub(in crate::live) fn with_packages(image: Image, scratch: &Path) -> Image {
     image
 }
 
+/// Adds the same packages with a higher version, in `/root/2`.
+pub(in crate::live) fn with_next_packages(image: Image, scratch: &Path) -> Image {
+    let build = Build { source: Path::new(SOURCE), programs: &programs(), version: "2" };
+    with_built(image, scratch, &build, &NEEDED)
+}
+
 /// One host with Corosync and Pacemaker, and the packages in `/root/1`.
 pub(in crate::live) fn host(image: Image, scratch: &Path) -> Machines {
     let image = with_packages(image, scratch);

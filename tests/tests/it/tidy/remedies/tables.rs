@@ -330,6 +330,13 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
         &[("adopt.rs", "finish it: cluster adopt"), ("users.rs", "systemctl enable sbd")],
     ),
     (
+        "an_upgrade_with_sbd_stops_no_resource_although_it_is_interrupted",
+        &[
+            ("adopt.rs", "finish it: cluster upgrade"),
+            ("upgrade.rs", "start it with systemctl start corosync"),
+        ],
+    ),
+    (
         "a_cluster_with_sbd_and_a_witness_keeps_its_quorum_from_adoption_to_the_way_back",
         &[("diagnosis/engines.rs", "systemctl start pacemaker")],
     ),
@@ -439,5 +446,6 @@ pub(super) const NO_REMEDIES: &[Row] = &[
     ("stop.rs", "clusvcadm -"),
     ("stop.rs", "cman_tool -t 60"),
     ("stop.rs", "cman.target"),
+    ("upgrade.rs", "systemctl show"),
     ("upgrade.rs", "systemctl start {units}"),
 ];

@@ -180,6 +180,11 @@ impl Model {
             }
             Step::DisarmProxmox | Step::ArmProxmox if !is_quorate => return Err("no quorum".into()),
             Step::AwaitIdle | Step::Settle => {}
+            Step::QueryUpgradeJournal
+            | Step::QueryAttributes
+            | Step::SaveAttributes
+            | Step::QuerySavedAttributes
+            | Step::SetAttribute(..) => unreachable!("only an upgrade has this step"),
             Step::WriteJournal(_) => node.journal = String::from_utf8(step.input()).ok(),
             Step::RemoveJournal => node.journal = None,
             Step::EraseState => {

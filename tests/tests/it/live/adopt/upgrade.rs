@@ -1,0 +1,142 @@
+//! `cluster upgrade` under Pacemaker: each daemon restarts, and no resource stops.
+
+use lab::systemd::{Image, Machines};
+use testbed::scratch::Scratch;
+
+use super::interruptions::{SBD, SBD_IS_CALM};
+use super::{
+    HOSTS, INSTALL, LIMIT, PLACE, RESOURCE, SERVICE, adopt, cluster_of, processes, with_packages,
+    with_ssh,
+};
+use crate::live::packages::corosync::with_next_packages;
+
+const UPGRADE: &str = "cluster upgrade /root/2/*.deb";
+
+/// Takes the place of `flock`, through which every step runs. Fails the start of the engine once.
+const TRAP: &str = "#!/bin/sh
+case $* in *'systemctl start corosync.service'*) ! rm /run/trap 2>/dev/null || exit 1 ;; esac
+exec /usr/bin/flock \"$@\"
+";
+
+/// The service needs an attribute that only `iscsi2` has, and that a restart of Pacemaker erases.
+const PINNED: &str = r#"attrd_updater -N iscsi2 -n ready -U 1 &&
+    until crm_attribute -N iscsi2 -l reboot -n ready -G; do sleep 0.2; done &&
+    cibadmin --create -o constraints -X '<rsc_location id="l" rsc="web">
+        <rule id="r" score="-INFINITY">
+        <expression id="e" attribute="ready" operation="not_defined"/></rule></rsc_location>'"#;
+
+const PROMOTABLE: &str = r#"cibadmin --create -o resources -X '<clone id="db">
+    <meta_attributes id="m"><nvpair id="p" name="promotable" value="true"/></meta_attributes>
+    <primitive id="state" class="ocf" provider="pacemaker" type="Stateful"/></clone>'"#;
+
+const REMOTE_NODE: &str = r#"cibadmin --create -o resources -X '<primitive id="far" class="ocf"
+    provider="pacemaker" type="remote"><meta_attributes id="f">
+    <nvpair id="t" name="target-role" value="Stopped"/></meta_attributes></primitive>'"#;
+
+/// Counts the operations that have changed a resource on this host.
+const CHANGES: &str = "journalctl -u pacemaker | \
+                       grep -cE 'Result of (start|stop|promote|demote) operation'";
+
+const MAINTENANCE: &str = "crm_attribute -t crm_config -n maintenance-mode -Gq -d unset";
+
+/// Returns the output of a command on the first host, which must end with this status.
+fn run(hosts: &Machines, line: &str, status: i32) -> String {
+    let ran = hosts.run_within(0, line, LIMIT);
+    assert_eq!(ran.code, Some(status), "{line}: {ran:?}");
+    ran.stdout + &ran.stderr
+}
+
+/// The process of the service, and the number of changes on each host.
+fn resources(hosts: &Machines, count: usize) -> Vec<String> {
+    run(hosts, "crm_resource --wait --timeout 100", 0);
+    let line = format!("systemctl show web -P MainPID; {CHANGES}; :");
+    (0..count).map(|host| hosts.run_ok(host, &line)).collect()
+}
+
+fn assert_upgraded(hosts: &Machines, before: &[String], maintenance: &str) {
+    assert_eq!(resources(hosts, before.len()), before, "no resource has stopped or moved");
+    for host in 0..before.len() {
+        let line = "dpkg-query -Wf '${Version} ' clusterd; readlink /proc/$(pidof clusterd)/exe";
+        assert_eq!(hosts.run_ok(host, line), "2 /usr/sbin/clusterd\n");
+        let _ = hosts.run_ok(host, "! test -e /var/lib/cluster/upgrade.json && crm_node -q");
+    }
+    assert_eq!(hosts.run_ok(0, MAINTENANCE).trim(), maintenance);
+    assert_eq!(run(hosts, UPGRADE, 0).matches(": up to date\n").count(), before.len());
+}
+
+fn a_remote_node_needs_a_standby(hosts: &Machines) {
+    run(hosts, REMOTE_NODE, 0);
+    hosts.until(0, "crm_mon --output-as=xml | grep 'type=.remote'");
+    let dry_run = format!("{UPGRADE} --dry-run");
+    let remedy = "crm_standby -N iscsi2 -v on";
+    assert!(run(hosts, &dry_run, 1).contains(remedy));
+    run(hosts, &format!("{remedy} && crm_resource --wait --timeout 100"), 0);
+    let printed = run(hosts, &dry_run, 1);
+    assert!(printed.contains("iscsi2: restarting") && printed.contains("-N iscsi3"), "{printed}");
+    run(hosts, "crm_standby -N iscsi2 -v off && crm_resource -D -r far -t primitive", 0);
+    hosts.until(0, "! crm_mon --output-as=xml | grep 'type=.remote'");
+}
+
+#[test]
+#[ignore = "root"]
+fn an_upgrade_with_sbd_stops_no_resource_although_it_is_interrupted() {
+    let scratch = Scratch::new("cluster-restarts").expect("the temporary directory is writable");
+    let mut image = with_next_packages(Image::default(), scratch.path())
+        .with("/etc/default/sbd", SBD, 0o644)
+        .with("/usr/local/sbin/flock", TRAP, 0o755);
+    image.sbd = true;
+    // Empty units are masked. These would slow down each boot.
+    for unit in ["pcsd", "pcsd-ruby", "corosync-qnetd"] {
+        image = image.with(&format!("/etc/systemd/system/{unit}.service"), "", 0o644);
+    }
+    let hosts = cluster_of(image, scratch.path(), "systemctl disable sbd_remote");
+    let (status, printed) = adopt(&hosts, "");
+    assert_eq!(status, 0, "{printed}");
+    a_remote_node_needs_a_standby(&hosts);
+    run(&hosts, &format!("{PINNED} && {PROMOTABLE}"), 0);
+    hosts.until(0, "crm_resource -W -r db | grep Promoted");
+    let before = resources(&hosts, HOSTS);
+    assert!(matches!(processes(&hosts)[..], [(1, _)]));
+
+    // The first node stays without a daemon, and then the host of the command does.
+    (0..2).for_each(|host| drop(hosts.run_ok(host, "touch /run/trap")));
+    run(&hosts, UPGRADE, 1);
+    assert_eq!(hosts.run_ok(0, MAINTENANCE), "true\n");
+    assert!(run(&hosts, "cluster status", 1).contains("finish it: cluster upgrade"));
+    assert!(run(&hosts, "cluster adopt --back", 3).contains("finish it: cluster upgrade"));
+    assert!(run(&hosts, UPGRADE, 1).contains("iscsi2: finishing the restart"));
+    assert!(run(&hosts, UPGRADE, 3).contains("start it with systemctl start corosync"));
+    run(&hosts, "systemctl start corosync", 0);
+    hosts.until(0, "cluster engine | grep '3 members, quorate'");
+    run(&hosts, UPGRADE, 0);
+    assert_upgraded(&hosts, &before, "unset");
+    (0..HOSTS).for_each(|host| drop(hosts.run_ok(host, SBD_IS_CALM)));
+}
+
+#[test]
+#[ignore = "root"]
+fn an_upgrade_of_two_nodes_with_a_cluster_conf_stops_no_resource_of_pacemaker() {
+    let scratch = Scratch::new("cluster-pair").expect("the temporary directory is writable");
+    let image = with_next_packages(Image::default(), scratch.path());
+    let image = with_packages(image, scratch.path());
+    let image = image.with("/etc/systemd/system/web.service", SERVICE, 0o644);
+    let mut hosts = Machines::new(&with_ssh(image, scratch.path()), 2);
+    for host in 0..2 {
+        hosts.boot(host, &[]);
+        let _ = hosts.run_ok(host, &format!("systemctl start ssh && {INSTALL}"));
+    }
+    run(&hosts, "cluster setup example iscsi1 iscsi2", 0);
+    (0..2).for_each(|host| drop(hosts.run_ok(host, "systemctl start pacemaker")));
+    for setting in ["stonith-enabled -v false", "dc-deadtime -v 3s", "maintenance-mode -v false"] {
+        hosts.until(0, &format!("crm_attribute -t crm_config -n {setting}"));
+    }
+    hosts.until(0, "crm_mon -1 | grep 'Online: . iscsi1 iscsi2 '");
+    run(&hosts, &format!("cibadmin --create -o resources -X '{RESOURCE}' && {PINNED}"), 0);
+    hosts.until(0, &format!("{PLACE} | grep iscsi2"));
+    let before = resources(&hosts, 2);
+
+    // A daemon that has outlived its package is restarted, too.
+    let _ = hosts.run_ok(0, &INSTALL.replace("/1/", "/2/"));
+    assert_eq!(run(&hosts, UPGRADE, 0).matches("restarting its daemon").count(), 2);
+    assert_upgraded(&hosts, &before, "false");
+}
