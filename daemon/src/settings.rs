@@ -444,6 +444,7 @@ fn timing(timers: &ring::Timers) -> Timing {
         consensus: timers.consensus,
         beacon: timers.merge,
         probe: default.probe.min(share),
+        bypass: timers.bypass.then_some(default.probe.min(share)),
     }
 }
 

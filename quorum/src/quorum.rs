@@ -244,6 +244,17 @@ impl Quorum {
         }
     }
 
+    /// Whether this node is quorate, and the members other than `node` have more than half of the
+    /// expected votes without those of a quorum device.
+    #[must_use]
+    pub fn has_majority_without(&self, node: NodeId) -> bool {
+        let mut others = self.electorate.members();
+        others.remove(&node);
+        let votes: u64 = others.iter().map(|&it| self.electorate.voter(it).votes.to_u64()).sum();
+        let Tally { quorate, needed, expected, .. } = self.verdict;
+        quorate && votes >= needed.to_u64() && 2 * votes > expected.to_u64()
+    }
+
     /// The state that this node announces after every membership change.
     #[must_use]
     pub fn state(&self) -> State {

@@ -2,14 +2,17 @@
 //!
 //! The memory per lane is limited. Once the first fragment of a message has been sent, the message
 //! is completed before another one starts, so fragments of different messages never mix.
+//!
+//! While the token bypasses a member, a safe message would stop the delivery of all later ones. So
+//! it is deferred here, together with the messages that must not overtake it.
 
-use alloc::collections::VecDeque;
+use alloc::collections::{BTreeSet, VecDeque};
 
 use bytes::Bytes;
 
 use crate::config::Limits;
 use crate::error::Refused;
-use crate::output::{Guarantee, Lane};
+use crate::output::{Guarantee, Lane, Source};
 
 /// Bytes that each message counts in addition to its content, about the memory of a queue entry.
 /// Otherwise the number of empty messages would be unlimited.
@@ -21,6 +24,10 @@ pub(crate) struct Backlog {
     sync: Queue,
     data: Queue,
     data_open: bool,
+    /// Messages of the data lane that wait for the end of a bypass.
+    deferred: Queue,
+    /// The sources of these messages; `None` unless safe messages are deferred.
+    deferred_sources: Option<BTreeSet<Source>>,
     /// Lane whose first message is partly sent, and the number of its bytes sent.
     begun: Option<(Lane, usize)>,
     /// Maximum of waiting bytes per lane, including [`ENTRY_COST`].
@@ -47,15 +54,28 @@ impl Backlog {
             sync: Queue::new(),
             data: Queue::new(),
             data_open: false,
+            deferred: Queue::new(),
+            deferred_sources: None,
             begun: None,
             limit: limits.backlog,
             max_message: limits.message,
         }
     }
 
-    /// Appends a message to a lane. A closed lane accepts messages too, while there is room.
+    /// Appends a message of the node itself to a lane.
     pub(crate) fn push(
         &mut self,
+        lane: Lane,
+        guarantee: Guarantee,
+        message: Bytes,
+    ) -> Result<(), Refused> {
+        self.push_from(Source::Node, lane, guarantee, message)
+    }
+
+    /// Appends a message to a lane. A closed lane accepts messages too, while there is room.
+    pub(crate) fn push_from(
+        &mut self,
+        source: Source,
         lane: Lane,
         guarantee: Guarantee,
         message: Bytes,
@@ -65,26 +85,66 @@ impl Backlog {
             return Err(Refused::TooLarge { size, max: self.max_message });
         }
         if self.room(lane).is_none_or(|room| size > room) {
-            return Err(Refused::Full { waiting: self.queue(lane).cost(), size });
+            return Err(Refused::Full { waiting: self.lane_cost(lane), size });
         }
-        self.queue_mut(lane).push(guarantee, message);
+        let entry = Entry { source, guarantee, message };
+        match lane {
+            Lane::Sync => self.sync.push(entry),
+            Lane::Data => self.push_data(entry),
+        }
         Ok(())
+    }
+
+    fn push_data(&mut self, entry: Entry) {
+        let Some(sources) = &mut self.deferred_sources else { return self.data.push(entry) };
+        let follows = match entry.source {
+            Source::Node => !sources.is_empty(),
+            Source::Client(_) => sources.contains(&entry.source) || sources.contains(&Source::Node),
+        };
+        if follows || entry.guarantee == Guarantee::Safe {
+            sources.insert(entry.source);
+            self.deferred.push(entry);
+        } else {
+            self.data.push(entry);
+        }
+    }
+
+    /// Starts or stops deferring the safe messages of the data lane.
+    pub(crate) fn defer_safe(&mut self, on: bool) {
+        if on == self.deferred_sources.is_some() {
+            return;
+        }
+        self.deferred_sources = on.then(BTreeSet::new);
+        let from = if on { &mut self.data } else { &mut self.deferred };
+        let mut entries = core::mem::replace(from, Queue::new()).messages.into_iter();
+        let is_begun = on && self.begun.is_some_and(|(lane, _)| lane == Lane::Data);
+        if is_begun && let Some(entry) = entries.next() {
+            self.data.push(entry);
+        }
+        entries.for_each(|entry| self.push_data(entry));
+    }
+
+    fn lane_cost(&self, lane: Lane) -> usize {
+        match lane {
+            Lane::Sync => self.sync.cost(),
+            Lane::Data => self.data.cost() + self.deferred.cost(),
+        }
     }
 
     /// Size of the largest message that the lane accepts now; `None` if not even an empty one fits.
     /// An empty lane accepts any valid message.
     pub(crate) fn room(&self, lane: Lane) -> Option<usize> {
-        let queue = self.queue(lane);
-        if queue.messages.is_empty() {
+        let cost = self.lane_cost(lane);
+        if cost == 0 {
             return Some(self.max_message);
         }
-        let left = self.limit.checked_sub(queue.cost())?.checked_sub(ENTRY_COST)?;
+        let left = self.limit.checked_sub(cost)?.checked_sub(ENTRY_COST)?;
         Some(left.min(self.max_message))
     }
 
     /// Bytes that wait in both lanes, including [`ENTRY_COST`].
     pub(crate) fn cost(&self) -> usize {
-        self.sync.cost() + self.data.cost()
+        self.lane_cost(Lane::Sync) + self.lane_cost(Lane::Data)
     }
 
     /// Allows sending from the data lane.
@@ -94,7 +154,8 @@ impl Backlog {
 
     /// Stops sending from the data lane. A partly sent message is still completed, until
     /// [`Backlog::restart_partial`] is called.
-    pub(crate) const fn shut_data(&mut self) {
+    pub(crate) fn shut_data(&mut self) {
+        self.defer_safe(false);
         self.data_open = false;
     }
 
@@ -196,6 +257,7 @@ struct Queue {
 
 #[derive(Clone, Debug)]
 struct Entry {
+    source: Source,
     guarantee: Guarantee,
     message: Bytes,
 }
@@ -211,9 +273,9 @@ impl Queue {
         self.bytes + self.messages.len() * ENTRY_COST
     }
 
-    fn push(&mut self, guarantee: Guarantee, message: Bytes) {
-        self.bytes += message.len();
-        self.messages.push_back(Entry { guarantee, message });
+    fn push(&mut self, entry: Entry) {
+        self.bytes += entry.message.len();
+        self.messages.push_back(entry);
     }
 
     fn pop(&mut self) {

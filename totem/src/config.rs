@@ -54,6 +54,9 @@ pub struct Timing {
     pub beacon: Duration,
     /// Interval between two probes of a suspected node.
     pub probe: Duration,
+    /// Interval between the probes of a successor that does not pass the token on. After three
+    /// unanswered ones the token bypasses it. `None` turns the bypass off.
+    pub bypass: Option<Duration>,
 }
 
 impl Timing {
@@ -76,6 +79,7 @@ impl Default for Timing {
             consensus: Duration::from_secs(2),
             beacon: Duration::from_millis(200),
             probe: Duration::from_millis(20),
+            bypass: None,
         }
     }
 }
@@ -94,7 +98,8 @@ pub struct Limits {
     /// Frames of a visit that may be sent after the token (accelerated ring). Zero gives the
     /// original protocol.
     pub accelerated: u32,
-    /// Maximum distance between the oldest stored frame and the newest sequence number.
+    /// Maximum distance between the oldest stored frame and the newest sequence number. It must be
+    /// the same on all members.
     pub span: u32,
     /// Bytes of messages that may wait for the token, per lane. An empty lane accepts one message
     /// of any size. The default is a few windows: further messages should wait in the application.
@@ -126,6 +131,12 @@ impl Limits {
             members: 128,
             first: Seq::new(0),
         }
+    }
+
+    /// Most guarded frames that a member assigns before it passes the token on. A bypass reserves
+    /// this many sequence numbers for the absent member, so all members need the same value.
+    pub(crate) fn stay(&self) -> u32 {
+        (self.span / 4).min(512)
     }
 }
 
@@ -166,6 +177,7 @@ impl Config {
         at_least("hold", timing.hold, tick)?;
         at_least("join", timing.join, tick)?;
         at_least("probe", timing.probe, tick)?;
+        at_least("bypass", timing.bypass.unwrap_or(tick), tick)?;
         at_least("beacon", timing.beacon, tick)?;
         at_least("consensus", timing.consensus, timing.join)?;
         at_least("token", timing.token, 2 * timing.hold.max(timing.retransmit))?;

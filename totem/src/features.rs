@@ -50,12 +50,15 @@ impl Features {
     pub const FAULTS: Self = Self(4096);
     /// Rounds of the register.
     pub const REGISTER: Self = Self(1 << 15);
+    /// Guarded frames, receipts, and tokens that bypass a silent member.
+    pub const BYPASS: Self = Self(1 << 16);
     /// All features of this release.
     pub const ALL: Self = Self(
         Self::NEGOTIATION.0
             | Self::LINKS.0
             | Self::FAULTS.0
             | Self::REGISTER.0
+            | Self::BYPASS.0
             | Self::GRACE.0
             | Self::GUARDED_CHANGES.0
             | Self::OWN_FILES.0

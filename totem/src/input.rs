@@ -23,4 +23,7 @@ pub enum Input {
     Timeout,
     /// This ring sequence has been written to stable storage.
     Stored(RingSeq),
+    /// Treats the successor as silent without probing it. A bypass must be harmless at any moment,
+    /// and simulators prove that with this input.
+    FalseAlarm,
 }

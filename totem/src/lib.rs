@@ -68,6 +68,8 @@
 //! - The ring sequence is written to stable storage before the node uses it, in blocks that last
 //!   for hundreds of rings. A node with a hanging disk leaves the ring if the others can continue
 //!   without it.
+//! - The token can bypass one silent member, which stays in the ring and catches up when it returns
+//!   ([`Timing::bypass`]). The other members continue to deliver agreed messages.
 //! - A node may visit a held token several times. A rotation starts only when the token is passed
 //!   on. After a single message on an idle ring, the token stays for another millisecond.
 #![no_std]
@@ -125,7 +127,7 @@ pub use ids::{NodeId, RingId, RingSeq, Seq};
 pub use input::Input;
 pub use instant::Instant;
 pub use node_set::NodeSet;
-pub use output::{Attempt, Destination, Event, Guarantee, Lane, Message, Output};
+pub use output::{Attempt, Destination, Event, Guarantee, Lane, Message, Output, Source};
 pub use pause::PauseEvent;
 pub use planted::Plant;
 #[cfg(feature = "planted")]

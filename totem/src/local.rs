@@ -39,6 +39,8 @@ pub(crate) struct Local {
     pub(crate) mtu: usize,
     /// Whether members relay packets for each other.
     pub(crate) expects_relays: bool,
+    /// Whether the other members may continue without the successor.
+    pub(crate) may_bypass: bool,
     /// Shared memory for new frames.
     pub(crate) frame_buffer: BytesMut,
     pub(crate) assembly: Reassembly,
@@ -130,6 +132,7 @@ impl Local {
             backlog: Backlog::new(&config.limits),
             mtu: config.limits.packet,
             expects_relays: false,
+            may_bypass: false,
             frame_buffer: BytesMut::new(),
             assembly: Reassembly::new(MAX_MESSAGE),
             peers: Peers::new(&config.identity, PeerTimeouts::from(&config.timing)),

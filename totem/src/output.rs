@@ -122,6 +122,16 @@ pub enum Guarantee {
     Safe,
 }
 
+/// Origin of a message on its node. While a member is bypassed, safe messages wait, and the
+/// messages of other clients may overtake them.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum Source {
+    /// The message keeps its place among all messages of its lane.
+    Node,
+    /// The message keeps its place among those of the node and of the client with this number.
+    Client(u64),
+}
+
 /// Send queue of a message.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Lane {

@@ -17,7 +17,7 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use crate::backlog::{Backlog, Front};
 use crate::error::PacketError;
 use crate::output::Guarantee;
-use crate::wire::{DraftFrame, FRAME_HEADER};
+use crate::wire::{DraftFrame, FRAME_HEADER, Guard};
 
 const START: u8 = 1;
 const END: u8 = 2;
@@ -54,7 +54,7 @@ pub(crate) fn fill(backlog: &mut Backlog, space: &mut BytesMut, room: usize) -> 
         space.clear();
         return None;
     }
-    Some(DraftFrame { packet: space.split(), safe, recovered: false })
+    Some(DraftFrame { packet: space.split(), safe, recovered: false, guard: Guard::Off })
 }
 
 /// Estimates the number of frames with `room` bytes of payload that the backlog needs now. Never

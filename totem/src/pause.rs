@@ -49,6 +49,18 @@ pub enum PauseEvent {
         /// Duration of the suspended delivery.
         span: Duration,
     },
+    /// The token has bypassed a silent member for a while, and the others continue.
+    Bypassed {
+        /// The silent member.
+        node: NodeId,
+    },
+    /// A member that was reported as bypassed has returned without a membership change.
+    Returned {
+        /// The member that was silent.
+        node: NodeId,
+        /// Duration of the bypass.
+        span: Duration,
+    },
     /// A node was removed for its silence, although it was only paused.
     Paused {
         /// The paused node, possibly this one.

@@ -3,6 +3,7 @@
 //! The `match` expressions have no wildcard arms, so the compiler finds every combination that is
 //! not handled. Leaving a phase consumes its value, so no outdated state can remain.
 
+mod bypass;
 pub(crate) mod commit;
 pub(crate) mod gather;
 pub(crate) mod operational;
@@ -39,6 +40,9 @@ pub(crate) enum PhaseEvent {
     CommitReceived(NodeId, RingId, u32),
     Beacon(NodeId, Beacon),
     HoldCancel(RingId),
+    Receipt(NodeId, RingId, Seq),
+    /// See [`crate::Input::FalseAlarm`].
+    FalseAlarm,
     /// This node answered a unicast probe for the first time, or again after a token loss.
     Answered(NodeId),
     /// A suspected node is proven dead.
@@ -168,6 +172,9 @@ impl Operational {
             PhaseEvent::Timer(Timer::TokenLoss) => return self.on_token_loss(local, now),
             PhaseEvent::Answered(node) => self.on_answered(local, now, node),
             PhaseEvent::HoldCancel(ring) => self.on_hold_cancel(local, now, ring),
+            PhaseEvent::Receipt(from, ring, seq) => self.on_receipt(local, from, ring, seq),
+            PhaseEvent::FalseAlarm => self.bypass_successor(local, now),
+            PhaseEvent::Timer(Timer::Bypass) => self.on_bypass_timer(local, now),
             PhaseEvent::Work => self.on_work(local, now),
             PhaseEvent::Timer(Timer::Hold) => self.on_hold(local, now),
             PhaseEvent::Timer(Timer::TokenRetransmit) => self.on_retransmit(local, now),
@@ -214,6 +221,8 @@ impl Gather {
             PhaseEvent::Token(_)
             | PhaseEvent::CommitReceived(..)
             | PhaseEvent::HoldCancel(_)
+            | PhaseEvent::Receipt(..)
+            | PhaseEvent::FalseAlarm
             | PhaseEvent::Work
             | PhaseEvent::Stored(_)
             // A deadline has passed. The evaluation below takes it into account.
@@ -222,6 +231,7 @@ impl Gather {
                 | Timer::Hold
                 | Timer::Consensus
                 | Timer::Beacon
+                | Timer::Bypass
                 | Timer::Probe
                 | Timer::Leave
                 | Timer::Negotiate,
@@ -253,11 +263,14 @@ impl Commit {
             | PhaseEvent::Answered(_)
             | PhaseEvent::Departed(..)
             | PhaseEvent::HoldCancel(_)
+            | PhaseEvent::Receipt(..)
+            | PhaseEvent::FalseAlarm
             | PhaseEvent::Work
             | PhaseEvent::Timer(
                 Timer::Hold
                 | Timer::Consensus
                 | Timer::Beacon
+                | Timer::Bypass
                 | Timer::Probe
                 | Timer::Leave
                 | Timer::Negotiate,
@@ -286,6 +299,8 @@ impl Recovery {
             PhaseEvent::Answered(_)
             | PhaseEvent::Departed(..)
             | PhaseEvent::HoldCancel(_)
+            | PhaseEvent::Receipt(..)
+            | PhaseEvent::FalseAlarm
             | PhaseEvent::Work
             | PhaseEvent::Stored(_)
             | PhaseEvent::Timer(
@@ -293,6 +308,7 @@ impl Recovery {
                 | Timer::Join
                 | Timer::Consensus
                 | Timer::Beacon
+                | Timer::Bypass
                 | Timer::Probe
                 | Timer::Leave
                 | Timer::Negotiate,

@@ -130,6 +130,45 @@ bugs! {
     RelayTakenForSender,
     /// A silent member counts as alive while the joins of other nodes mention it.
     DeadKeptByOthers,
+    // -- bypass: `tests/simulator/tests/bypass.rs` finds these ------------------------------
+    /// A sender delivers its guarded frames without a confirmation.
+    BypassOwnAtOnce,
+    /// Members deliver frames above `keep` during the collecting rotation.
+    BypassNoFreeze,
+    /// Members confirm frames above `keep` during the collecting rotation.
+    BypassReceiptWhileFrozen,
+    /// Members confirm frames that are passed over.
+    BypassReceiptForPassed,
+    /// Only the member that starts the bypass raises `keep`.
+    BypassNoCollect,
+    /// A second bypass starts while a member is absent.
+    BypassTwoAbsent,
+    /// The next bypass starts before the member that is back has ended the last one.
+    BypassNextEarly,
+    /// The absent member sends in the visit in which it returns.
+    BypassSendsOnReturn,
+    /// Members send during the collecting rotation.
+    BypassSendsInCollect,
+    /// The aru advances without the absent member.
+    BypassAruMoves,
+    /// A member that returns counts its lost token as a rotation that makes frames safe.
+    BypassLostPassCounts,
+    /// Recovery delivers guarded frames in the regular configuration up to the first gap.
+    BypassRegularTail,
+    /// The gather phase delivers frames above `keep`.
+    BypassThawInGather,
+    /// Own frames that are passed over leave the window before they are sent again.
+    BypassRequeueAtOnce,
+    /// Recovery does not deliver frames that are passed over.
+    BypassLateDropped,
+    /// Recovery does not send frames that are, or may be, passed over.
+    BypassLateNotOwed,
+    /// Members keep the passed-over frames of others after the next token.
+    BypassLateKept,
+    /// Recovery delivers passed-over frames only if their sender is a transitional member.
+    BypassLateOfStrangers,
+    /// A token is accepted although the window has later frames.
+    BypassTokenBelowWindow,
     // -- storage, services, packets ---------------------------------------------------------
     /// A restarted node ignores its stored ring sequence.
     DiskIgnored,

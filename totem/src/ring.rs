@@ -20,7 +20,7 @@ use crate::invariants::Invariants;
 use crate::local::Local;
 use crate::longest_silence::LongestSilences;
 use crate::node_set::NodeSet;
-use crate::output::{Attempt, Destination, Guarantee, Lane, Output};
+use crate::output::{Attempt, Destination, Guarantee, Lane, Output, Source};
 use crate::pause::{ClockReading, PauseEvent, PauseReport};
 use crate::phase::gather::Gather;
 use crate::phase::{OldRing, Phase, PhaseEvent};
@@ -103,6 +103,10 @@ impl Ring {
                 self.step(now, PhaseEvent::Stored(seq));
                 Ok(())
             }
+            Input::FalseAlarm => {
+                self.step(now, PhaseEvent::FalseAlarm);
+                Ok(())
+            }
         };
         self.invariants.check(&self.local, self.phase.as_ref().expect("no step is in progress"));
         result
@@ -145,26 +149,34 @@ impl Ring {
             Packet::Signal(Signal::CommitReceived(ring, hop)) => {
                 PhaseEvent::CommitReceived(from, ring, hop)
             }
+            Packet::Signal(Signal::Receipt(ring, seq)) => PhaseEvent::Receipt(from, ring, seq),
             Packet::Signal(Signal::Probe(nonce)) => {
                 self.on_probe(now, from, nonce);
                 return Ok(());
             }
-            // The answer itself proves reachability. Its nonce may carry more information.
             Packet::Signal(Signal::Answer(nonce)) => {
-                self.local.peers.note_answer(now, from, self.local.settle_time());
-                if let Some(report) = PauseReport::from_answer(nonce) {
-                    self.local.pauses.on_report(from, report);
-                }
-                let Some(software) = Software::from_answer(nonce) else { return Ok(()) };
-                self.local.negotiation.record(from, software);
-                if !self.local.peers.confirm_unicast(from) {
-                    return Ok(());
-                }
-                PhaseEvent::Answered(from)
+                self.on_answer(now, from, nonce);
+                return Ok(());
             }
         };
         self.step(now, event);
         Ok(())
+    }
+
+    /// The answer itself proves reachability. Its nonce may carry more information.
+    fn on_answer(&mut self, now: Instant, from: NodeId, nonce: u64) {
+        self.local.peers.note_answer(now, from, self.local.settle_time());
+        if let Some(Phase::Operational(phase)) = &mut self.phase {
+            phase.on_probe_answered(&mut self.local, now, from);
+        }
+        if let Some(report) = PauseReport::from_answer(nonce) {
+            self.local.pauses.on_report(from, report);
+        }
+        let Some(software) = Software::from_answer(nonce) else { return };
+        self.local.negotiation.record(from, software);
+        if self.local.peers.confirm_unicast(from) {
+            self.step(now, PhaseEvent::Answered(from));
+        }
     }
 
     /// A commit token contains the boot epochs of members that may not have sent anything else yet.
@@ -304,6 +316,25 @@ impl Ring {
         Ok(())
     }
 
+    /// The same on the data lane, for a message that need not wait for safe ones of other clients.
+    ///
+    /// # Errors
+    /// The same as for [`Ring::multicast`].
+    pub fn multicast_from(
+        &mut self,
+        now: Instant,
+        source: Source,
+        guarantee: Guarantee,
+        message: Bytes,
+    ) -> Result<(), Refused> {
+        if matches!(self.phase, Some(Phase::Left(_))) {
+            return Err(Refused::Leaving);
+        }
+        self.local.backlog.push_from(source, Lane::Data, guarantee, message)?;
+        self.step(now, PhaseEvent::Work);
+        Ok(())
+    }
+
     /// Allows messages of applications after the services have synchronized their state. No effect
     /// while no ring is installed.
     pub fn open_data_lane(&mut self, now: Instant) {
@@ -311,6 +342,15 @@ impl Ring {
             self.local.backlog.open_data();
             self.step(now, PhaseEvent::Work);
         }
+    }
+
+    /// Decides whether the token may bypass the successor of this node. `is_dispensable` tells
+    /// whether the other members may continue without it. Call this before each timeout: without
+    /// it, this node starts no bypass.
+    pub fn permit_bypass(&mut self, is_dispensable: impl FnOnce(NodeId) -> bool) {
+        self.local.may_bypass = self.local.config.timing.bypass.is_some()
+            && matches!(&self.phase, Some(Phase::Operational(phase))
+                if is_dispensable(phase.state.successor()));
     }
 
     /// Probes all members, so that each sends an encrypted answer and thereby shows the key it

@@ -30,8 +30,12 @@ impl Traffic {
             Packet::Signal(Signal::HoldCancel(_)) => self.hold_cancels += 1,
             // Frames are counted where duplicates are detected.
             Packet::Frame(_)
-            | Packet::Signal(Signal::CommitReceived(..) | Signal::Probe(_) | Signal::Answer(_)) => {
-            }
+            | Packet::Signal(
+                Signal::CommitReceived(..)
+                | Signal::Receipt(..)
+                | Signal::Probe(_)
+                | Signal::Answer(_),
+            ) => {}
         }
     }
 }
@@ -120,6 +124,8 @@ pub struct Stats {
     pub suspects_cleared: u64,
     /// Pauses of this process, for example because it was not scheduled.
     pub pauses: u64,
+    /// Bypasses of a silent member, possibly of this node.
+    pub bypasses: u64,
 }
 
 impl Stats {

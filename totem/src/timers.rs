@@ -35,11 +35,13 @@ pub enum Timer {
     Leave,
     /// Feature negotiation: probe nodes that have not announced their features.
     Negotiate,
+    /// The successor does not pass the token on, or is absent: probe it, or bypass it.
+    Bypass,
 }
 
 impl Timer {
     /// All timers. Those due at the same instant are handled in this order.
-    pub const ALL: [Self; 9] = [
+    pub const ALL: [Self; 10] = [
         Self::TokenRetransmit,
         Self::TokenLoss,
         Self::Hold,
@@ -49,6 +51,7 @@ impl Timer {
         Self::Probe,
         Self::Leave,
         Self::Negotiate,
+        Self::Bypass,
     ];
 
     const fn slot(self) -> usize {
@@ -62,6 +65,7 @@ impl Timer {
             Self::Probe => 6,
             Self::Leave => 7,
             Self::Negotiate => 8,
+            Self::Bypass => 9,
         }
     }
 }
@@ -123,6 +127,7 @@ impl Timers {
                 | Timer::Hold
                 | Timer::Join
                 | Timer::Consensus
+                | Timer::Bypass
                 | Timer::Beacon => self.disarm(timer),
             }
         }

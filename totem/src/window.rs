@@ -4,13 +4,15 @@
 //! again. These limits only grow, and always `released ≤ delivered ≤ aru ≤ high`. Frames beyond the
 //! fixed capacity are dropped and requested again later.
 
+mod bypass;
+
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
 use bytes::Bytes;
 
 use crate::ids::Seq;
-use crate::wire::{Frame, Range};
+use crate::wire::{Body, Frame, Guard, Range};
 
 /// A frame together with its encoded packet, which is used for retransmissions.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -38,11 +40,22 @@ pub(crate) enum Insertion {
     Outside,
 }
 
+/// Content of one sequence number.
+#[derive(Debug)]
+enum Slot {
+    Missing,
+    Frame(Stored),
+    /// A bypass has passed the number over.
+    Passed,
+    /// The same, with the frame that the absent member had assigned to it.
+    Late(Stored),
+}
+
 /// Frames of one ring.
 #[derive(Debug)]
 pub(crate) struct Window {
     /// Slot `i` holds the sequence number `released + 1 + i`.
-    slots: VecDeque<Option<Stored>>,
+    slots: VecDeque<Slot>,
     capacity: u32,
     released: Seq,
     delivered: Seq,
@@ -50,6 +63,12 @@ pub(crate) struct Window {
     high: Seq,
     /// All members have received the frames up to this one.
     safe: Seq,
+    /// Own guarded frames that a bypass may still pass over. They are not delivered yet.
+    unconfirmed: Option<Range>,
+    /// Guarded frames after this one are neither delivered nor confirmed.
+    limit: Option<Seq>,
+    /// Whether a slot may be [`Slot::Late`].
+    has_late: bool,
 }
 
 impl Window {
@@ -63,6 +82,9 @@ impl Window {
             aru: first,
             high: first,
             safe: first,
+            unconfirmed: None,
+            limit: None,
+            has_late: false,
         }
     }
 
@@ -100,13 +122,22 @@ impl Window {
 
     /// The frame at `seq`, if it is stored.
     pub(crate) fn get(&self, seq: Seq) -> Option<&Stored> {
-        self.slots.get(self.slot(seq)?)?.as_ref()
+        match self.slots.get(self.slot(seq)?)? {
+            Slot::Frame(stored) => Some(stored),
+            Slot::Missing | Slot::Passed | Slot::Late(_) => None,
+        }
+    }
+
+    /// Whether the frame at `seq` is stored, or the number is passed over.
+    fn has(&self, seq: Seq) -> bool {
+        let slot = self.slot(seq).and_then(|slot| self.slots.get(slot));
+        slot.is_some_and(|slot| !matches!(slot, Slot::Missing))
     }
 
     /// Counts a retransmission of the frame at `seq`. Returns its packet and the new count.
     pub(crate) fn resend(&mut self, seq: Seq) -> Option<(Bytes, u32)> {
         let slot = self.slot(seq)?;
-        let stored = self.slots.get_mut(slot)?.as_mut()?;
+        let Slot::Frame(stored) = self.slots.get_mut(slot)? else { return None };
         stored.resends = stored.resends.saturating_add(1);
         Some((stored.packet.clone(), stored.resends))
     }
@@ -125,15 +156,21 @@ impl Window {
             return Insertion::Outside;
         };
         if self.slots.len() <= slot {
-            self.slots.resize_with(slot + 1, || None);
+            self.slots.resize_with(slot + 1, || Slot::Missing);
         }
-        let place = self.slots.get_mut(slot).expect("resized to hold it");
-        if place.is_some() {
+        if !matches!(self.slots[slot], Slot::Missing) {
             return Insertion::Known;
         }
-        *place = Some(stored);
+        if let Body::Skip(keep) = stored.frame.body {
+            // No member of a correct ring has delivered a frame that is passed over.
+            if !keep.at_or_after(self.delivered) {
+                return Insertion::Outside;
+            }
+            self.pass_over(keep, seq);
+        }
+        self.slots[slot] = Slot::Frame(stored);
         self.high = self.high.max(seq);
-        while self.get(self.aru.next()).is_some() {
+        while self.has(self.aru.next()) {
             self.aru = self.aru.next();
         }
         Insertion::New
@@ -166,7 +203,7 @@ impl Window {
         let mut runs: Vec<Range> = Vec::new();
         for offset in 1..=limit.distance_from(self.aru) {
             let seq = self.aru.add(offset);
-            if self.get(seq).is_some() != present {
+            if self.has(seq) != present {
                 continue;
             }
             let full = runs.len() == max;
@@ -182,14 +219,24 @@ impl Window {
     /// Removes the next deliverable frame from the queue. There must be no gap before it, and a
     /// safe frame must have been received by all members. Later frames wait for it (Totem §4.1).
     pub(crate) fn next_deliverable(&mut self) -> Option<Frame> {
-        let seq = self.delivered.next();
-        let frame = &self.get(seq)?.frame;
-        if frame.safe && !self.safe.at_or_after(seq) {
-            return None;
+        loop {
+            let seq = self.delivered.next();
+            let frame = match self.slots.get(self.slot(seq)?)? {
+                Slot::Missing => return None,
+                Slot::Frame(stored) => Some(&stored.frame),
+                Slot::Passed | Slot::Late(_) => None,
+            };
+            let is_guarded = frame.is_none_or(|frame| frame.guard != Guard::Off);
+            let is_unsafe = frame.is_some_and(|frame| frame.safe) && !self.safe.at_or_after(seq);
+            if is_unsafe || is_guarded && self.is_withheld(seq) {
+                return None;
+            }
+            let frame = frame.cloned();
+            self.delivered = seq;
+            if frame.is_some() {
+                return frame;
+            }
         }
-        let frame = frame.clone();
-        self.delivered = seq;
-        Some(frame)
     }
 
     /// Removes all frames that are not delivered yet and skips gaps, for the end of an old ring.
@@ -200,6 +247,15 @@ impl Window {
             .collect();
         self.slots.clear();
         rest
+    }
+
+    /// Releases the frames of a recovery that all members have. They contain nothing to deliver.
+    pub(crate) fn release_recovered(&mut self) {
+        let is_recovered = |stored: &Stored| matches!(stored.frame.body, Body::Recovered(_));
+        while self.get(self.delivered.next()).is_some_and(is_recovered) {
+            self.delivered = self.delivered.next();
+        }
+        self.release();
     }
 
     /// Removes delivered frames that all members have. Returns their number.
@@ -221,7 +277,7 @@ impl Window {
         assert!(slots <= self.capacity, "window of {slots} frames beyond its capacity");
         #[cfg(debug_assertions)]
         for offset in 1..=self.aru.distance_from(self.released) {
-            assert!(self.get(self.released.add(offset)).is_some(), "a frame below the aru is gone");
+            assert!(self.has(self.released.add(offset)), "a frame below the aru is gone");
         }
     }
 }

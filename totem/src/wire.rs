@@ -5,6 +5,7 @@
 //! need no further range checks. Magic number, version and cluster id are in the clear header of
 //! [`crate::seal`], so packets of other clusters are dropped before decryption.
 
+mod bypass;
 mod commit;
 mod join;
 mod multicast;
@@ -15,10 +16,11 @@ use alloc::vec::Vec;
 
 use bytes::{BufMut, Bytes, BytesMut};
 
+pub use bypass::{Absence, Bypass, Stage};
 pub use commit::{CommitToken, Entry, Origin};
 pub use join::{Departure, Join};
 pub(crate) use multicast::DraftFrame;
-pub use multicast::{Body, Frame};
+pub use multicast::{Body, Frame, Guard};
 pub use signal::{Beacon, Signal};
 pub use token::Token;
 

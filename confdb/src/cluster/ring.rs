@@ -66,6 +66,8 @@ pub struct Timers {
     /// Time that a node without a response stays a member, because it may only be paused
     /// (`pause_grace`). Zero if it is not longer than `token`.
     pub grace: Duration,
+    /// Whether the token passes a silent member, so that the others continue (`bypass`).
+    pub bypass: bool,
     /// Interval of join messages while a membership forms.
     pub join: Duration,
     /// Maximum time to agree on a new membership.
@@ -225,6 +227,7 @@ fn timers(
     let timers = Timers {
         token,
         grace: grace(reader, cman, token),
+        bypass: reader.is_enabled(cman, &schema::cman::BYPASS),
         join,
         consensus: consensus.unwrap_or_else(|| default_consensus(token, node_count)),
         merge: reader.millis(totem, "merge", any.clone()).unwrap_or(millis(200)),

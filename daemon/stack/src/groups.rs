@@ -23,7 +23,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use totem::{Configuration, Guarantee, Kind, Lane, NodeId, NodeSet, Plant, RingId, planted};
+use totem::{Configuration, Guarantee, Kind, NodeId, NodeSet, Plant, RingId, planted};
 
 use self::message::{MemberEntry, Message, decode_list, encode_list};
 use self::registry::{Delivery, Membership, Registry};
@@ -367,7 +367,7 @@ impl Groups {
             return Reply::Refused(refusal);
         }
         let listed = MemberEntry { session, pid, group: group.clone() };
-        outbox.multicast(Lane::Data, Message::Join(listed).encode());
+        outbox.multicast_for(session, Message::Join(listed).encode());
         self.local.insert(session, new);
         Reply::JoinedGroup(message::prefix(session).into())
     }
@@ -395,7 +395,7 @@ impl Groups {
             return false;
         };
         local.standing = JoinState::Leaving;
-        outbox.multicast(Lane::Data, Message::Leave { session, why }.encode());
+        outbox.multicast_for(session, Message::Leave { session, why }.encode());
         true
     }
 

@@ -123,6 +123,11 @@ impl Stack {
             }
         });
         let is_timeout = matches!(input, Input::Timeout);
+        if is_timeout || matches!(input, Input::FalseAlarm) {
+            // The others continue without a silent member only if no rival side can be quorate.
+            let quorum = self.members.voting.quorum();
+            self.ring.permit_bypass(|node| quorum.has_majority_without(node));
+        }
         let result = self.ring.handle(now, input);
         self.follow_old_nodes();
         if is_timeout {
@@ -246,7 +251,12 @@ impl Stack {
     /// flow control does not accept it yet.
     fn pass_on(&mut self, now: Instant, lane: Lane) -> bool {
         let Some(pending) = self.outbox.next_message(lane) else { return false };
-        match self.ring.multicast(now, lane, pending.guarantee, pending.message.clone()) {
+        let (guarantee, message) = (pending.guarantee, pending.message.clone());
+        let queued = match lane {
+            Lane::Sync => self.ring.multicast(now, lane, guarantee, message),
+            Lane::Data => self.ring.multicast_from(now, pending.source, guarantee, message),
+        };
+        match queued {
             Ok(()) => true,
             Err(Refused::Full { .. }) => {
                 self.outbox.requeue(lane, pending);

@@ -7,7 +7,7 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use bytes::Bytes;
-use totem::{Attempt, Destination, Guarantee, Lane, RingId};
+use totem::{Attempt, Destination, Guarantee, Lane, RingId, Source};
 
 use super::command::{RequestId, SessionId};
 use super::effect::{Effect, Notice, Reply, Report};
@@ -37,6 +37,7 @@ pub(crate) struct Outbox {
 pub(crate) struct Pending {
     pub(crate) message: Bytes,
     pub(crate) guarantee: Guarantee,
+    pub(crate) source: Source,
     /// The message is valid only on this ring; `None` for any.
     ring: Option<RingId>,
 }
@@ -98,14 +99,26 @@ impl Outbox {
     /// Queues a message for multicast with agreed delivery.
     pub(crate) fn multicast(&mut self, lane: Lane, message: Vec<u8>) {
         let (message, guarantee) = (message.into(), Guarantee::Agreed);
-        self.queue(lane).push_back(Pending { message, guarantee, ring: None });
+        self.queue(lane).push_back(Pending {
+            message,
+            guarantee,
+            source: Source::Node,
+            ring: None,
+        });
+    }
+
+    /// The same on the data lane, for a message that concerns only this client.
+    pub(crate) fn multicast_for(&mut self, session: SessionId, message: Vec<u8>) {
+        let (message, guarantee) = (message.into(), Guarantee::Agreed);
+        let source = Source::Client(session.0);
+        self.data.push_back(Pending { message, guarantee, source, ring: None });
     }
 
     /// Queues a message for multicast on the data lane with safe delivery: no member delivers it
     /// before all have received it.
     pub(crate) fn multicast_safe(&mut self, message: Vec<u8>) {
         let (message, guarantee) = (message.into(), Guarantee::Safe);
-        self.data.push_back(Pending { message, guarantee, ring: None });
+        self.data.push_back(Pending { message, guarantee, source: Source::Node, ring: None });
     }
 
     /// Queues a message on the sync lane that is valid only on `ring`.
@@ -120,7 +133,8 @@ impl Outbox {
         guarantee: Guarantee,
         message: Vec<u8>,
     ) {
-        self.sync.push_back(Pending { message: message.into(), guarantee, ring: Some(ring) });
+        let (message, source) = (message.into(), Source::Node);
+        self.sync.push_back(Pending { message, guarantee, source, ring: Some(ring) });
     }
 
     /// Drops the messages for a ring that has ended. This limits the length of the queue: a ring

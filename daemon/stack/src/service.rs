@@ -7,7 +7,7 @@
 //! immediately, so that the client notices when the ring is full (backpressure).
 
 use bytes::Bytes;
-use totem::{Configuration, Guarantee, Instant, Lane, NodeId, NodeSet, Refused, Ring};
+use totem::{Configuration, Guarantee, Instant, NodeId, NodeSet, Refused, Ring, Source};
 
 use super::api::membership::MembershipEvent;
 use super::command::{RequestId, SessionId};
@@ -118,7 +118,8 @@ impl RequestContext<'_> {
         if self.members.is_ending() {
             return Err(Refusal::Leaving);
         }
-        match self.ring.multicast(self.now, Lane::Data, guarantee, message) {
+        let source = Source::Client(self.request.session.0);
+        match self.ring.multicast_from(self.now, source, guarantee, message) {
             Ok(()) => Ok(()),
             Err(Refused::Full { .. }) => Err(Refusal::TryAgain),
             Err(Refused::TooLarge { size, max }) => {

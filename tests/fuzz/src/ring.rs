@@ -89,8 +89,17 @@ fn packet_seeds() -> Seeds {
             backlog: 1,
             owing: None,
             holes: ranges,
+            bypass: wire::Bypass::Ready,
         }),
-        Packet::Frame(wire::Frame { ring, seq, from: me, turn: 1, safe: true, body }),
+        Packet::Frame(wire::Frame {
+            ring,
+            seq,
+            from: me,
+            turn: 1,
+            safe: true,
+            guard: wire::Guard::On,
+            body,
+        }),
         Packet::Join(wire::Join {
             boot: 1,
             serial: 1,

@@ -59,6 +59,8 @@ pub struct Plan {
     pub tamper: Option<AttackRates>,
     /// Unicast packets to a closed port that cause an ICMP error, per million.
     pub hints_per_million: u32,
+    /// Tokens after which their sender bypasses its successor without a reason, per million.
+    pub false_alarms: u32,
     /// Interval of messages that must arrive in time even while faults are injected.
     pub demand: Option<Duration>,
     /// Faults with their times.

@@ -159,6 +159,7 @@ pub fn plain() -> Plan {
         callback: 0,
         tamper: None,
         hints_per_million: 0,
+        false_alarms: 0,
         demand: None,
         faults: Vec::new(),
         heal: Duration::ZERO,

@@ -4,6 +4,7 @@
 //! which they were scheduled, and all random numbers come from the seed.
 //!
 //! - `world/apply.rs` executes the effects of the stacks.
+//! - `world/bypass.rs` raises false alarms, and counts bypasses.
 //! - `world/evictions.rs` checks that only absent nodes are evicted.
 //! - `world/faults.rs` injects faults.
 //! - `world/groups.rs` runs the programs in process groups.
@@ -18,6 +19,7 @@
 //!   configuration change, progress despite faults, and convergence after healing.
 
 mod apply;
+mod bypass;
 mod calm;
 mod evictions;
 mod faults;
@@ -135,6 +137,10 @@ enum ScheduledEvent {
     LookUp {
         node: usize,
         boot: u64,
+    },
+    /// A member bypasses its successor without a reason.
+    FalseAlarm {
+        node: usize,
     },
     Heal,
     Verifier,
@@ -359,6 +365,7 @@ impl World {
             ScheduledEvent::Look => self.look(),
             ScheduledEvent::Word(word) => self.word(word),
             ScheduledEvent::LookUp { node, boot } => self.look_up(node, boot),
+            ScheduledEvent::FalseAlarm { node } => self.false_alarm(node),
             ScheduledEvent::Heal => self.heal(),
             ScheduledEvent::Verifier => self.judge(),
         }

@@ -63,7 +63,9 @@ fn chosen() -> Vec<Planted> {
     let names = std::env::var("PLANTED").unwrap_or_default();
     let wanted =
         |bug: &Planted| names.is_empty() || names.split(',').any(|name| name == format!("{bug:?}"));
-    Planted::ALL.iter().copied().filter(wanted).collect()
+    // `tests/simulator/tests/bypass.rs` searches for those of the bypass.
+    let is_here = |bug: &Planted| !format!("{bug:?}").starts_with("Bypass");
+    Planted::ALL.iter().copied().filter(is_here).filter(wanted).collect()
 }
 
 #[test]

@@ -119,3 +119,37 @@ proptest! {
         }
     }
 }
+
+/// Removes all messages that can be sent now, and returns their first bytes.
+fn drain(backlog: &mut Backlog) -> alloc::vec::Vec<u8> {
+    let mut sent = alloc::vec::Vec::new();
+    while let Some(front) = backlog.front() {
+        sent.push(front.message[0]);
+        backlog.advance(usize::MAX);
+    }
+    sent
+}
+
+#[test]
+fn only_other_clients_overtake_a_deferred_safe_message() {
+    let mut backlog = Backlog::new(&Limits::for_packet(1_400));
+    backlog.open_data();
+    let (safe, agreed) = (Guarantee::Safe, Guarantee::Agreed);
+    let [one, two] = [1, 2].map(Source::Client);
+    let messages = [
+        (one, agreed),
+        (one, safe),
+        (two, agreed),
+        (one, agreed),
+        (Source::Node, agreed),
+        (two, agreed),
+    ];
+    for (number, (source, guarantee)) in (0..).zip(messages) {
+        backlog.defer_safe(number >= 3);
+        backlog.push_from(source, Lane::Data, guarantee, Bytes::from(alloc::vec![number])).unwrap();
+    }
+    assert_eq!(drain(&mut backlog), [0, 2]);
+    assert_eq!(backlog.cost(), 4 * (1 + ENTRY_COST));
+    backlog.defer_safe(false);
+    assert_eq!(drain(&mut backlog), [1, 3, 4, 5]);
+}

@@ -315,6 +315,7 @@ impl Gather {
             return;
         }
         self.old.window.insert(stored);
+        planted!(local.config.plant, BypassThawInGather => self.old.window.set_limit(None));
         while let Some(frame) = self.old.window.next_deliverable() {
             local.deliver(frame);
         }

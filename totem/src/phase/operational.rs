@@ -20,6 +20,7 @@ use crate::node_set::NodeSet;
 use crate::output::{Attempt, Destination};
 use crate::pacing::Pacing;
 use crate::packing;
+use crate::phase::bypass::Watch;
 use crate::phase::gather::Gather;
 use crate::phase::pause_grace::PauseGrace;
 use crate::phase::ring_state::RingState;
@@ -28,7 +29,10 @@ use crate::phase::{OldRing, Phase};
 use crate::planted;
 use crate::timers::Timer;
 use crate::window::Stored;
-use crate::wire::{Beacon, Departure, FRAME_HEADER, Join, MIN_PACKET_LIMIT, Packet, Signal, Token};
+use crate::wire::{
+    Beacon, Body, Bypass, Departure, FRAME_HEADER, Guard, Join, MIN_PACKET_LIMIT, Packet, Signal,
+    Token,
+};
 
 /// Joining nodes are admitted only after this time for each member above a small cluster. If many
 /// nodes start, they thus join together and not one by one.
@@ -61,6 +65,7 @@ pub(crate) struct Operational {
     /// The successor may send its next token behind data that is still unread: read the token
     /// socket first.
     pub(crate) token_first: bool,
+    pub(super) watch: Watch,
 }
 
 /// The token while this node holds it.
@@ -126,6 +131,7 @@ impl Operational {
             probed_all: false,
             pause_grace: None,
             token_first: true,
+            watch: Watch::default(),
         };
         phase.deliver(local);
         phase
@@ -146,7 +152,7 @@ impl Operational {
             && !matches!(self.held, Some(HeldToken::Idle(_)))
     }
 
-    fn is_representative(&self, local: &Local) -> bool {
+    pub(super) fn is_representative(&self, local: &Local) -> bool {
         self.state.ring.representative == local.me()
     }
 
@@ -156,21 +162,25 @@ impl Operational {
         mut self: Box<Self>,
         local: &mut Local,
         now: Instant,
-        token: Token,
+        mut token: Token,
     ) -> Phase {
         if !self.state.accepts(&token) {
             local.stats.tokens_dropped += 1;
             return Phase::Operational(self);
         }
-        self.end_pause_grace(local, now);
-        self.discount_absence(local, now);
+        if token.bypass.absent().is_none() {
+            self.end_pause_grace(local, now);
+            self.discount_absence(local, now);
+            self.probed_all = false;
+        }
         self.state.arrive(local, now, &token);
         // A held token has been replaced. Two tokens would assign the same sequence numbers.
         self.held = None;
         local.timers.disarm(Timer::Hold);
-        (self.hold_cancel_sent, self.probed_all) = (false, false);
-        self.token_first = false;
-        if let Some(cause) = self.check_stall(local, now, &token) {
+        (self.hold_cancel_sent, self.token_first) = (false, false);
+        let stalled = self.check_stall(local, now, &token);
+        self.follow_bypass(local, now, &mut token);
+        if let Some(cause) = stalled {
             // The other members may not receive joins of this node. With the token they detect the
             // stall themselves.
             self.take_turn(local, now, token, Keep::Never);
@@ -205,13 +215,18 @@ impl Operational {
             let mut draft = packing::fill(&mut local.backlog, &mut local.frame_buffer, room)?;
             draft.safe &= !planted!(local.config.plant, SafeAsAgreed);
             has_safe |= draft.safe;
+            // While more messages wait, the next token confirms the frames soon enough.
+            draft.guard =
+                if local.backlog.is_empty_now() { Guard::WantsReceipt } else { Guard::On };
             Some(draft)
         });
         let may_hold =
             keep == Keep::IfIdle && self.state.sent_last(&token) && self.state.may_hold();
         if self.state.is_alone() {
             self.pass_to_self(local, now, &token);
-        } else if may_hold && local.backlog.is_empty_now() {
+        } else if may_hold
+            && (local.backlog.is_empty_now() || self.state.is_full_during_bypass(&token))
+        {
             local.timers.arm(Timer::Hold, now + self.state.hold(&local.config.timing));
             self.held = Some(HeldToken::Idle(token));
         } else if keep == Keep::Briefly && !has_safe && local.backlog.is_empty_now() {
@@ -219,7 +234,7 @@ impl Operational {
             self.held = Some(HeldToken::Lingering(token));
         } else {
             self.pacing.pass(now);
-            self.state.forward(local, now, &token);
+            self.forward(local, now, token);
         }
         for packet in post_token {
             local.send_bytes(Destination::Everyone, packet);
@@ -237,7 +252,7 @@ impl Operational {
         self.held = Some(HeldToken::Idle(self.state.pass(token)));
     }
 
-    fn deliver(&mut self, local: &mut Local) {
+    pub(super) fn deliver(&mut self, local: &mut Local) {
         while let Some(frame) = self.state.window.next_deliverable() {
             local.deliver(frame);
         }
@@ -262,11 +277,15 @@ impl Operational {
             };
         }
         // While this node holds the token, no other member can have assigned a later sequence
-        // number.
+        // number, unless this node was bypassed. The skip frame then ends the held token.
         let held = self.held.as_ref().filter(|_| frame.ring == self.state.ring);
-        if held.is_some_and(|held| frame.seq.after(held.token().seq)) {
-            local.stats.frames_dropped += 1;
-            return Phase::Operational(self);
+        if let Some(token) = held.map(HeldToken::token).filter(|it| frame.seq.after(it.seq)) {
+            if token.bypass == Bypass::Off || !matches!(frame.body, Body::Skip(_)) {
+                local.stats.frames_dropped += 1;
+                return Phase::Operational(self);
+            }
+            self.held = None;
+            local.timers.disarm(Timer::Hold);
         }
         self.state.note_progress(local, now, frame.turn);
         // First priority rule of the accelerated ring: once the predecessor sends frames of its
@@ -274,7 +293,11 @@ impl Operational {
         if frame.turn > self.state.hop() && frame.from == self.state.predecessor(local.me()) {
             self.token_first = true;
         }
+        let (from, seq, guard) = (frame.from, frame.seq, frame.guard);
         self.state.receive(local, stored);
+        if guard == Guard::WantsReceipt {
+            self.send_receipt(local, from, seq);
+        }
         self.deliver(local);
         Phase::Operational(self)
     }
@@ -288,13 +311,20 @@ impl Operational {
                 self.visit_held(local, now, Keep::Briefly);
             }
             Some(HeldToken::Idle(_) | HeldToken::Lingering(_)) => self.on_hold(local, now),
-            None if self.state.is_idle() && !self.hold_cancel_sent => {
-                self.hold_cancel_sent = true;
-                let cancel = Signal::HoldCancel(self.state.ring);
-                local.send(Destination::Everyone, &Packet::Signal(cancel));
-                self.state.wake(local, now);
-            }
-            Some(HeldToken::Resting(_)) | None => {}
+            Some(HeldToken::Resting(_)) => {}
+            None => self.fetch_token(local, now),
+        }
+    }
+
+    /// Sets the token of an idle ring in motion.
+    pub(super) fn fetch_token(&mut self, local: &mut Local, now: Instant) {
+        if self.held.is_some() {
+            self.on_hold(local, now);
+        } else if self.state.is_idle() && !self.hold_cancel_sent {
+            self.hold_cancel_sent = true;
+            let cancel = Signal::HoldCancel(self.state.ring);
+            local.send(Destination::Everyone, &Packet::Signal(cancel));
+            self.state.wake(local, now);
         }
     }
 
@@ -322,6 +352,7 @@ impl Operational {
 
     pub(crate) fn on_retransmit(&mut self, local: &mut Local, now: Instant) {
         self.state.retransmit(local, now);
+        self.suspect_successor(local, now);
         if self.hold_cancel_sent {
             let cancel = Packet::Signal(Signal::HoldCancel(self.state.ring));
             local.stats.sent.count(&cancel);
@@ -425,7 +456,8 @@ impl Operational {
         heard: &NodeSet,
     ) -> Phase {
         planted!(local.config.plant, StrangersIgnored => return Phase::Operational(self));
-        let better = if now < self.admits_from {
+        // A new ring would wait for the absent member, and stop the others until then.
+        let better = if now < self.admits_from || self.state.bypass.absent().is_some() {
             None
         } else {
             self.admits_from = now + SEARCH_DELAY_PER_NODE * local.negotiation.excess_nodes();

@@ -86,7 +86,7 @@ impl Operational {
         let Some(grace) = grace else { return self.gather(local, now, Cause::TokenLost) };
         let mut others = self.state.members.clone();
         others.remove(&local.me());
-        let begins = self.pause_grace.is_none();
+        let (begins, absent) = (self.pause_grace.is_none(), self.state.bypass.absent());
         let pause_grace =
             self.pause_grace.get_or_insert_with(|| PauseGrace::new(now, &others, alive + paused));
         let silent: BTreeMap<NodeId, Instant> = pause_grace
@@ -109,7 +109,9 @@ impl Operational {
                 return self.gather(local, now, Cause::TokenLost);
             }
             let nodes: NodeSet = silent.into_keys().collect();
-            if !nodes.is_subset(&pause_grace.reported) {
+            // Delivery continues during a bypass, which has its own report.
+            let is_bypassed = nodes.iter().all(|&node| Some(node) == absent);
+            if !is_bypassed && !nodes.is_subset(&pause_grace.reported) {
                 pause_grace.reported.extend(&nodes);
                 local.pauses.report(PauseEvent::Waiting { nodes, left: end.since(now) });
             }

@@ -26,8 +26,8 @@ use crate::phase::stall::Stall;
 use crate::phase::{OldRing, Phase};
 use crate::planted;
 use crate::timers::Timer;
-use crate::window::{Insertion, Stored};
-use crate::wire::{Body, CommitToken, DraftFrame, Frame, Join, Origin, Token};
+use crate::window::{Insertion, Stored, Window};
+use crate::wire::{Body, Bypass, CommitToken, DraftFrame, Frame, Guard, Join, Origin, Token};
 
 /// A member of a new ring that is not installed yet.
 #[derive(Debug)]
@@ -69,7 +69,10 @@ impl Recovery {
         let at = now + local.forming_timeout();
         local.timers.arm(Timer::TokenLoss, at);
         let mine = transitional(token, old.id);
-        let owed = owed(local.me(), &old, &mine);
+        let mut owed = owed(local.me(), &old, &mine);
+        if !planted!(local.config.plant, BypassLateNotOwed) {
+            owed.extend(owed_after_bypass(&old.window));
+        }
         let obligations = mine.iter().fold(0, |mask, (_, origin)| mask | origin.obliged);
         let shared = !planted!(local.config.plant, SecondHandIgnored);
         let promised = if shared { old.obliged_by(obligations) } else { NodeSet::new() };
@@ -113,6 +116,7 @@ impl Recovery {
             backlog: 0,
             owing: None,
             holes: alloc::vec::Vec::new(),
+            bypass: Bypass::Off,
         }
     }
 
@@ -157,7 +161,8 @@ impl Recovery {
     // -- token visits -----------------------------------------------------------------------
 
     pub(crate) fn on_token(mut self, local: &mut Local, now: Instant, mut token: Token) -> Phase {
-        if !self.state.accepts(&token) {
+        // No bypass starts before all members have installed the ring.
+        if !self.state.accepts(&token) || token.bypass.absence().is_some() {
             local.stats.tokens_dropped += 1;
             return Phase::Recovery(Box::new(self));
         }
@@ -165,6 +170,10 @@ impl Recovery {
         self.state.arrive(local, now, &token);
         let at = now + local.forming_timeout();
         local.timers.arm(Timer::TokenLoss, at);
+        if token.seq.distance_from(self.state.window.released()) >= local.config.limits.span {
+            // After a bypass, the members may owe more frames than the window can hold.
+            self.state.window.release_recovered();
+        }
         let queued = u32::try_from(self.owed.len()).unwrap_or(u32::MAX);
         let Self { state, owed, .. } = &mut self;
         let post_token = state.visit(local, &mut token, queued, |local| {
@@ -253,7 +262,7 @@ impl Recovery {
         let ours = Some(frame.ring) == self.old.id && self.old.members.contains(&frame.from);
         if ours {
             self.owed.remove(&frame.seq.get());
-            self.old.window.insert(Stored::new(frame, packet));
+            self.old.window.recover(Stored::new(frame, packet));
         }
     }
 
@@ -327,10 +336,12 @@ impl Recovery {
         Phase::Operational(Box::new(phase))
     }
 
-    /// Delivers in the old regular configuration: up to the first gap, or up to a safe message that
-    /// no member is known to have delivered.
+    /// Delivers in the old regular configuration: up to the first gap, or up to a safe or guarded
+    /// frame that no member is known to have delivered.
     fn deliver_old(&mut self, local: &mut Local) {
         self.old.window.note_safe(self.delivered);
+        self.old.window.end_at(self.delivered);
+        planted!(local.config.plant, BypassRegularTail => self.old.window.set_limit(None));
         while let Some(frame) = self.old.window.next_deliverable() {
             local.deliver(frame);
         }
@@ -339,12 +350,23 @@ impl Recovery {
     /// Delivers the remaining messages in the transitional configuration, and skips gaps. After a
     /// gap, only messages of transitional members are delivered. They cannot depend on the missing
     /// message, because their senders never had it either.
+    ///
+    /// Frames that a bypass has passed over come last, by the same rule. A member without the skip
+    /// frame may have delivered those that follow no gap, in a recovery that only it completed.
     fn deliver_rest(&mut self, local: &mut Local) {
         planted!(local.config.plant, DropTail => return);
         let entitled = &(&self.transitional | &self.promised) | &self.old.obliged;
         let aru = self.old.window.aru();
+        let late = self.old.window.late_with_gaps();
         for frame in self.old.window.take_rest() {
             if !frame.seq.after(aru) || entitled.contains(&frame.from) {
+                local.deliver(frame);
+            }
+        }
+        planted!(local.config.plant, BypassLateDropped => return);
+        for (frame, is_gapless) in late {
+            let is_gapless = is_gapless && !planted!(local.config.plant, BypassLateOfStrangers);
+            if is_gapless || entitled.contains(&frame.from) {
                 local.deliver(frame);
             }
         }
@@ -388,6 +410,15 @@ impl Recovery {
             recovery: now.since(transition.committed),
         }
     }
+}
+
+/// Old frames that are passed over, or may be. The commit token does not show whether a member has
+/// such a frame or only the skip frame, so each member sends them until it receives a copy.
+fn owed_after_bypass(window: &Window) -> impl Iterator<Item = (u32, Bytes)> {
+    let undelivered = (1..=window.high().distance_from(window.delivered()))
+        .filter_map(|offset| window.get(window.delivered().add(offset)))
+        .filter(|stored| stored.frame.guard != Guard::Off);
+    undelivered.chain(window.late()).map(|stored| (stored.frame.seq.get(), stored.packet.clone()))
 }
 
 /// Old frames that this node has to send: those that another member may lack, if this node is the

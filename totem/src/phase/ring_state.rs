@@ -6,6 +6,8 @@
 //! token is sent, so the successor can order its own frames while the earlier ones are still on the
 //! wire.
 
+mod bypass;
+
 use alloc::vec::Vec;
 use core::time::Duration;
 
@@ -21,9 +23,9 @@ use crate::output::{Attempt, Destination};
 use crate::planted;
 use crate::planted::Plant;
 use crate::timers::Timer;
-use crate::token_visit::{Aru, covered, merge_holes, repair};
+use crate::token_visit::{Aru, Repair, covered, merge_holes, repair};
 use crate::window::{Insertion, Stored, Window};
-use crate::wire::{DraftFrame, MAX_HOLES, Packet, Token};
+use crate::wire::{Bypass, DraftFrame, Frame, Guard, MAX_HOLES, Packet, Stage, Token};
 
 /// The ring is idle after this many visits without new or missing frames.
 pub(crate) const IDLE_VISITS: u32 = 2;
@@ -33,6 +35,10 @@ const LONG_IDLE_ROTATIONS: u32 = 20;
 
 /// Number of tokens that are sent to both ports of the successor after a token was lost.
 const REDUNDANT_TOKENS: u32 = 64;
+
+/// Up to this many guarded frames are sent before the token. If their sender fails after it has
+/// passed the token on and no other member has them, a bypass cannot hide the failure.
+const MAX_FRAMES_AHEAD: usize = 8;
 
 /// This node as a member of one ring.
 #[derive(Debug)]
@@ -72,12 +78,24 @@ pub(crate) struct RingState {
     lap: Option<Instant>,
     /// Consecutive visits without new or missing frames.
     idle_visits: u32,
+    /// The bypass according to the last token that this member has visited or sent.
+    pub(crate) bypass: Bypass,
+    /// Frames that this member may still assign before it passes the token on.
+    room: u32,
+    /// Own frames that were passed over, and are sent first in the next visit.
+    again: Vec<Frame>,
+    /// [`crate::Limits::span`].
+    span: u32,
 }
 
 /// The token as sent to the successor, kept for retransmission.
 #[derive(Debug)]
 struct Forwarded {
     packet: Bytes,
+    /// The successor, or the member after it during a bypass.
+    to: NodeId,
+    /// During a bypass, the token that the successor would have got.
+    for_absent: Option<Bytes>,
     hop: u64,
     /// Number of copies that were sent, and whether some of them were retransmissions.
     copies: u32,
@@ -129,6 +147,10 @@ impl RingState {
             paused: local.paused,
             lap: None,
             idle_visits: 0,
+            bypass: Bypass::Off,
+            room: u32::MAX,
+            again: Vec::new(),
+            span: limits.span,
         }
     }
 
@@ -181,14 +203,18 @@ impl RingState {
     /// higher than members may assign, and its aru must be close enough for a comparison of serial
     /// numbers.
     pub(crate) fn accepts(&self, token: &Token) -> bool {
+        let max_assigned = self.max_assigned_for(token);
+        let is_ahead = token.seq.at_or_after(self.window.high())
+            || planted!(self.plant, BypassTokenBelowWindow);
         token.ring == self.ring
             && token.hop > self.hop
             && token.hop % self.round == self.my_place
-            && token.seq.at_or_after(self.window.high())
+            && is_ahead
+            && self.is_plausible(token.bypass)
             && token.seq.at_or_after(self.window.released())
-            && token.seq.distance_from(self.window.released()) <= self.max_assigned
+            && token.seq.distance_from(self.window.released()) <= max_assigned
             && token.seq.at_or_after(token.aru)
-            && token.seq.distance_from(token.aru) <= self.max_assigned
+            && token.seq.distance_from(token.aru) <= max_assigned
     }
 
     /// Records the arrival of the token, and measures the rotation time of a busy ring.
@@ -198,7 +224,6 @@ impl RingState {
         {
             local.rotation.sample(now.since(lap));
         }
-        (self.arrived, self.paused) = (Some(now), local.paused);
         self.lap = (!self.is_idle()).then_some(now);
         self.note_ack(local, now);
         self.hop = token.hop;
@@ -207,10 +232,14 @@ impl RingState {
             self.redundant_tokens = REDUNDANT_TOKENS;
         }
         local.timers.disarm(Timer::TokenRetransmit);
-        // All members are probed shortly before the token timeout.
-        let probe_after = local.config.timing.token * 3 / 4;
-        local.timers.arm(Timer::TokenLoss, now + probe_after);
         local.stats.tokens += 1;
+        // A token that has not visited all members is no sign of life.
+        if token.bypass.absent().is_none() {
+            (self.arrived, self.paused) = (Some(now), local.paused);
+            // All members are probed shortly before the token timeout.
+            let probe_after = local.config.timing.token * 3 / 4;
+            local.timers.arm(Timer::TokenLoss, now + probe_after);
+        }
     }
 
     /// Visits the token (Totem §4.1): retransmits requested frames, sends new ones up to the flow
@@ -224,21 +253,14 @@ impl RingState {
         mut next: impl FnMut(&mut Local) -> Option<DraftFrame>,
     ) -> PostToken {
         let limits = local.config.limits;
-        self.window.note_assigned(token.seq);
-        // If retransmissions fail, each member in turn leaves them to the others, because its own
-        // packets may be the ones that are lost.
-        // Positions are counted from 1, so the rotation number changes with the representative.
-        let rotation = token.hop.saturating_sub(1) / self.round;
-        let skips = self.repairs_fail && rotation % self.round == self.my_place;
-        let max = if skips { 0 } else { limits.window };
-        let fill = repair(&token.holes, &self.window, max);
-        for &seq in &fill.resend {
-            let (packet, lost) = self.window.resend(seq).expect("just found");
-            local.send_marked(Destination::Everyone, packet, Attempt::after(lost));
-        }
+        // The numbers that a collecting token reserves are not assigned if a rival token wins.
+        let collecting = token.bypass.absence().filter(|it| it.stage == Stage::Collecting);
+        self.window.note_assigned(collecting.map_or(token.seq, |absence| absence.keep));
+        let fill = self.resend_requested(local, token);
         let resent = u32::try_from(fill.resend.len()).unwrap_or(u32::MAX);
         local.stats.frames_resent += u64::from(resent);
 
+        let mut packets = self.assign_late(local.me(), token);
         let load = Load { sent: token.sent, backlog: token.backlog };
         let used = token.seq.distance_from(self.window.released());
         let demand = Demand {
@@ -248,8 +270,7 @@ impl RingState {
             load,
             before: self.contribution,
         };
-        let mut packets = Vec::new();
-        for _ in 0..allowance(&demand, &limits) {
+        for _ in 0..allowance(&demand, &limits).min(self.room) {
             let Some(draft) = next(local) else { break };
             packets.push(self.assign(local.me(), token, draft));
         }
@@ -263,22 +284,47 @@ impl RingState {
         // Frames of other members count as well. On a busy ring a lost token has to be detected
         // quickly.
         let same = token.seq == self.requestable;
-        let idle = same && token.aru == token.seq && token.holes.is_empty();
+        let idle = same && self.is_complete(token) && token.holes.is_empty();
         self.idle_visits = if idle && resent == 0 { self.idle_visits.saturating_add(1) } else { 0 };
 
         let ahead = packets.len().saturating_sub(usize::try_from(limits.accelerated).unwrap_or(0));
-        let post_token = packets.split_off(ahead);
+        let is_few = token.bypass != Bypass::Off && packets.len() <= MAX_FRAMES_AHEAD;
+        let post_token = packets.split_off(if is_few { packets.len() } else { ahead });
         for packet in packets {
             local.send_bytes(Destination::Everyone, packet);
         }
         post_token
     }
 
+    /// Retransmits the requested frames that this member stores.
+    fn resend_requested(&mut self, local: &mut Local, token: &Token) -> Repair {
+        // If retransmissions fail, each member in turn leaves them to the others, because its own
+        // packets may be the ones that are lost.
+        // Positions are counted from 1, so the rotation number changes with the representative.
+        let rotation = token.hop.saturating_sub(1) / self.round;
+        let skips = self.repairs_fail && rotation % self.round == self.my_place;
+        let max = if skips { 0 } else { local.config.limits.window };
+        let fill = repair(&token.holes, &self.window, max);
+        for &seq in &fill.resend {
+            let (packet, lost) = self.window.resend(seq).expect("just found");
+            local.send_marked(Destination::Everyone, packet, Attempt::after(lost));
+        }
+        fill
+    }
+
     /// Assigns the next sequence number to a new frame and stores it.
-    fn assign(&mut self, me: NodeId, token: &mut Token, draft: DraftFrame) -> Bytes {
+    fn assign(&mut self, me: NodeId, token: &mut Token, mut draft: DraftFrame) -> Bytes {
         token.seq = token.seq.next();
         self.last_assigned = Some(token.seq);
         let seq = token.seq;
+        if token.bypass == Bypass::Off || draft.recovered {
+            draft.guard = Guard::Off;
+        } else {
+            self.room = self.room.saturating_sub(1);
+            if !planted!(self.plant, BypassOwnAtOnce) {
+                self.window.withhold_own(seq);
+            }
+        }
         let (frame, packet) = draft.place(self.ring, seq, me, token.hop);
         let insertion = self.window.insert(Stored::new(frame, packet.clone()));
         assert_eq!(insertion, Insertion::New, "the token assigned place {seq} twice");
@@ -325,16 +371,18 @@ impl RingState {
         packet: &Packet,
         hop: u64,
     ) {
+        let is_bypass = matches!(packet, Packet::Token(_)) && hop == self.hop + 2;
+        let to = if is_bypass { self.next_after(self.successor) } else { self.successor };
         local.stats.sent.count(packet);
         let idle = self.is_idle();
         let unacked_since = (!idle && matches!(packet, Packet::Token(_))).then_some(now);
         let packet = packet.encode();
         let copies = if self.redundant_tokens > 0 {
             self.redundant_tokens -= 1;
-            local.send_to_both_ports(self.successor, packet.clone(), Attempt::FIRST);
+            local.send_to_both_ports(to, packet.clone(), Attempt::FIRST);
             2
         } else {
-            local.send_bytes(Destination::Node(self.successor), packet.clone());
+            local.send_bytes(Destination::Node(to), packet.clone());
             1
         };
         let timing = &local.config.timing;
@@ -344,8 +392,16 @@ impl RingState {
             if idle { rest + local.token_overdue() } else { local.token_retransmit_timeout() };
         let interval = interval.min(timing.token / 8);
         local.timers.arm(Timer::TokenRetransmit, now + interval);
-        self.forwarded =
-            Some(Forwarded { packet, hop, copies, is_resent: false, interval, unacked_since });
+        self.forwarded = Some(Forwarded {
+            packet,
+            to,
+            for_absent: None,
+            hop,
+            copies,
+            is_resent: false,
+            interval,
+            unacked_since,
+        });
     }
 
     /// Whether the packet with this hop is still waiting for an acknowledgement.
@@ -370,7 +426,7 @@ impl RingState {
         let Some(forwarded) = &mut self.forwarded else { return };
         local.stats.token_retransmits += 1;
         let attempt = Attempt::after(forwarded.copies);
-        local.send_to_both_ports(self.successor, forwarded.packet.clone(), attempt);
+        local.send_to_both_ports(forwarded.to, forwarded.packet.clone(), attempt);
         (forwarded.copies, forwarded.is_resent) = (forwarded.copies.saturating_add(2), true);
         forwarded.interval = (2 * forwarded.interval).min(local.config.timing.token / 8);
         local.timers.arm(Timer::TokenRetransmit, now + forwarded.interval);
@@ -417,7 +473,14 @@ impl RingState {
             local.stats.frames_dropped += 1;
             return Insertion::Outside;
         }
+        // Only a member that has accepted the token of this one can assign the very next number.
+        let before = stored.frame.seq.prev();
+        let confirms = self.window.last_unconfirmed() == Some(before);
         let insertion = self.window.insert(stored);
+        if confirms && insertion == Insertion::New {
+            self.window.confirm(before);
+        }
+        planted!(self.plant, BypassRequeueAtOnce => self.requeue_late(local.me()));
         match insertion {
             Insertion::New => local.stats.frames_received += 1,
             Insertion::Known | Insertion::Outside => local.stats.frames_dropped += 1,

@@ -77,6 +77,10 @@ impl Operational {
         now: Instant,
         token: &Token,
     ) -> Option<Cause> {
+        if token.bypass.absent().is_some() {
+            // The aru stands still for the absent member, and the token timeout limits that.
+            return None;
+        }
         let half = local.config.timing.token / 2;
         self.stall = Stall::update(self.stall, now, token, half);
         self.state.repairs_fail |= self.stall.as_ref().is_some_and(Stall::repairs_fail);

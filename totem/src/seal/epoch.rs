@@ -152,7 +152,7 @@ pub(super) fn read(signal: Signal, own: &OwnEpochs) -> Option<EpochSignal> {
         Signal::Answer(number) => {
             (number, (RESTART_MARK, EpochSignal::Restart(number << 32 | u64::from(u32::MAX))))
         }
-        Signal::HoldCancel(_) | Signal::CommitReceived(..) => return None,
+        Signal::HoldCancel(_) | Signal::CommitReceived(..) | Signal::Receipt(..) => return None,
     };
     let (mark, decoded) = decoded;
     let is_own = own.recent.iter().any(|epoch| epoch & EPOCH_BITS == number >> 32 & EPOCH_BITS);

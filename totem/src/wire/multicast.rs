@@ -7,8 +7,8 @@
 //! | 4 | sequence number |
 //! | 4 | original sender (any member may retransmit the frame) |
 //! | 8 | hop of the token when the frame was first sent |
-//! | 1 | flags: 1 safe, 2 recovered |
-//! | rest | packed messages, or a complete frame of an older ring if recovered |
+//! | 1 | flags: 1 safe, 2 recovered, 4 guarded, 8 receipt requested, 16 skip |
+//! | rest | packed messages, a complete frame of an older ring if recovered, or `keep` if skip |
 
 use bytes::{BufMut, Bytes, BytesMut};
 
@@ -18,6 +18,9 @@ use crate::ids::{NodeId, RingId, Seq};
 
 const SAFE: u8 = 1;
 const RECOVERED: u8 = 2;
+const GUARDED: u8 = 4;
+const RECEIPT: u8 = 8;
+const SKIP: u8 = 16;
 
 /// A frame of one ring.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -32,8 +35,21 @@ pub struct Frame {
     pub turn: u64,
     /// Deliver only after all members have received the frame.
     pub safe: bool,
+    /// Whether a bypass may pass the frame over.
+    pub guard: Guard,
     /// Payload.
     pub body: Body,
+}
+
+/// Whether a frame was assigned on a ring that may bypass its sender.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Guard {
+    /// The sequence number is final.
+    Off,
+    /// The sender delivers the frame only when it is certain that no bypass passes it over.
+    On,
+    /// The same, and the sender requests a receipt from its successor.
+    WantsReceipt,
 }
 
 /// Payload of a frame.
@@ -43,6 +59,8 @@ pub enum Body {
     Data(Bytes),
     /// An encoded frame of an older ring, sent again during recovery.
     Recovered(Bytes),
+    /// The sequence numbers between this one and that of the frame are passed over.
+    Skip(Seq),
 }
 
 impl Frame {
@@ -50,19 +68,31 @@ impl Frame {
         let (ring, seq, from, turn) =
             (reader.ring()?, reader.seq()?, reader.node()?, reader.u64()?);
         let flags = reader.u8()?;
-        if flags & !(SAFE | RECOVERED) != 0 {
-            return Err(reader.bad("flags", flags));
-        }
-        let payload = reader.rest();
-        let body =
-            if flags & RECOVERED == 0 { Body::Data(payload) } else { Body::Recovered(payload) };
-        Ok(Self { ring, seq, from, turn, safe: flags & SAFE != 0, body })
+        let guard = match (flags & GUARDED != 0, flags & RECEIPT != 0) {
+            (false, false) => Guard::Off,
+            (true, false) => Guard::On,
+            (true, true) => Guard::WantsReceipt,
+            (false, true) => return Err(reader.bad("flags", flags)),
+        };
+        let body = match flags & !(SAFE | GUARDED | RECEIPT) {
+            0 => Body::Data(reader.rest()),
+            RECOVERED => Body::Recovered(reader.rest()),
+            SKIP => match reader.seq()? {
+                keep if seq.after(keep) => Body::Skip(keep),
+                keep => return Err(reader.bad("keep", keep.get())),
+            },
+            _ => return Err(reader.bad("flags", flags)),
+        };
+        Ok(Self { ring, seq, from, turn, safe: flags & SAFE != 0, guard, body })
     }
 
     /// Encodes the frame, including the packet kind. Retransmissions use the same bytes.
     #[must_use]
     pub fn encode(&self) -> Bytes {
-        let (Body::Data(payload) | Body::Recovered(payload)) = &self.body;
+        let payload: &[u8] = match &self.body {
+            Body::Data(payload) | Body::Recovered(payload) => payload,
+            Body::Skip(keep) => &keep.get().to_be_bytes(),
+        };
         let mut packet = BytesMut::with_capacity(FRAME_HEADER + payload.len());
         self.put_header(&mut packet);
         packet.put_slice(payload);
@@ -76,20 +106,26 @@ impl Frame {
         to.put_u32(self.seq.get());
         to.put_u32(self.from.get());
         to.put_u64(self.turn);
-        let recovered = match self.body {
+        let body = match self.body {
             Body::Data(_) => 0,
             Body::Recovered(_) => RECOVERED,
+            Body::Skip(_) => SKIP,
         };
-        to.put_u8(if self.safe { SAFE | recovered } else { recovered });
+        let guard = match self.guard {
+            Guard::Off => 0,
+            Guard::On => GUARDED,
+            Guard::WantsReceipt => GUARDED | RECEIPT,
+        };
+        to.put_u8(if self.safe { SAFE | body | guard } else { body | guard });
     }
 
     /// Decodes the payload of a recovered frame.
     ///
     /// # Errors
-    /// The payload is not a data frame.
+    /// The payload is neither a data frame nor a skip frame.
     pub fn decode_recovered(payload: &Bytes) -> Result<Self, PacketError> {
         match Packet::decode(payload)? {
-            Packet::Frame(frame) if matches!(frame.body, Body::Data(_)) => Ok(frame),
+            Packet::Frame(frame) if !matches!(frame.body, Body::Recovered(_)) => Ok(frame),
             Packet::Frame(_)
             | Packet::Token(_)
             | Packet::Join(_)
@@ -113,23 +149,30 @@ pub(crate) struct DraftFrame {
     pub(crate) safe: bool,
     /// The payload is a frame of an older ring.
     pub(crate) recovered: bool,
+    /// See [`Frame::guard`].
+    pub(crate) guard: Guard,
 }
 
 impl DraftFrame {
     /// Creates a frame that contains an encoded frame of an older ring.
     pub(crate) fn recovered(frame: &Bytes) -> Self {
-        let mut packet = BytesMut::with_capacity(FRAME_HEADER + frame.len());
+        Self { recovered: true, ..Self::with_payload(frame) }
+    }
+
+    /// Creates a frame with a copy of this payload.
+    pub(crate) fn with_payload(payload: &Bytes) -> Self {
+        let mut packet = BytesMut::with_capacity(FRAME_HEADER + payload.len());
         packet.put_bytes(0, FRAME_HEADER);
-        packet.put_slice(frame);
-        Self { packet, safe: false, recovered: true }
+        packet.put_slice(payload);
+        Self { packet, safe: false, recovered: false, guard: Guard::Off }
     }
 
     /// Assigns the sequence number. Returns the frame and its encoded packet, which share the
     /// payload.
     pub(crate) fn place(self, ring: RingId, seq: Seq, from: NodeId, turn: u64) -> (Frame, Bytes) {
-        let Self { mut packet, safe, recovered } = self;
+        let Self { mut packet, safe, recovered, guard } = self;
         let body = if recovered { Body::Recovered } else { Body::Data };
-        let mut frame = Frame { ring, seq, from, turn, safe, body: body(Bytes::new()) };
+        let mut frame = Frame { ring, seq, from, turn, safe, guard, body: body(Bytes::new()) };
         let (header, _) = packet.split_at_mut(FRAME_HEADER);
         frame.put_header(header);
         let packet = packet.freeze();

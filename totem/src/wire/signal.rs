@@ -3,17 +3,17 @@
 //!
 //! | beacon | bytes | signal | bytes |
 //! |---|---|---|---|
-//! | boot epoch | 8 | type: 1 hold cancel, 2 probe, 3 answer, 4 commit received | 1 |
-//! | weight | 4 | hold cancel, commit received: ring id | 12 |
+//! | boot epoch | 8 | type: 1 hold cancel, 2 probe, 3 answer, 4 commit received, 5 receipt | 1 |
+//! | weight | 4 | hold cancel, commit received, receipt: ring id | 12 |
 //! | ring id | 12 | probe, answer: nonce | 8 |
 //! | members | 2 + 4n | commit received: hop | 4 |
-//! | heard | 2 + 4n | | |
+//! | heard | 2 + 4n | receipt: sequence number | 4 |
 
 use bytes::BufMut;
 
 use super::{Reader, Writer};
 use crate::error::PacketError;
-use crate::ids::RingId;
+use crate::ids::{RingId, Seq};
 use crate::node_set::NodeSet;
 
 /// Announcement of an operational ring (merge detect in Totem). It contains the sender's row of the
@@ -43,6 +43,8 @@ pub enum Signal {
     Answer(u64),
     /// Confirms a commit token with this ring id and hop.
     CommitReceived(RingId, u32),
+    /// The successor stores this guarded frame and all earlier ones, so no bypass passes them over.
+    Receipt(RingId, Seq),
 }
 
 impl Beacon {
@@ -79,6 +81,7 @@ impl Signal {
             Self::PROBE => reader.u64().map(Self::Probe),
             Self::ANSWER => reader.u64().map(Self::Answer),
             4 => Ok(Self::CommitReceived(reader.ring()?, reader.u32()?)),
+            5 => Ok(Self::Receipt(reader.ring()?, reader.seq()?)),
             other => Err(reader.bad("word", other)),
         }
     }
@@ -91,6 +94,10 @@ impl Signal {
             Self::CommitReceived(ring, hop) => writer.kind(4, |writer| {
                 writer.ring(ring);
                 writer.0.put_u32(hop);
+            }),
+            Self::Receipt(ring, seq) => writer.kind(5, |writer| {
+                writer.ring(ring);
+                writer.seq(seq);
             }),
         }
     }

@@ -49,10 +49,17 @@ prop_compose! {
         aru_setter in proptest::option::of(any_node()),
         owing in proptest::option::of(any_node()),
         holes in any_ranges(MAX_HOLES),
+        absent in (any_node(), 0..5_usize, 1..1000_u32),
     ) -> Packet {
         let [seq, aru, sent, backlog] = numbers;
         let (seq, aru) = (Seq::new(seq), Seq::new(aru));
-        Packet::Token(Token { ring, hop, seq, aru, aru_setter, sent, backlog, owing, holes })
+        let (node, kind, gap) = absent;
+        let (keep, skip) = (Seq::new(seq.get().wrapping_sub(gap)), seq);
+        let active = |stage| Bypass::Active(Absence { node, stage, keep, skip });
+        let stages = [Stage::Collecting, Stage::Skipping, Stage::Back].map(active);
+        let bypass = [&[Bypass::Off, Bypass::Ready][..], &stages].concat()[kind];
+        let token = Token { ring, hop, seq, aru, aru_setter, sent, backlog, owing, holes, bypass };
+        Packet::Token(token)
     }
 }
 prop_compose! {
@@ -61,13 +68,15 @@ prop_compose! {
         seq in any::<u32>(),
         from in any_node(),
         turn in any::<u64>(),
-        flags in any::<[bool; 2]>(),
+        flags in any::<[bool; 3]>(),
+        guard in prop::sample::select(&[Guard::Off, Guard::On, Guard::WantsReceipt][..]),
         payload in vec(any::<u8>(), 0..200),
     ) -> Packet {
-        let [safe, recovered] = flags;
+        let [safe, recovered, skip] = flags;
         let payload = Bytes::from(payload);
         let body = if recovered { Body::Recovered(payload) } else { Body::Data(payload) };
-        Packet::Frame(Frame { ring, seq: Seq::new(seq), from, turn, safe, body })
+        let body = if skip { Body::Skip(Seq::new(seq).prev()) } else { body };
+        Packet::Frame(Frame { ring, seq: Seq::new(seq), from, turn, safe, guard, body })
     }
 }
 
@@ -150,6 +159,7 @@ fn any_signal() -> impl Strategy<Value = Packet> {
         any::<u64>().prop_map(Signal::Probe),
         any::<u64>().prop_map(Signal::Answer),
         (any_ring(), any::<u32>()).prop_map(|(ring, hop)| Signal::CommitReceived(ring, hop)),
+        (any_ring(), any::<u32>()).prop_map(|(ring, seq)| Signal::Receipt(ring, Seq::new(seq))),
     ]
     .prop_map(Packet::Signal)
 }
@@ -187,7 +197,9 @@ proptest! {
     fn only_frames_can_be_cut_short(packet in any_packet()) {
         let whole = packet.encode();
         let cut = Packet::decode(&whole.slice(..whole.len() - 1));
-        prop_assert!(cut.is_err() || matches!(packet, Packet::Frame(_)));
+        // The flag of the bypass is an optional last byte. Authentication detects its loss.
+        let is_flagged = matches!(packet, Packet::Token(Token { bypass: Bypass::Ready, .. }));
+        prop_assert!(cut.is_err() || is_flagged || matches!(packet, Packet::Frame(_)));
     }
 }
 
@@ -203,6 +215,7 @@ fn the_layout_of_a_token_is_fixed() {
         backlog: 7,
         owing: None,
         holes: alloc::vec![Range { first: Seq::new(6), last: Seq::new(9) }],
+        bypass: Bypass::Off,
     });
     #[rustfmt::skip]
     let golden: &[u8] = &[
@@ -224,6 +237,7 @@ fn the_layout_of_a_frame_is_fixed() {
         from: node(3),
         turn: 4,
         safe: true,
+        guard: Guard::Off,
         body: Body::Data(Bytes::from_static(b"hi")),
     };
     #[rustfmt::skip]
@@ -256,6 +270,7 @@ fn a_recovered_frame_holds_data_only() {
         from: node(1),
         turn: 0,
         safe: false,
+        guard: Guard::Off,
         body: Body::Data(Bytes::new()),
     };
     assert_eq!(Frame::decode_recovered(&data.encode()), Ok(data.clone()));

@@ -11,12 +11,13 @@
 //! | 4 | flow control: frames waiting at all members |
 //! | 4 | recovery: node that still has old frames to send, or 0 |
 //! | 2 + 8n | missing frames to retransmit, as ranges |
+//! | 0, 1 or 13 | [`Bypass`] |
 
 use alloc::vec::Vec;
 
 use bytes::BufMut;
 
-use super::{MAX_HOLES, MAX_HOP, Range, Reader, Writer};
+use super::{Bypass, MAX_HOLES, MAX_HOP, Range, Reader, Writer};
 use crate::error::PacketError;
 use crate::ids::{NodeId, RingId, Seq};
 
@@ -42,20 +43,24 @@ pub struct Token {
     pub owing: Option<NodeId>,
     /// Missing frames: sorted ranges with gaps between them, at most [`MAX_HOLES`].
     pub holes: Vec<Range>,
+    /// State of the bypass of a silent member.
+    pub bypass: Bypass,
 }
 
 impl Token {
     pub(super) fn read(reader: &mut Reader<'_>) -> Result<Self, PacketError> {
+        let (ring, hop, seq) = (reader.ring()?, read_hop(reader)?, reader.seq()?);
         Ok(Self {
-            ring: reader.ring()?,
-            hop: read_hop(reader)?,
-            seq: reader.seq()?,
+            ring,
+            hop,
+            seq,
             aru: reader.seq()?,
             aru_setter: reader.maybe_node()?,
             sent: reader.u32()?,
             backlog: reader.u32()?,
             owing: reader.maybe_node()?,
             holes: reader.ranges("holes", MAX_HOLES)?,
+            bypass: Bypass::read(reader, seq)?,
         })
     }
 
@@ -69,6 +74,7 @@ impl Token {
         writer.0.put_u32(self.backlog);
         writer.maybe_node(self.owing);
         writer.ranges(&self.holes);
+        self.bypass.write(writer);
     }
 }
 

@@ -10,6 +10,7 @@ fn defaults_are_those_of_cman() {
     assert_eq!(ring.port, 5405);
     assert_eq!(ring.key, Key::Name(b"x\0\0\0".to_vec()));
     let timers = Timers {
+        bypass: false,
         token: 10_000 * MILLI,
         grace: Duration::ZERO,
         join: 60 * MILLI,
@@ -22,6 +23,12 @@ fn defaults_are_those_of_cman() {
     let limits =
         Limits { window_size: None, max_messages: None, fail_recv_const: 2500, netmtu: 1500 };
     assert_eq!(ring.limits, limits);
+}
+
+#[test]
+fn the_bypass_is_a_switch() {
+    assert!(good("<cman bypass=\"1\"/>").ring.timers.bypass);
+    assert!(!good("<cman bypass=\"0\"/>").ring.timers.bypass);
 }
 
 #[test]

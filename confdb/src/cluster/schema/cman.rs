@@ -138,6 +138,16 @@ pub(in crate::cluster) const PAUSE_GRACE: Attribute = Attribute {
     applies: Applies::Live("applies from the next pause of a node"),
 };
 
+/// Whether a cluster uses the bypass unless its configuration says otherwise.
+const BYPASS_BY_DEFAULT: bool = false;
+
+pub(in crate::cluster) const BYPASS: Attribute = boolean(
+    "bypass",
+    BYPASS_BY_DEFAULT,
+    "with three or more nodes, the others continue to deliver messages while one is silent",
+    Applies::Live("applies immediately"),
+);
+
 pub(in crate::cluster) const BROADCAST: Attribute =
     boolean("broadcast", false, "same as transport=\"udpb\"", Applies::AsNetwork);
 
@@ -198,6 +208,7 @@ pub(in crate::cluster) const CMAN: &[Attribute] = &[
     DISALLOWED,
     SHUTDOWN_TIMEOUT,
     PAUSE_GRACE,
+    BYPASS,
     text(
         "transport",
         "udp, udpb or udpu (udp)",

@@ -72,7 +72,12 @@ fn text(reporter: &Reporter, report: &Report) -> Option<String> {
         | Report::Key(_)
         | Report::DeviceLost
         | Report::OldRelease { .. }
-        | Report::Silence(PauseEvent::Waiting { .. } | PauseEvent::Resumed { .. })
+        | Report::Silence(
+            PauseEvent::Waiting { .. }
+            | PauseEvent::Resumed { .. }
+            | PauseEvent::Bypassed { .. }
+            | PauseEvent::Returned { .. },
+        )
         | Report::Malformed { .. } => return None,
     })
 }

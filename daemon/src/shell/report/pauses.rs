@@ -26,6 +26,13 @@ pub(super) fn line(reporter: &Reporter, silence: &PauseEvent) -> Line {
         PauseEvent::Resumed { nodes, span } => {
             format!("ring resumed after {}: {} responded in time", seconds(*span), names(nodes))
         }
+        PauseEvent::Bypassed { node } => format!(
+            "no response from {}: the token bypasses it, and only safe messages wait",
+            reporter.name(*node)
+        ),
+        PauseEvent::Returned { node, span } => {
+            format!("{} is back after a bypass of {}", reporter.name(*node), seconds(*span))
+        }
         PauseEvent::Paused { node, span, timeout } => {
             let itself = *node == reporter.me;
             let name = if itself { "this node".to_owned() } else { reporter.name(*node) };
@@ -36,7 +43,9 @@ pub(super) fn line(reporter: &Reporter, silence: &PauseEvent) -> Line {
     };
     let line = info("TOTEM", text);
     match silence {
-        PauseEvent::Paused { node, .. } => line.about_node(*node),
+        PauseEvent::Paused { node, .. }
+        | PauseEvent::Bypassed { node }
+        | PauseEvent::Returned { node, .. } => line.about_node(*node),
         PauseEvent::Waiting { .. } | PauseEvent::Resumed { .. } => line,
     }
 }

@@ -29,10 +29,12 @@ impl Waits {
             }
             Report::AwaitsDevice(ring) => self.device = Some(*ring),
             Report::Version { me, event } => self.version(me.get(), event, lines),
-            Report::Silence(PauseEvent::Waiting { .. }) => {
+            Report::Silence(PauseEvent::Waiting { .. } | PauseEvent::Bypassed { .. }) => {
                 self.silent = lines.first().map(|line| line.text.clone());
             }
-            Report::Silence(PauseEvent::Resumed { .. }) => self.silent = None,
+            Report::Silence(PauseEvent::Resumed { .. } | PauseEvent::Returned { .. }) => {
+                self.silent = None;
+            }
             // Only members are quorate, so the cluster has admitted this node.
             Report::Quorum(Tally { quorate: true, .. }) => self.apart = None,
             Report::Installed(_)

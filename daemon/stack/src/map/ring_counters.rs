@@ -110,7 +110,7 @@ const fn membership(stats: &Stats) -> [Number; 11] {
     ]
 }
 
-const fn signals(stats: &Stats) -> [Number; 9] {
+const fn signals(stats: &Stats) -> [Number; 10] {
     let Stats { sent, received, .. } = stats;
     [
         number("joins_sent", sent.joins, "Join messages sent"),
@@ -130,6 +130,7 @@ const fn signals(stats: &Stats) -> [Number; 9] {
             stats.pauses,
             "Pauses of this process, for example because it was not scheduled",
         ),
+        number("bypasses", stats.bypasses, "Bypasses of a silent member by the token"),
     ]
 }
 

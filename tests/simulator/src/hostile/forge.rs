@@ -3,7 +3,10 @@
 //! A ring drops most other packets after the first comparison. The packets can always be encoded.
 //! Invalid encodings are tested by another fuzz target.
 
-use totem::wire::{Beacon, Body, CommitToken, Frame, Join, Origin, Packet, Range, Signal, Token};
+use totem::wire::{
+    Absence, Beacon, Body, Bypass, CommitToken, Frame, Guard, Join, Origin, Packet, Range, Signal,
+    Stage, Token,
+};
 use totem::{NodeId, NodeSet, RingId, RingSeq, Seq};
 
 use super::choices::Choices;
@@ -68,7 +71,7 @@ pub(super) fn forge(choices: &mut Choices<'_>, packet: &Packet) -> Packet {
 }
 
 fn forge_token(choices: &mut Choices<'_>, token: &mut Token) {
-    match choices.byte() % 12 {
+    match choices.byte() % 14 {
         0..=2 => token.hop = choices.near_long(token.hop),
         3 | 4 => token.seq = seq(choices, token.seq),
         5 | 6 => token.aru = seq(choices, token.aru),
@@ -76,8 +79,21 @@ fn forge_token(choices: &mut Choices<'_>, token: &mut Token) {
         8 => (token.sent, token.backlog) = (choices.word(), choices.word()),
         9 => token.owing = maybe_node(choices),
         10 => token.holes = ranges(choices, token.aru),
+        11 | 12 => token.bypass = bypass(choices, token.seq),
         _ => token.ring = ring(choices, token.ring),
     }
+}
+
+fn bypass(choices: &mut Choices<'_>, last: Seq) -> Bypass {
+    let stage = match choices.byte() % 4 {
+        0 => return Bypass::Ready,
+        1 => Stage::Collecting,
+        2 => Stage::Skipping,
+        _ => Stage::Back,
+    };
+    let skip = last.min(seq(choices, last));
+    let keep = skip.prev().min(seq(choices, skip));
+    Bypass::Active(Absence { node: node(choices), stage, keep, skip })
 }
 
 fn forge_frame(choices: &mut Choices<'_>, frame: &mut Frame) {
@@ -85,7 +101,10 @@ fn forge_frame(choices: &mut Choices<'_>, frame: &mut Frame) {
         0..=2 => frame.seq = seq(choices, frame.seq),
         3 => frame.turn = choices.near_long(frame.turn),
         4 => frame.from = node(choices),
-        5 => frame.safe = choices.flag(),
+        5 => {
+            frame.safe = choices.flag();
+            frame.guard = if choices.flag() { Guard::WantsReceipt } else { Guard::Off };
+        }
         6 => frame.body = body(choices, frame),
         _ => frame.ring = ring(choices, frame.ring),
     }
@@ -95,8 +114,9 @@ fn forge_frame(choices: &mut Choices<'_>, frame: &mut Frame) {
 fn body(choices: &mut Choices<'_>, frame: &Frame) -> Body {
     let length = usize::from(choices.byte() % 64);
     let rubbish = Body::Data(choices.bytes(length).to_vec().into());
-    match choices.byte() % 4 {
+    match choices.byte() % 5 {
         0 => rubbish,
+        4 => Body::Skip(frame.seq.prev().min(seq(choices, frame.seq))),
         1 => Body::Data(vec![1, 0, 1, 0, 16, 0, 0, 65].into()),
         2 => Body::Recovered(choices.bytes(length).to_vec().into()),
         _ => {
@@ -181,6 +201,7 @@ fn forge_beacon(choices: &mut Choices<'_>, beacon: &mut Beacon) {
 fn forge_signal(choices: &mut Choices<'_>, signal: &mut Signal) {
     *signal = match *signal {
         Signal::HoldCancel(of) => Signal::HoldCancel(ring(choices, of)),
+        Signal::Receipt(of, last) => Signal::Receipt(of, seq(choices, last)),
         Signal::Probe(_) => Signal::Probe(choices.long()),
         Signal::Answer(_) => Signal::Answer(choices.long()),
         Signal::CommitReceived(of, hop) => {

@@ -7,6 +7,7 @@
 //! Most faults closely follow another one. The interesting time is the few milliseconds between the
 //! loss of a token and the installation of the next ring.
 
+pub mod bypassed;
 pub mod deaf;
 pub mod disks;
 mod epoch_rollback;
@@ -53,11 +54,8 @@ pub fn draw(seed: u64) -> Plan {
         DurationRange::micros(500, 3_000),
         DurationRange::micros(2_000, 8_000),
     ]));
-    let disk = rng.pick(&[
-        DurationRange::micros(100, 500),
-        DurationRange::micros(500, 8_000),
-        DurationRange::micros(10, 40_000),
-    ]);
+    let (least, most) = rng.pick(&[(100, 500), (500, 8_000), (10, 40_000)]);
+    let disk = DurationRange::micros(least, most);
     let lateness = rng.pick(&[
         DurationRange::NONE,
         DurationRange::micros(0, 200),
@@ -93,6 +91,7 @@ pub fn draw(seed: u64) -> Plan {
         callback: 0,
         tamper: rng.once_in(4).then(|| tamper(&mut rng)),
         hints_per_million: rng.pick(&[0, 300_000, 1_000_000]),
+        false_alarms: 0,
         demand: None,
         faults: Vec::new(),
         heal,
@@ -125,6 +124,7 @@ fn timing(rng: &mut Rng, least: Duration) -> Timing {
         consensus: rng.duration(ms(150), ms(700)),
         beacon: rng.duration(ms(50), ms(200)),
         probe: rng.duration(ms(5), ms(20)),
+        bypass: None,
     }
 }
 

@@ -3,7 +3,8 @@
 
 use super::Plan;
 use super::draw::{
-    deaf, disks, draw, large, links, moving, paused, relays, restarts, switches, torn, votes,
+    bypassed, deaf, disks, draw, large, links, moving, paused, relays, restarts, switches, torn,
+    votes,
 };
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -44,11 +45,13 @@ pub enum Kind {
     Witnessed,
     /// A file that allows two quorate partitions in CMAN or Corosync.
     Misconfigured,
+    /// A world of another kind with the bypass on, and with false alarms.
+    Bypassed,
 }
 
 impl Kind {
     /// All kinds, with their names on the command line.
-    pub const ALL: [(&str, Self); 18] = [
+    pub const ALL: [(&str, Self); 19] = [
         ("usual", Self::Usual),
         ("deaf", Self::Deaf),
         ("disks", Self::Disks),
@@ -67,6 +70,7 @@ impl Kind {
         ("restarted", Self::Restarted),
         ("witnessed", Self::Witnessed),
         ("misconfigured", Self::Misconfigured),
+        ("bypassed", Self::Bypassed),
     ];
 
     #[must_use]
@@ -95,6 +99,7 @@ impl Kind {
             Self::Restarted => restarts::restarted(seed),
             Self::Witnessed => votes::witnessed(seed),
             Self::Misconfigured => votes::misconfigured(seed),
+            Self::Bypassed => bypassed::bypassed(seed),
         };
         Plan { kind: Some(self), ..plan }
     }

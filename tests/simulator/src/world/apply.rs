@@ -212,6 +212,7 @@ impl World {
             Destination::Node(node) => describe("to", node, packet),
             Destination::Fallback(node) => describe("to the data port of", node, packet),
         });
+        self.watch_bypass(from, packet);
         if to != Destination::Everyone {
             self.spoken(from, packet);
         } else if !self.triggers.is_empty() && matches!(Packet::decode(packet), Ok(Packet::Join(_)))
@@ -431,6 +432,8 @@ fn silent(silence: &PauseEvent) -> String {
         PauseEvent::Resumed { nodes, span } => {
             format!("{} kept the place for {span:?}", list(nodes))
         }
+        PauseEvent::Bypassed { node } => format!("{node} is bypassed"),
+        PauseEvent::Returned { node, span } => format!("{node} is back after {span:?}"),
         PauseEvent::Paused { node, span, timeout } => {
             format!("{node} was paused for {span:?} and left out after {timeout:?}")
         }

@@ -76,6 +76,7 @@ fn slower(a: Tuning, b: Tuning) -> Tuning {
             consensus: a.timing.consensus.max(b.timing.consensus),
             beacon: a.timing.beacon.max(b.timing.beacon),
             probe: a.timing.probe.max(b.timing.probe),
+            bypass: a.timing.bypass.max(b.timing.bypass),
         },
         window: a.window.min(b.window),
         per_turn: a.per_turn.min(b.per_turn),

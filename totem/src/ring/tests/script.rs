@@ -94,7 +94,15 @@ impl Script {
     /// Passes node 1 the frame after the aru of the token.
     pub(super) fn inject_frame(&mut self, from: u32, body: Body) {
         let Token { ring, aru, .. } = self.token;
-        let frame = Frame { ring, seq: aru.next(), from: node(from), turn: 1, safe: false, body };
+        let frame = Frame {
+            ring,
+            seq: aru.next(),
+            from: node(from),
+            turn: 1,
+            safe: false,
+            guard: crate::wire::Guard::Off,
+            body,
+        };
         self.net.inject(2, 1, &Packet::Frame(frame));
     }
 
