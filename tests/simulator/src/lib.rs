@@ -11,6 +11,7 @@
 //! - [`world`] runs it, with a virtual clock, nodes, a network and faults.
 //! - [`check`] contains the checkers, one file per property.
 //! - [`hostile`] sends packets that only an attacker with the cluster key could create.
+//! - [`schedules`] runs bare rings through bypasses, with packets in any order.
 //! - [`script`] runs the scenarios in `scenarios/*.txt`.
 //! - [`campaign`] runs many seeds.
 
@@ -29,6 +30,7 @@ pub mod plan;
 pub mod programs;
 pub mod releases;
 pub mod rng;
+pub mod schedules;
 pub mod script;
 pub mod second_client;
 pub mod statistics;

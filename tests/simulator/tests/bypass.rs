@@ -1,0 +1,352 @@
+//! The bypass of a silent member: its safety under random schedules and in random worlds, its
+//! planted bugs, and the stall that remains.
+//!
+//! `SEEDS` selects other seeds, and `PLANTED=BypassNoFreeze` selects bugs by name.
+
+use core::time::Duration;
+use std::panic::catch_unwind;
+
+use simulator::campaign::{Campaign, run_all, run_seed};
+use simulator::check::CheckResult;
+use simulator::check::group::NodeIndexSet;
+use simulator::faults::Fault;
+use simulator::message::MessageId;
+use simulator::plan::draw::bypassed::with_bypass;
+use simulator::plan::draw::large::healthy;
+use simulator::plan::{Kind, Plan};
+use simulator::schedules::rings::{Parcel, Rings};
+use simulator::schedules::{BRISK, play};
+use simulator::trace::Detail;
+use simulator::world::World;
+use totem::wire::{Bypass, Guard, Packet, Signal};
+use totem::{
+    Features, Guarantee, Input, Instant, Limits, Plant, Planted, Software, Timing, Tuning,
+};
+
+const fn ms(millis: u64) -> Duration {
+    Duration::from_millis(millis)
+}
+
+#[test]
+fn random_schedules_violate_no_property() {
+    let (seeds, mut bypasses) = (kit::seeds(0..500), 0);
+    kit::check_seeds(seeds.clone(), |seed| {
+        bypasses += play(seed, Plant::default()).unwrap_or_else(|breach| panic!("{breach:?}"));
+    });
+    println!("{bypasses} bypasses in the schedules {seeds:?}");
+    assert!(3 * bypasses >= seeds.end - seeds.start, "only {bypasses} bypasses");
+}
+
+/// Seeds that have found a bug, where the search begins.
+const FIRST: [(Planted, u64); 7] = [
+    (Planted::BypassReceiptForPassed, 957),
+    (Planted::BypassLateKept, 698),
+    (Planted::BypassNoCollect, 167),
+    (Planted::BypassReceiptWhileFrozen, 137),
+    (Planted::BypassThawInGather, 124),
+    (Planted::BypassNextEarly, 112),
+    (Planted::BypassRegularTail, 95),
+];
+
+/// Delivers the packets that pass, in order, until `is_done` or for two seconds.
+fn run(net: &mut Rings, mut passes: impl FnMut(&Parcel) -> bool, is_done: impl Fn(&Rings) -> bool) {
+    let end = net.now + ms(2_000);
+    while net.now < end && net.result.is_ok() && !is_done(net) {
+        match net.sent.pop_front() {
+            Some(parcel) if passes(&parcel) => {
+                net.now = net.now + Duration::from_micros(50);
+                net.receive(parcel);
+            }
+            Some(_) => {}
+            None => net.fire_timer(),
+        }
+    }
+}
+
+/// A schedule that is too rare to be drawn. The safe frame of node 1 reaches node 2 only after the
+/// collecting token, and only node 0 gets the skip frame. Nodes 2 and 3 recover together, and one
+/// of them delivers the frame. The other one must deliver it, too, although it then gets the skip
+/// frame in a recovery with node 0.
+fn play_late_skip_frame(plant: Plant) -> CheckResult {
+    let limits = Limits::for_packet(1_400);
+    let Limits { window, per_turn, accelerated, .. } = limits;
+    let set_token = |net: &mut Rings, node: usize, token| {
+        let timing = Timing { token, ..BRISK };
+        let tuning = Tuning { timing, window, per_turn, accelerated, weight: 1 };
+        net.rings[node].retune(net.now, tuning).expect("the settings are valid");
+        net.settle(node);
+    };
+    let among = |nodes: Vec<usize>| {
+        move |parcel: &Parcel| nodes.contains(&parcel.from) && nodes.contains(&parcel.to)
+    };
+    let is_frame = |it: &Parcel| matches!(Packet::decode(&it.bytes), Ok(Packet::Frame(_)));
+    let net = &mut Rings::new(4, BRISK, limits, plant);
+    run(net, |_| true, |_| false);
+    set_token(net, 0, ms(60_000));
+    net.multicast(1, Guarantee::Safe, 8);
+    run(net, |_| true, |net| net.sent.iter().any(is_frame));
+    let late = net.sent.iter().find(|it| it.to == 2 && is_frame(it)).expect("it is sent").clone();
+    net.handle(0, Input::FalseAlarm);
+    run(net, among(vec![0, 2, 3]), |net| net.rings[0].stats().bypasses == 1);
+    net.receive(late);
+    let message = MessageId { sender: 1, number: 0 };
+    let has_delivered = |net: &Rings, node| net.history.has_delivered(node, message);
+    run(net, among(vec![2, 3]), |net| has_delivered(net, 2) || has_delivered(net, 3));
+    assert_ne!(has_delivered(net, 2), has_delivered(net, 3), "one of them completes the recovery");
+    let other = if has_delivered(net, 2) { 3 } else { 2 };
+    run(net, among(vec![0, other]), |net| net.rings[0].in_use().is_none());
+    set_token(net, 0, BRISK.token);
+    run(net, among(vec![0, other]), |_| false);
+    net.result.clone()
+}
+
+#[test]
+fn every_planted_bug_of_the_bypass_is_found() {
+    let names = std::env::var("PLANTED").unwrap_or_else(|_| "Bypass".into());
+    let is_chosen = |bug: &Planted| names.split(',').any(|it| format!("{bug:?}").starts_with(it));
+    kit::check_bugs(Planted::ALL.iter().copied().filter(is_chosen), |bug| {
+        if bug == Planted::BypassLateOfStrangers {
+            let play = |_, planted| play_late_skip_frame(Plant::new(planted)).err();
+            return kit::find_bug(bug, [0], |seed, it| play(seed, it).map(|breach| breach.detail));
+        }
+        let first = FIRST.iter().find(|(hard, _)| *hard == bug).map_or(0, |(_, seed)| *seed);
+        kit::find_bug(bug, kit::seeds(first..first + 5_000), |seed, planted| {
+            match catch_unwind(|| play(seed, Plant::new(planted))) {
+                Ok(result) => result.err().map(|breach| breach.detail),
+                Err(panic) => Some(kit::panic_message(&*panic).into()),
+            }
+        })
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn random_worlds_with_the_bypass_violate_no_property() {
+    let seeds = kit::seeds(0..60);
+    let (kind, from, seeds) = (Kind::Bypassed, seeds.start, seeds.end - seeds.start);
+    let outcome =
+        run_all(Campaign { kind, from, seeds, threads: 2, most_violations: 3 }, |_, _| {});
+    println!("{}", outcome.figures.table());
+    let texts: Vec<String> = outcome.violations.iter().map(ToString::to_string).collect();
+    assert!(texts.is_empty(), "{}", texts.join("\n\n"));
+    assert!(outcome.figures.faults["skip frame"] > seeds, "hardly any member was bypassed");
+}
+
+/// In the first world, a member must return soon after each false alarm. In the second one, a
+/// recovery sends more frames than its window can hold.
+#[test]
+fn worlds_that_have_found_bugs_violate_no_property() {
+    for seed in [124, 187] {
+        run_seed(Kind::Bypassed, seed).1.unwrap_or_else(|violation| panic!("{violation}"));
+    }
+}
+
+/// A cluster with the default timers: a token timeout of 10 s.
+struct Cluster {
+    world: World,
+    sent: Vec<usize>,
+}
+
+impl Cluster {
+    fn new(nodes: usize, change: impl FnOnce(&mut Plan)) -> Self {
+        let mut plan = with_bypass(Plan { hints_per_million: 0, ..healthy(1, nodes) });
+        change(&mut plan);
+        let mut cluster = Self { world: World::new(plan, Detail::Story), sent: vec![0; nodes] };
+        cluster.advance(ms(3_000));
+        assert!(cluster.world.is_operational());
+        cluster
+    }
+
+    fn advance(&mut self, span: Duration) {
+        self.world.advance(span).unwrap_or_else(|violation| panic!("{violation}"));
+    }
+
+    fn send(&mut self, sender: usize, guarantee: Guarantee) -> MessageId {
+        self.world.multicast(sender, guarantee, 100);
+        self.sent[sender] += 1;
+        MessageId { sender, number: self.sent[sender] - 1 }
+    }
+
+    fn has_delivered(&self, node: usize, message: MessageId) -> bool {
+        self.world.checks().history().has_delivered(node, message)
+    }
+
+    /// These nodes write in turn for this time. Returns the longest time until all of them had
+    /// delivered a message, and the last message.
+    fn write(&mut self, nodes: &[usize], span: Duration) -> (Duration, MessageId) {
+        let (end, mut longest) = (self.world.now() + span, Duration::ZERO);
+        loop {
+            for &sender in nodes {
+                let (began, message) = (self.world.now(), self.send(sender, Guarantee::Agreed));
+                while !nodes.iter().all(|&node| self.has_delivered(node, message)) {
+                    assert!(self.world.now().since(began) < ms(30_000), "{message} is lost");
+                    self.advance(ms(5));
+                }
+                longest = longest.max(self.world.now().since(began));
+                self.advance(ms(20));
+                if self.world.now() >= end {
+                    return (longest, message);
+                }
+            }
+        }
+    }
+
+    /// Time until the first node has a ring without one member.
+    fn time_until_removal(&mut self, since: Instant) -> Duration {
+        let before = self.world.figures.configurations;
+        while self.world.figures.configurations == before {
+            assert!(self.world.now().since(since) < ms(30_000), "no node is removed");
+            self.write(&[0], Duration::ZERO);
+        }
+        self.world.now().since(since)
+    }
+}
+
+fn others(nodes: usize, lost: usize) -> Vec<usize> {
+    (0..nodes).filter(|node| *node != lost).collect()
+}
+
+#[test]
+fn a_crash_stalls_the_others_for_a_fortieth_of_the_token_timeout() {
+    for (nodes, lost) in [(3, 0), (3, 1), (3, 2), (4, 3), (5, 0), (5, 2)] {
+        let mut cluster = Cluster::new(nodes, |_| {});
+        cluster.write(&others(nodes, nodes), ms(200));
+        cluster.world.inject(&Fault::Crash { node: lost, written: true });
+        let (stall, _) = cluster.write(&others(nodes, lost), ms(12_000));
+        println!("node {lost} of {nodes} crashes: {stall:?}");
+        assert!(stall < ms(250) && cluster.world.is_operational(), "{nodes} nodes: {stall:?}");
+    }
+}
+
+#[test]
+fn a_paused_member_stays_in_the_ring_and_catches_up() {
+    for (nodes, node, is_frozen) in [(3, 0, false), (3, 2, true), (4, 1, true), (5, 4, false)] {
+        let (mut cluster, length) = (Cluster::new(nodes, |_| {}), ms(6_000));
+        let before = cluster.world.figures.configurations;
+        let own = cluster.send(node, Guarantee::Agreed);
+        let (pause, freeze) = (Fault::Pause { node, length }, Fault::Freeze { node, length });
+        cluster.world.inject(if is_frozen { &freeze } else { &pause });
+        let (stall, last) = cluster.write(&others(nodes, node), ms(7_000));
+        println!("node {node} of {nodes} pauses: {stall:?}");
+        assert!(stall < ms(250), "{nodes} nodes: {stall:?}");
+        assert!((0..nodes).all(|it| cluster.has_delivered(it, own)));
+        assert!(cluster.has_delivered(node, last));
+        assert_eq!(cluster.world.figures.configurations, before);
+    }
+}
+
+#[test]
+fn a_member_that_runs_only_in_short_bursts_stays_in_the_ring() {
+    let mut cluster = Cluster::new(3, |_| {});
+    let before = cluster.world.figures.configurations;
+    for _ in 0..50 {
+        cluster.world.inject(&Fault::Pause { node: 1, length: ms(300) });
+        cluster.advance(ms(300));
+    }
+    assert!(cluster.world.figures.faults["skip frame"] > 1);
+    assert_eq!(cluster.world.figures.configurations, before);
+}
+
+#[test]
+fn a_full_window_rests_until_the_absent_member_has_caught_up() {
+    let mut cluster = Cluster::new(3, |plan| {
+        plan.limits = Limits { span: 256, window: 64, per_turn: 32, accelerated: 8, ..plan.limits };
+    });
+    let before = cluster.world.figures.configurations;
+    cluster.world.inject(&Fault::Freeze { node: 2, length: ms(4_000) });
+    cluster.write(&[0, 1], ms(300));
+    let mut last = cluster.send(0, Guarantee::Agreed);
+    for _ in 0..300 {
+        cluster.advance(ms(3));
+        last = cluster.send(0, Guarantee::Agreed);
+    }
+    let packets = cluster.world.figures.packets;
+    cluster.advance(ms(2_000));
+    let packets = cluster.world.figures.packets - packets;
+    assert!(!cluster.has_delivered(0, last) && packets < 4_000, "{packets} packets");
+    cluster.advance(ms(2_000));
+    assert!((0..3).all(|node| cluster.has_delivered(node, last)));
+    assert_eq!(cluster.world.figures.configurations, before);
+}
+
+#[test]
+fn a_silent_member_is_removed_as_late_as_without_the_bypass() {
+    for grace in [Duration::ZERO, ms(15_000)] {
+        let [with, without] = [Some(ms(20)), None].map(|bypass| {
+            let mut cluster =
+                Cluster::new(3, |plan| plan.timing = Timing { bypass, grace, ..plan.timing });
+            cluster.write(&[0], ms(100));
+            cluster.world.inject(&Fault::Split(NodeIndexSet::of(2)));
+            cluster.time_until_removal(cluster.world.now())
+        });
+        assert!(with.abs_diff(without) < ms(100), "{with:?} and {without:?}");
+    }
+}
+
+#[test]
+fn the_ring_waits_with_two_nodes_without_a_majority_or_with_the_bypass_off() {
+    type Change = fn(&mut Plan);
+    let changes: [(usize, Change); 3] = [
+        (2, |_| {}),
+        (3, |plan| plan.machines[1].votes = quorum::Votes::new(2)),
+        (3, |plan| plan.timing.bypass = None),
+    ];
+    for (nodes, change) in changes {
+        let mut cluster = Cluster::new(nodes, change);
+        cluster.world.inject(&Fault::Freeze { node: 1, length: ms(5_000) });
+        let (stall, _) = cluster.write(&others(nodes, 1), ms(1_000));
+        assert!(stall > ms(4_000), "{nodes} nodes: {stall:?}");
+    }
+}
+
+#[test]
+fn a_safe_message_waits_for_the_absent_member_and_stops_no_other_node() {
+    let mut cluster = Cluster::new(3, |_| {});
+    cluster.world.inject(&Fault::Freeze { node: 2, length: ms(3_000) });
+    cluster.write(&[0, 1], ms(500));
+    let waiting = [Guarantee::Safe, Guarantee::Agreed].map(|it| cluster.send(0, it));
+    let (stall, _) = cluster.write(&[1], ms(2_000));
+    assert!(stall < ms(50), "{stall:?}");
+    assert!(!waiting.iter().any(|&message| cluster.has_delivered(0, message)));
+    cluster.advance(ms(1_000));
+    assert!(waiting.iter().all(|&message| (0..3).all(|node| cluster.has_delivered(node, message))));
+}
+
+/// Whether a ring of four sends packets that release 0.5 cannot read. The node `old` announces the
+/// features of that release.
+fn uses_new_formats(timing: Timing, old: Option<usize>) -> bool {
+    let mut net = Rings::new(4, timing, Limits::for_packet(1_400), Plant::default());
+    let bit = Software { features: Features::BYPASS, ..Software::OWN }.probe_nonce() & 0xffff_ffff;
+    let (end, mut is_new) = (net.now + ms(2_000), false);
+    while net.now < end {
+        let Some(mut parcel) = net.sent.pop_front() else {
+            net.fire_timer();
+            net.multicast(0, Guarantee::Agreed, 8);
+            continue;
+        };
+        let hidden = if old == Some(parcel.from) { bit } else { 0 };
+        match Packet::decode(&parcel.bytes).expect("it is valid") {
+            Packet::Token(token) => is_new |= token.bypass != Bypass::Off,
+            Packet::Frame(frame) => is_new |= frame.guard != Guard::Off,
+            Packet::Signal(Signal::Receipt(..)) => is_new = true,
+            Packet::Signal(Signal::Probe(nonce)) => {
+                parcel.bytes = Packet::Signal(Signal::Probe(nonce & !hidden)).encode();
+            }
+            Packet::Signal(Signal::Answer(nonce)) => {
+                parcel.bytes = Packet::Signal(Signal::Answer(nonce & !hidden)).encode();
+            }
+            Packet::Join(_) | Packet::Commit(_) | Packet::Beacon(_) | Packet::Signal(_) => {}
+        }
+        net.now = net.now + Duration::from_micros(50);
+        net.receive(parcel);
+    }
+    assert_eq!((&net.result, net.rings[0].status().members.len()), (&Ok(()), 4));
+    is_new
+}
+
+#[test]
+fn packets_change_only_if_the_bypass_is_on_and_all_members_support_it() {
+    assert!(uses_new_formats(BRISK, None));
+    assert!(!uses_new_formats(BRISK, Some(2)));
+    assert!(!uses_new_formats(Timing { bypass: None, ..BRISK }, None));
+}
