@@ -12,6 +12,7 @@ mod adopt;
 mod agreed_key;
 mod arm64;
 mod async_client;
+mod bypass;
 mod callbacks;
 mod cman;
 mod cman_programs;
