@@ -13,15 +13,7 @@ fn stored(offset: u32, safe: bool) -> Stored {
     let ring = RingId { seq: RingSeq::new(4), representative };
     let body = Body::Data(Bytes::from_static(b"x"));
     let seq = FIRST.add(offset);
-    let frame = Frame {
-        ring,
-        seq,
-        from: representative,
-        turn: 0,
-        safe,
-        guard: crate::wire::Guard::Off,
-        body,
-    };
+    let frame = Frame { ring, seq, from: representative, turn: 0, safe, guard: Guard::Off, body };
     Stored::new(frame.clone(), frame.encode())
 }
 

@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use totem::{Cause, Change, RingSeq};
+use totem::{Cause, Change, Lane, RingSeq};
 
 use super::super::wire::split;
 use super::*;
