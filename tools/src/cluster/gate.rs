@@ -116,8 +116,8 @@ fn stranded(effect: &Effect) -> Finding {
     Finding::problem([&effect.node], effect.to_string(), remedy)
 }
 
-/// A move to a standby that is known not to be ready. A service that leaves its node without a
-/// target tries all standbys, and a new configuration may be the repair.
+/// A move to a standby whose present test of readiness fails. A new configuration may repair that,
+/// and a fencing must not wait for it.
 fn unready(view: &ServiceView, changes: &[Change], effect: &Effect) -> Option<Finding> {
     let (Effect { service, .. }, EffectKind::Moves(to)) = (effect, &effect.kind) else {
         return None;
@@ -125,15 +125,10 @@ fn unready(view: &ServiceView, changes: &[Change], effect: &Effect) -> Option<Fi
     let services = &view.services;
     let unready = [services.failed_ready_commands(service), services.obstacles(service)].concat();
     let (_, why) = unready.iter().find(|it| services.policies().name(it.0) == *to)?;
-    let is_able = |id: &u32| view.members.contains(id) && unready.iter().all(|it| it.0 != *id);
-    let is_harmless = |change: &Change| {
-        matches!(change, Change::Configure(_))
-            || !matches!(change, Change::Operate(..))
-                && services.standbys(service).iter().any(is_able)
-    };
+    let is_repair = |it: &Change| matches!(it, Change::Configure(_) | Change::Fence(_));
     let what = format!("{service} would move to {to}, which is not ready: {why}");
     let remedy = "repair it there, or accept that with --force";
-    (!changes.iter().any(is_harmless)).then(|| Finding::problem([to], what, remedy))
+    (!changes.iter().any(is_repair)).then(|| Finding::problem([to], what, remedy))
 }
 
 /// Services that would stay on a node that leaves. Without a node, all nodes leave.
