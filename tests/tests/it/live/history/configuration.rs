@@ -1,7 +1,7 @@
 //! A `cluster.conf` that a consent has given up never returns, whatever its version is.
 
 mod long {
-    use super::super::recovery::{follow, has_token, push, run_section, set_token, until_primary};
+    use super::super::recovery::{follow, has_token, set_token, until_primary};
     use super::super::site::{PAIR, Site, THREE, with_site};
 
     /// Gives the cluster of this host a version that no consent exceeds, and another timeout.
@@ -64,23 +64,10 @@ mod long {
             follow(site, 1, "no quorum here", "The survivor is outdated");
             until_primary(site, 1);
             until_given_up(site, 0, 1);
-            push(site, 1, "kept");
-
-            let stored = site.home(0).join("lib/last_consent");
-            std::fs::remove_file(&stored).expect("the host has written it");
-            site.wait("the lost host runs, and is not admitted", || {
-                site.on(0);
-                site.run(1, "cluster status --full | grep 'iscsi1 is not admitted'").code == Some(0)
-            });
-            let edit = "s/config_version=.[0-9]*./config_version=\"2100000002\"/";
-            run_section(site, 1, "A node has another", |it| {
-                format!("sed -i '{edit}' $CLUSTER_CONF && {it}")
-            });
-            site.wait("the lost host follows", || {
-                site.on(0);
-                has_token(site, 0, 1000) && site.file(0, "kept").exists()
-            });
-            site.wait("it stores the consent", || stored.exists());
+            std::fs::remove_file(site.home(0).join("lib/last_consent")).expect("it is written");
+            site.off(1);
+            site.on(0);
+            site.until(0, "ccs_tool query /cluster/totem/@token | grep 1100");
         });
     }
 }

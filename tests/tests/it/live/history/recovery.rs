@@ -15,12 +15,7 @@ fn commands(section: &str) -> Vec<String> {
 
 /// Runs each command of a section once. `adapt` replaces the arguments that are examples.
 #[track_caller]
-pub(super) fn run_section(
-    site: &Site<'_>,
-    host: usize,
-    section: &str,
-    adapt: impl Fn(&str) -> String,
-) {
+fn run_section(site: &Site<'_>, host: usize, section: &str, adapt: impl Fn(&str) -> String) {
     let commands = commands(section);
     assert!(!commands.is_empty(), "{section}");
     for line in commands {
@@ -78,7 +73,7 @@ pub(super) fn has_token(site: &Site<'_>, host: usize, millis: u32) -> bool {
 
 /// The first host continues alone with a push and this many changes of the configuration, and is
 /// lost. The second one starts.
-pub(super) fn leave_second_host_behind(site: &Site<'_>, changes: u32) {
+fn leave_second_host_behind(site: &Site<'_>, changes: u32) {
     site.set_up(1);
     push(site, 0, "common");
     site.wait("both hosts have the file", || site.file(1, "common").exists());

@@ -6,6 +6,7 @@ use lab::systemd::Machines;
 
 use super::figure;
 use super::units::managed;
+use crate::live::adopt::with_ssh;
 
 const ADDRESS: &str = "192.168.10.101";
 
@@ -26,7 +27,8 @@ impl Site {
         let mut image = managed("<rm/>");
         (image.managers, image.tutorial) = (true, true);
         let image = image.copy(&lab::programs().join("rg_test"), "/usr/sbin/rg_test");
-        let mut hosts = Machines::new(&image, 3);
+        let keys = tempfile::tempdir().expect("the temporary directory is writable");
+        let mut hosts = Machines::new(&with_ssh(image, keys.path()), 3);
         for host in 0..2 {
             hosts.boot(host, &[]);
             let page = "hostname >/var/www/html/index.html";
@@ -136,8 +138,8 @@ fn a_standby_that_is_broken_or_runs_the_unit_is_reported() {
 #[ignore = "root"]
 fn the_stop_of_this_node_fails_if_its_service_starts_nowhere() {
     let site = Site::new("");
-    site.ok(1, BREAK);
-    site.expect("cluster stop iscsi1 --timeout 30", 1, "service:www");
+    site.ok(1, &format!("{BREAK} && systemctl start ssh"));
+    site.expect("cluster stop iscsi1 --timeout 30", 1, "to bring it back");
 }
 
 #[test]
