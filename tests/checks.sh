@@ -10,11 +10,12 @@ searches='test(/(^|::)long::/) - test(/^live::/) - kind(test) | test(/^(planted|
     | test(/^key_agreement::tests::no_fault_during_(a_change|its_first_start)_/)
     | test(/^voting::(votes_set_during_a_state_transfer|a_split_during_a_return_.*_of_pcs$)/)
     | test(/random::(a_redundant_network_hides|address_changes_exclude_no_member|busy_hosts_survive)/)
-    | test(crash_points::a_deliberate_group_membership_bug)
+    | test(crash_points::a_deliberate_group_membership_bug) | test(regressions::formerly_failing_seeds_pass)
     | test(crash_points::interrupted_membership_changes) | test(search::seats_that_ignore_the_added_voters)'
-# These fill a limit or a file of many megabytes.
+# These fill a limit or a file of many megabytes, or outlast a timeout of minutes.
 limits='test(large_backups_are_removed_earlier) | test(parsing_needs_linear_time) | test(clients_cannot_exhaust_memory)
-    | test(connections_of_guests_above_the_limit) | test(size_is_limited_and_the_end_kept)'
+    | test(connections_of_guests_above_the_limit) | test(size_is_limited_and_the_end_kept)
+    | test(a_read_check_that_hangs_fails_a_start)'
 # These need an earlier release, or packages that only tests/release installs.
 upgrades='test(/^live::(last_release|packages|upgrades)::/) | binary_id(clusterd::upgrade)'
 servers='test(/^runner::tests::servers::/) | binary(stores) & test(long::)'
