@@ -109,6 +109,38 @@ impl QuorumDisk {
     }
 }
 
+/// The configured numbers of intervals. The defaults of the others depend on the token timeout.
+struct Counts {
+    tko: Option<u32>,
+    tko_up: Option<u32>,
+    upgrade_wait: Option<u32>,
+    master_wait: Option<u32>,
+}
+
+impl Counts {
+    /// Returns `tko`, `tko_up`, `upgrade_wait` and `master_wait`.
+    fn with_defaults(&self, interval: Duration, token: Duration) -> [u32; 4] {
+        // Half of the token timeout is left for the election of a new master.
+        let fitting = token.saturating_sub(interval).as_millis() / (2 * interval.as_millis());
+        let tko = self.tko.unwrap_or(u32::try_from(fitting).unwrap_or(MAX).clamp(2, MAX));
+        let tko_up = self.tko_up.unwrap_or((tko / 3).max(2));
+        let master_wait = self.master_wait.unwrap_or(tko / 2).max(tko_up + 1);
+        [tko, tko_up, self.upgrade_wait.unwrap_or(2), master_wait]
+    }
+
+    /// A token timeout above this one that exceeds the takeover, which can grow with it.
+    fn sufficient_token(&self, interval: Duration, mut token: Duration) -> Duration {
+        loop {
+            let [tko, _, upgrade_wait, master_wait] = self.with_defaults(interval, token);
+            let takeover = interval.saturating_mul(tko + upgrade_wait + master_wait);
+            if takeover < token {
+                return token;
+            }
+            token = takeover + Duration::from_secs(1);
+        }
+    }
+}
+
 /// Reads `quorumd`. The rest of the configuration determines the defaults.
 pub(super) fn read(reader: &mut Reader<'_>, quorumd: Handle, cluster: &Cluster) -> QuorumDisk {
     let text = |key| reader.text(Some(quorumd), key).filter(|text| !text.is_empty());
@@ -117,13 +149,15 @@ pub(super) fn read(reader: &mut Reader<'_>, quorumd: Handle, cluster: &Cluster) 
     let name = named.or_else(|| label.clone()).or_else(|| device.clone()).unwrap_or_default();
     let heuristics = heuristics(reader, quorumd);
     let interval = seconds(reader, quorumd, "interval").unwrap_or(Duration::from_secs(1));
-    // Half of the token timeout is left for the election of a new master.
-    let token = cluster.ring.timers.token;
-    let fitting = token.saturating_sub(interval).as_millis() / (2 * interval.as_millis());
-    let fitting = u32::try_from(fitting).unwrap_or(MAX).clamp(2, MAX);
     let number = |reader: &mut Reader<'_>, key, least| number(reader, quorumd, key, least);
-    let tko = number(reader, "tko", 2).unwrap_or(fitting);
-    let tko_up = number(reader, "tko_up", 1).unwrap_or((tko / 3).max(2));
+    let counts = Counts {
+        tko: number(reader, "tko", 2),
+        tko_up: number(reader, "tko_up", 1),
+        upgrade_wait: number(reader, "upgrade_wait", 1),
+        master_wait: number(reader, "master_wait", 1),
+    };
+    let [tko, tko_up, upgrade_wait, master_wait] =
+        counts.with_defaults(interval, cluster.ring.timers.token);
     let total = heuristics.iter().fold(0_u32, |sum, it| sum.saturating_add(it.score)).max(1);
     let votes = cluster.nodes.iter().map(|node| node.votes).filter(|votes| *votes > 0);
     let all_but_one = votes.clone().sum::<u32>() - votes.min().unwrap_or(0);
@@ -134,8 +168,8 @@ pub(super) fn read(reader: &mut Reader<'_>, quorumd: Handle, cluster: &Cluster) 
         interval,
         tko,
         tko_up,
-        upgrade_wait: number(reader, "upgrade_wait", 1).unwrap_or(2),
-        master_wait: number(reader, "master_wait", 1).unwrap_or(tko / 2).max(tko_up + 1),
+        upgrade_wait,
+        master_wait,
         votes: number(reader, "votes", 0).unwrap_or(all_but_one.max(1)),
         min_score: number(reader, "min_score", 0).filter(|it| *it > 0).unwrap_or(total / 2 + 1),
         heuristics,
@@ -153,7 +187,7 @@ pub(super) fn read(reader: &mut Reader<'_>, quorumd: Handle, cluster: &Cluster) 
     check_limits(reader, quorumd, &disk, cluster);
     check(reader, quorumd, &disk, total);
     check_votes(reader, quorumd, &disk, cluster);
-    check_timeouts(reader, quorumd, &disk, cluster);
+    check_timeouts(reader, quorumd, &disk, &counts, cluster);
     disk
 }
 
@@ -294,7 +328,13 @@ fn check_votes(reader: &mut Reader<'_>, quorumd: Handle, disk: &QuorumDisk, clus
     }
 }
 
-fn check_timeouts(reader: &mut Reader<'_>, quorumd: Handle, disk: &QuorumDisk, cluster: &Cluster) {
+fn check_timeouts(
+    reader: &mut Reader<'_>,
+    quorumd: Handle,
+    disk: &QuorumDisk,
+    counts: &Counts,
+    cluster: &Cluster,
+) {
     let (takeover, token) = (disk.takeover(), cluster.ring.timers.token);
     if takeover >= token {
         let what = format!(
@@ -303,8 +343,8 @@ fn check_timeouts(reader: &mut Reader<'_>, quorumd: Handle, disk: &QuorumDisk, c
             takeover.as_millis(),
             token.as_millis()
         );
-        let least = takeover.as_millis() + 1000;
-        let expected = format!("a lower tko, or <totem token=\"{least}\"/>");
+        let least = counts.sufficient_token(disk.interval, token).as_millis();
+        let expected = format!("a lower tko or interval, or <totem token=\"{least}\"/>");
         reader.warning(Some(quorumd), Some("tko"), Fault::new(what).expected(expected));
     }
     let poll = cluster.voting.device_timeout.filter(|poll| *poll < disk.timeout());

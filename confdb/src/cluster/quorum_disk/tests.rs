@@ -1,4 +1,4 @@
-use super::super::tests::{assert_warned, good, problems};
+use super::super::tests::{assert_warned, good, problems, text};
 use super::*;
 
 fn disk(sections: &str) -> QuorumDisk {
@@ -59,6 +59,22 @@ fn a_takeover_must_end_before_the_token_timeout() {
         "cluster.quorumd: the votes expire after 3000 ms (quorum_dev_poll), before a node has lost \
          the disk",
     );
+}
+
+#[test]
+fn the_recommended_token_timeout_ends_the_warning() {
+    let recommended = |token: u32, settings: &str| {
+        let file = text(&format!("<totem token='{token}'/><quorumd label='q' {settings}/>"));
+        let warnings = crate::load::configuration("f", file.as_bytes()).unwrap().warnings;
+        let warning = warnings.into_iter().find(|it| it.what.contains("takes over"))?;
+        Some(warning.expected.unwrap().split('"').nth(1).unwrap().parse::<u32>().unwrap())
+    };
+    assert_eq!(recommended(4000, ""), Some(10_000));
+    let all = ["", "interval='2'", "interval='0.7'", "tko='10'", "upgrade_wait='20'", "tko_up='9'"];
+    for (token, settings) in (1000..20_000).step_by(500).flat_map(|it| all.map(|more| (it, more))) {
+        let again = recommended(token, settings).and_then(|token| recommended(token, settings));
+        assert_eq!(again, None, "{token} {settings}");
+    }
 }
 
 #[test]
