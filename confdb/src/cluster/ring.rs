@@ -18,6 +18,8 @@ pub const MAX_KEY_LEN: usize = 128;
 pub const MIN_TOKEN_TIMEOUT: u32 = 30;
 /// Maximum of all timeouts in milliseconds: one day.
 pub const MAX_TIMEOUT: u32 = 86_400_000;
+/// Maximum pause grace of a `cluster.conf` in seconds.
+pub const MAX_PAUSE_GRACE: u32 = 300;
 
 /// Settings of the totem ring.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -257,7 +259,7 @@ fn grace(reader: &mut Reader<'_>, cman: Option<Handle>, token: Duration) -> Dura
     let written = reader.text(cman, row.name).unwrap_or_default();
     let millis = written.strip_suffix("ms").and_then(|number| number.parse().ok());
     let is_corosync = reader.tree().original().is_some();
-    let max = if is_corosync { MAX_TIMEOUT } else { schema::cman::MAX_PAUSE_GRACE * 1000 };
+    let max = if is_corosync { MAX_TIMEOUT } else { MAX_PAUSE_GRACE * 1000 };
     let millis = millis.filter(|millis| (1..=max).contains(millis));
     let grace = match millis {
         Some(millis) => Duration::from_millis(millis.into()),

@@ -23,6 +23,7 @@ use std::borrow::Cow;
 use sha2::{Digest as _, Sha256};
 
 pub use self::details::{Details, IpVersion};
+pub use self::ring::token_for_pause;
 use self::text::decode;
 use self::translation::Translation;
 use super::Loaded;

@@ -63,7 +63,7 @@ impl Report<'_> {
     fn finish(mut self, remote: &Remote, hosts: &mut [Host], conf: &Configuration) -> Vec<Finding> {
         if let Some(silences) = Silences::of(hosts, &conf.cluster.ring.timers) {
             (self.show)(News::Silences(&silences));
-            self.add(silences.findings(hosts));
+            self.add(silences.findings(conf));
         }
         self.add(diagnosis::memory_root(hosts));
         self.add(super::adopt::findings(hosts, conf));

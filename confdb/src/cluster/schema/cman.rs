@@ -4,12 +4,10 @@
 //! An attribute is marked live only if the daemon applies it together with a new version.
 
 use super::attributes::{Applies, Attribute, Values, ignored, key};
+use crate::cluster::ring::MAX_PAUSE_GRACE;
 
 /// CMAN stored numbers as signed 32-bit integers.
 const MAX: u32 = i32::MAX.unsigned_abs();
-
-/// Maximum pause grace in seconds.
-pub(in crate::cluster) const MAX_PAUSE_GRACE: u32 = 300;
 
 /// Maximum poll interval in seconds.
 const DAY: u32 = 86_400;

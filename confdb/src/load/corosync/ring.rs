@@ -3,12 +3,14 @@
 //! Corosync removes a node that is silent for longer than `token` + `consensus`. So `pause_grace`
 //! is the sum of both, and a host can be paused as long as with Corosync.
 
+use core::time::Duration;
+
 use super::details::IpVersion;
 use super::keys::{ADDRESSES, INTERFACE, MEASURED, TOTEM};
 use super::translation::Translation;
 use crate::cluster::ring::{MAX_KEY_LEN, MAX_TIMEOUT, MIN_TOKEN_TIMEOUT};
 use crate::error::quoted;
-use crate::tree::Handle;
+use crate::tree::{Handle, Tree};
 
 /// Default of `token`, milliseconds.
 const TOKEN: u32 = 3000;
@@ -80,6 +82,24 @@ fn times(it: &mut Translation<'_>, totem: Option<Handle>) {
         let position = it.position(totem, "consensus").or(position);
         it.put(it.cman, "pause_grace", format!("{grace}ms"), position);
     }
+}
+
+/// The value of `token`, in milliseconds, with which a node can be silent for `pause`. It is never
+/// below the present one. `token` is the timeout of the cluster now, with the coefficient. Returns
+/// `None` for a `cluster.conf`.
+#[must_use]
+pub fn token_for_pause(tree: &Tree, token: Duration, pause: Duration) -> Option<u128> {
+    let file = tree.original()?;
+    let totem = file.children_named(Handle::ROOT, "totem").next();
+    let positive = |key| {
+        let number = file.key(totem?, key)?.value.to_string().parse::<u128>().ok();
+        number.filter(|number| *number > 0)
+    };
+    let (written, pause) = (positive("token").unwrap_or(TOKEN.into()), pause.as_millis());
+    // The default of `consensus` is 1.2 times the token timeout.
+    let needed = positive("consensus")
+        .map_or_else(|| (pause * 5).div_ceil(11), |consensus| pause.saturating_sub(consensus));
+    Some(written + needed.saturating_sub(token.as_millis()))
 }
 
 /// Converts the transport. Returns whether it is knet, the only one with encryption.

@@ -4,10 +4,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use confdb::cluster::ring::Timers;
+use confdb::cluster::ring::{MAX_PAUSE_GRACE, Timers};
+use confdb::load::Configuration;
+use confdb::load::corosync::token_for_pause;
 use serde::Serialize;
 
-use super::files::has_corosync_conf;
 use super::short_list;
 use crate::cluster::finding::Finding;
 use crate::cluster::host_report::Host;
@@ -57,22 +58,32 @@ impl Silences {
     }
 
     /// Warns of members that have used more than half of the timeout.
-    pub(in crate::cluster) fn findings(&self, hosts: &[Host]) -> Vec<Finding> {
+    pub(in crate::cluster) fn findings(&self, conf: &Configuration) -> Vec<Finding> {
         let finding = |(name, silence): (&String, &Option<u64>)| {
             let silence = silence.filter(|it| *it > self.timeout_ms / 2)?;
             let (time, timeout) = (seconds(silence), seconds(self.timeout_ms));
             let what = format!("it was silent for {time}, and would be lost after {timeout}");
-            let token = silence.saturating_mul(2).div_ceil(1000).saturating_mul(1000);
-            let raise = if hosts.iter().any(has_corosync_conf) {
-                format!("set token: {token} in each corosync.conf, then: corosync-cfgtool -R")
-            } else {
-                format!("set <totem token=\"{token}\"/> with: cluster config edit")
-            };
+            let raise = how_to_allow(conf, Duration::from_millis(silence.saturating_mul(2)));
             let remedy = format!("look for pauses of the host or its network; or {raise}");
             Some(Finding::warning([name], what, remedy))
         };
         self.longest_ms.iter().filter_map(finding).collect()
     }
+}
+
+/// The change after which a node can be silent for this time, in whole seconds.
+fn how_to_allow(conf: &Configuration, pause: Duration) -> String {
+    let timers = &conf.cluster.ring.timers;
+    if let Some(token) = token_for_pause(&conf.tree, timers.token, pause) {
+        let token = token.next_multiple_of(1000);
+        return format!("set token: {token} in each corosync.conf, then: corosync-cfgtool -R");
+    }
+    let seconds = pause.as_millis().div_ceil(1000);
+    // A longer token timeout would leave the pause grace without an effect.
+    if !timers.grace.is_zero() && seconds <= MAX_PAUSE_GRACE.into() {
+        return format!("set <cman pause_grace=\"{seconds}\"/> with: cluster config edit");
+    }
+    format!("set <totem token=\"{}\"/> with: cluster config edit", seconds * 1000)
 }
 
 fn seconds(millis: u64) -> String {
@@ -90,7 +101,15 @@ mod tests {
             "<cluster name='c' config_version='1'><cman {cman}/><totem token='4000'/>\
              <clusternodes><clusternode name='a' nodeid='1'/></clusternodes></cluster>"
         );
-        let conf = confdb::load::configuration("cluster.conf", text.as_bytes()).unwrap();
+        judge_file("cluster.conf", &text, reported)
+    }
+
+    fn judge_file(
+        file: &str,
+        text: &str,
+        reported: &[(&str, u64)],
+    ) -> Option<(String, Vec<Finding>)> {
+        let conf = confdb::load::configuration(file, text.as_bytes()).unwrap();
         let host = |(name, silence): &(&str, u64)| {
             let members = ["a", "b", "c", "d"].map(str::to_owned).into();
             let silences = [((*name).to_owned(), *silence)].into();
@@ -100,7 +119,7 @@ mod tests {
         };
         let hosts: Vec<Host> = reported.iter().map(host).collect();
         let silences = Silences::of(&hosts, &conf.cluster.ring.timers)?;
-        Some((silences.line(), silences.findings(&hosts)))
+        Some((silences.line(), silences.findings(&conf)))
     }
 
     #[test]
@@ -114,5 +133,44 @@ mod tests {
         assert!(nodes == &["b"] && remedy.contains("token=\"5000\""), "{found:?}");
         assert_eq!(judge("pause_grace='15'", &reported).unwrap().1, []);
         assert_eq!(judge("", &[("gone", 3000)]), None);
+    }
+
+    #[test]
+    fn a_pause_grace_is_raised_instead_of_the_token_timeout() {
+        let found = judge("pause_grace='15'", &[("a", 8200)]).unwrap().1;
+        assert!(found[0].remedy.contains("<cman pause_grace=\"17\"/>"), "{found:?}");
+        assert_eq!(judge("pause_grace='17'", &[("a", 8200)]).unwrap().1, []);
+    }
+
+    #[test]
+    fn the_token_for_a_corosync_conf_is_the_lowest_one_that_ends_the_warning() {
+        let warnings = |nodes: u32, totem: &str, silence| {
+            let node = |id| format!("node {{\nring0_addr: 10.0.0.{id}\nnodeid: {id}\n}}\n");
+            let nodes: String = (1..=nodes).map(node).collect();
+            let text = format!(
+                "totem {{\nversion: 2\ncluster_name: c\n{totem}\n}}\nnodelist {{\n{nodes}}}\n\
+                 quorum {{\nprovider: corosync_votequorum\n}}\n"
+            );
+            judge_file("corosync.conf", &text, &[("a", silence)]).unwrap().1
+        };
+        // Nodes, the present token, other keys, the silence, and the recommended token.
+        for (nodes, before, more, silence, token) in [
+            (2, "", "", 4600, 5000),
+            (3, "token: 3200", "", 4600, 4000),
+            (8, "token: 10000", "", 20_000, 15_000),
+            (3, "token: 5000", "token_coefficient: 0", 9000, 9000),
+            (3, "token: 5000", "consensus: 1000", 6000, 11_000),
+            // Only a file without timeouts has a limit of 10 s.
+            (8, "", "", 6000, 3000),
+        ] {
+            let found = warnings(nodes, &format!("{before}\n{more}"), silence);
+            assert!(found[0].remedy.contains(&format!("set token: {token} ")), "{found:?}");
+            let with = |token| warnings(nodes, &format!("token: {token}\n{more}"), silence).len();
+            assert_eq!(
+                (with(token), with(token - 1000)),
+                (0, usize::from(token > 3000)),
+                "{token}"
+            );
+        }
     }
 }
