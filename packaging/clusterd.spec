@@ -182,8 +182,13 @@ fi
 if systemctl --quiet is-active clusterd.service && ! systemctl --quiet is-active pacemaker.service; then
     systemctl restart clusterd.service || :
 elif grep -aqs '^/usr/sbin/clusterd' "/proc/$(systemctl show corosync.service -P MainPID)/cmdline"; then
-    echo 'clusterd: the running daemon was not restarted, because programs on this host depend on it.'
-    echo 'To use the new release, restart both when services may stop: systemctl restart corosync'
+    if systemctl --quiet is-active pacemaker.service; then
+        echo 'clusterd: the running daemon was not restarted, because Pacemaker depends on it.'
+        echo 'To use the new release on all nodes, without stopping a resource: cluster upgrade [PACKAGE FILES]'
+    else
+        echo 'clusterd: the running daemon was not restarted, because programs on this host depend on it.'
+        echo 'To use the new release, restart both when services may stop: systemctl restart corosync'
+    fi
 fi
 
 %preun

@@ -32,8 +32,8 @@ pub(super) const PACKAGES: &str =
     "clusterd libcluster1 fenced rgmanager cluster-monitor cluster-files cluster-witness qdiskd";
 
 /// Keeps configuration files, asks no questions, and waits for other runs of `apt`, such as
-/// automatic upgrades.
-pub(super) const APT: &str = "DEBIAN_FRONTEND=noninteractive apt-get -q -y \
+/// automatic upgrades. `needrestart` would restart daemons outside the maintenance mode.
+pub(super) const APT: &str = "DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1 apt-get -q -y \
                               -o Dpkg::Options::=--force-confold -o DPkg::Lock::Timeout=120";
 
 /// Directory for package files on the nodes.
@@ -100,7 +100,8 @@ impl Session<'_, '_, '_> {
         let connected = self.connect();
         if connected.is_err() && control::upgrade_journal().exists() {
             let what = "an upgrade has stopped its daemon, and Pacemaker is in maintenance mode";
-            let remedy = "start it with systemctl start corosync, and run this again";
+            let remedy = "unless the upgrade is still running on another node, start it with \
+                          systemctl start corosync, and run this again";
             return Err(Finding::problem([hostname()], what, remedy));
         }
         if !connected.as_ref().is_ok_and(|(_, facts)| has_pacemaker(facts)) {

@@ -164,6 +164,19 @@ fn every_recommended_command_has_a_live_test() {
     nothing(&missing.map(str::to_owned).collect::<Vec<_>>(), "these live tests do not exist");
 }
 
+/// Live tests run the advice of the Debian package.
+#[test]
+fn both_package_formats_give_the_same_advice_after_an_upgrade() {
+    let [deb, rpm] = ["debian/clusterd.postinst", "packaging/clusterd.spec"].map(|path| {
+        let text = fs::read_to_string(root().join(path)).expect("it is text");
+        let is_advice =
+            |line: &&str| line.contains("not restarted") || line.contains("new release");
+        Vec::from_iter(text.lines().filter(is_advice).map(|line| line.trim().to_owned()))
+    });
+    assert_eq!(deb, rpm);
+    assert!(deb[0].contains("Pacemaker") && deb[1].contains("cluster upgrade"), "{deb:?}");
+}
+
 #[test]
 fn a_quote_covers_only_its_own_text_in_its_own_file() {
     let text = "> run ssh node2 once".to_owned();

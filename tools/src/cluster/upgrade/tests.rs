@@ -9,7 +9,7 @@ fn run(files: &[String], simulate: bool) -> String {
     let scratch = Scratch::new();
     for (name, text) in [
         ("dpkg-query", "printf 'installed clusterd\\nnot-installed rgmanager\\n'; exit 1"),
-        ("apt-get", "echo \"Inst $*\""),
+        ("apt-get", "test -n \"$NEEDRESTART_SUSPEND\" || echo Inst restarts; echo \"Inst $*\""),
     ] {
         let path = scratch.path().join(name);
         fs::write(&path, format!("#!/bin/sh\n{text}\n")).expect("the directory is ours");
@@ -24,7 +24,7 @@ fn run(files: &[String], simulate: bool) -> String {
 }
 
 #[test]
-fn only_installed_packages_are_upgraded() {
+fn only_installed_packages_are_upgraded_and_needrestart_is_suspended() {
     let options = "-q -y -o Dpkg::Options::=--force-confold -o DPkg::Lock::Timeout=120";
     assert_eq!(run(&[], true), format!("{options} -s install --only-upgrade clusterd\n"));
     assert_eq!(run(&[], false), format!("Inst {options} install --only-upgrade clusterd\n"));

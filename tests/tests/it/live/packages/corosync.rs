@@ -157,7 +157,7 @@ fn a_pacemaker_node_is_upgraded_only_when_its_daemon_has_the_last_release() {
     let running = hosts.run_ok(0, PROCESSES);
     install(&hosts, 0, "1");
     assert_eq!(hosts.run_ok(0, PROCESSES), running, "nothing was restarted");
-    // The command that the upgrade recommends.
+    // A single node cannot keep its quorum through `cluster upgrade`.
     let _ = hosts.run_ok(0, "systemctl restart corosync");
     hosts.until(0, WORKS);
     // The old program would be marked as deleted.
