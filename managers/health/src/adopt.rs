@@ -19,9 +19,10 @@ pub fn unfinished(host: &str) -> Problem {
 }
 
 pub const UNFINISHED_UPGRADE: &str =
-    "an upgrade has left Pacemaker in maintenance mode, so services do not fail over";
+    "an upgrade has put Pacemaker into maintenance mode, so services do not fail over";
 
-pub const FINISH_UPGRADE: &str = "on a member, finish it: cluster upgrade";
+pub const FINISH_UPGRADE: &str =
+    "wait for the upgrade; if it was interrupted, finish it: cluster upgrade";
 
 /// The problem of a host that has the journal of an upgrade.
 #[must_use]

@@ -9,27 +9,26 @@ mod attributes;
 mod differences;
 mod hosts;
 mod journal;
+mod lock;
 mod pacemaker;
 mod prediction;
 mod proxmox;
 mod restarts;
+mod standby;
 mod step;
 mod transaction;
 mod watchdogs;
 
-use std::fs::File;
 use std::io::{self, Write};
 use std::time::{Duration, Instant};
 
 use confdb::load::{Configuration, configuration};
 use health::adopt::{HOW_TO_FINISH, UNFINISHED};
 use nix::sys::signal::{SigSet, Signal};
-use rustix::fs::FlockOperation::NonBlockingLockExclusive;
-use rustix::fs::flock;
-use rustix::io::Errno;
 use text::printable_lines;
 
 use self::hosts::{Failure, Hosts, Reports};
+use self::lock::{Conflict, lock, require_alone};
 pub(super) use self::restarts::Restarts;
 use self::step::Step;
 use self::transaction::Outcome;
@@ -38,9 +37,6 @@ use super::finding::{Finding, News, any_problem, print};
 use super::host_report::{Host, ReportRequest};
 use super::remote::{Remote, RemoteError, hostname, in_parallel};
 use super::{EXIT_PROBLEM, NAME, Session, collect, diagnosis, node_names};
-
-/// Held while this command, or `cluster upgrade` under Pacemaker, runs on this host.
-const LOCK: &str = "/run/cluster-adopt.lock";
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -86,11 +82,7 @@ impl Session<'_, '_, '_> {
             Ok(lock) => lock,
             Err(finding) => return self.refuse(&[finding]),
         };
-        // The inspection reports the nodes that do not answer.
-        let idle = Step::AwaitIdle;
-        in_parallel(&nodes, |node| remote.run(node, &idle.line(), &[], idle.timeout()).is_ok());
-        let (hosts, mut findings) = inspect(&remote, &conf, to);
-        findings.extend(watchdogs::findings(&hosts, &conf.cluster.ring.timers));
+        let (hosts, findings) = inspect_idle(&remote, &conf, to);
         if any_problem(&findings) {
             return self.refuse(&findings);
         }
@@ -122,15 +114,24 @@ impl Session<'_, '_, '_> {
     }
 }
 
-/// A user without access to the file takes no lock here. The steps still take theirs.
-fn lock() -> Result<Option<File>, Finding> {
-    let lock = os::file::open_lock(LOCK.as_ref()).ok();
-    if lock.as_ref().is_some_and(|it| flock(it, NonBlockingLockExclusive) == Err(Errno::WOULDBLOCK))
-    {
-        let what = "this command is already running there";
-        return Err(Finding::problem([hostname()], what, "wait until it has ended"));
+/// Inspects the nodes when the steps of an earlier run have ended. A live run is an obstacle.
+fn inspect_idle(remote: &Remote, conf: &Configuration, to: Engine) -> (Vec<Host>, Vec<Finding>) {
+    let nodes = node_names(conf);
+    let others: Vec<String> = nodes.iter().filter(|it| !remote.is_own(it)).cloned().collect();
+    let mut ssh = Ssh { remote, nodes: &nodes, start: Instant::now(), out: None };
+    let conflict = match require_alone(&mut ssh, &others) {
+        Err(running @ Conflict::Running(_)) => return (Vec::new(), vec![running.finding()]),
+        result => result.err(),
+    };
+    // The inspection reports the nodes that do not answer, with a remedy.
+    let idle = Step::AwaitIdle;
+    in_parallel(&nodes, |node| remote.run(node, &idle.line(), &[], idle.timeout()).is_ok());
+    let (hosts, mut findings) = inspect(remote, conf, to);
+    findings.extend(watchdogs::findings(&hosts, &conf.cluster.ring.timers));
+    if !any_problem(&findings) {
+        findings.extend(conflict.map(Conflict::finding));
     }
-    Ok(lock)
+    (hosts, findings)
 }
 
 fn unfinished() -> String {

@@ -225,6 +225,11 @@ impl Remote {
         self.own.first()
     }
 
+    /// Whether a name belongs to this host.
+    pub(super) fn is_own(&self, host: &str) -> bool {
+        self.own.contains(host)
+    }
+
     /// Whether this process can act for a host. It must find the administration tools, which `PATH`
     /// lacks under cron, for example.
     pub(super) fn is_this_process(&self, host: &str) -> bool {

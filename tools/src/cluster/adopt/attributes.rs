@@ -19,6 +19,10 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(120);
 /// Requests to stop or fence the node.
 const REQUESTS: [&str; 2] = ["shutdown", "terminate"];
 
+/// Pacemaker's record that a device such as `fence_scsi` has admitted the node. Without it, the
+/// scheduler unfences the node again, and restarts its resources for that.
+const UNFENCING: [&str; 3] = ["#node-unfenced", "#digests-all", "#digests-secure"];
+
 /// Sets the saved attributes that no probe has restored, and waits until the CIB has them.
 pub(super) fn restore(hosts: &mut dyn Hosts, node: &str) -> Result<(), Failure> {
     let saved = parse(&hosts.on(node, Step::QuerySavedAttributes)?);
@@ -33,13 +37,15 @@ pub(super) fn restore(hosts: &mut dyn Hosts, node: &str) -> Result<(), Failure> 
     })
 }
 
-/// Reads `<transient_attributes>`. Pacemaker sets the names that begin with `#` itself.
+/// Reads `<transient_attributes>`. Pacemaker sets the other names with `#` at its start.
 fn parse(xml: &str) -> BTreeMap<String, String> {
     let tree = confdb::load::xml::load("cibadmin", xml.as_bytes()).tree;
     let pairs =
         descendants(&tree, Handle::ROOT).into_iter().filter(|it| tree.name(*it) == "nvpair");
     let pairs = pairs.map(|it| (value(&tree, it, "name"), value(&tree, it, "value")));
-    let is_kept = |name: &str| !name.starts_with('#') && !REQUESTS.contains(&name);
+    let is_kept = |name: &str| {
+        UNFENCING.contains(&name) || !name.starts_with('#') && !REQUESTS.contains(&name)
+    };
     pairs.filter(|(name, value)| is_kept(name) && !value.is_empty()).collect()
 }
 
@@ -56,5 +62,17 @@ mod tests {
                    </instance_attributes></transient_attributes>";
         assert_eq!(parse(xml), [("pg-status".to_owned(), "a&b".to_owned())].into());
         assert!(parse("").is_empty());
+    }
+
+    #[test]
+    fn the_record_of_an_unfencing_is_restored() {
+        let xml = "<transient_attributes id='1'><instance_attributes id='s'>\
+                   <nvpair name='#attrd-protocol' value='5'/>\
+                   <nvpair name='#node-unfenced' value='17'/>\
+                   <nvpair name='#digests-all' value='disk:fence_scsi:a1,'/>\
+                   <nvpair name='#digests-secure' value='disk:fence_scsi:b2,'/>\
+                   </instance_attributes></transient_attributes>";
+        let names = Vec::from_iter(parse(xml).into_keys());
+        assert_eq!(names, ["#digests-all", "#digests-secure", "#node-unfenced"]);
     }
 }

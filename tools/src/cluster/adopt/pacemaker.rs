@@ -4,8 +4,10 @@
 use std::time::Duration;
 
 use super::hosts::{Failure, Hosts};
+use super::standby;
 use super::step::{Step, UNSET};
 use crate::cluster::engine::PACEMAKER;
+use crate::cluster::host_report::EngineReport;
 
 /// Time for a Pacemaker that has just started to answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(90);
@@ -22,21 +24,45 @@ pub(super) fn maintenance(hosts: &mut dyn Hosts, node: &str) -> Result<Option<St
 
 /// Turns maintenance mode on wherever Pacemaker runs. After an interruption, the nodes may be in
 /// several partitions, each with a configuration of its own.
-pub(super) fn begin_maintenance(hosts: &mut dyn Hosts) -> Result<(), Failure> {
+/// The nodes that are about to restart save their standby mode.
+pub(super) fn begin_maintenance(
+    hosts: &mut dyn Hosts,
+    restarting: &[String],
+) -> Result<(), Failure> {
     hosts.retry(ANSWER_TIMEOUT, &mut |hosts| {
-        for (node, report) in hosts.inspect_all()? {
-            // With the wrong libraries, Pacemaker has not reached its engine.
-            let is_working = report.users.contains(PACEMAKER) && !report.wrong_libraries;
-            if is_working && hosts.on(&node, Step::QueryMaintenance)? != "true" {
+        for (node, _) in hosts.inspect_all()?.into_iter().filter(|(_, it)| is_working(it)) {
+            if hosts.on(&node, Step::QueryMaintenance)? != "true" {
                 hosts.on(&node, Step::SetMaintenance(Some("true".to_owned())))?;
                 hosts.on(&node, Step::Settle)?;
+            }
+            if restarting.contains(&node) {
+                hosts.on(&node, Step::SaveStandby)?;
             }
         }
         Ok(())
     })
 }
 
-/// Waits for [`await_online`], and restores the value from before the maintenance.
+/// With the wrong libraries, Pacemaker has not reached its engine.
+fn is_working(report: &EngineReport) -> bool {
+    report.users.contains(PACEMAKER) && !report.wrong_libraries
+}
+
+/// Restores the value from before the maintenance through one node, and waits for no other one.
+/// That is safe only while no Pacemaker has been stopped.
+pub(super) fn cancel_maintenance(
+    hosts: &mut dyn Hosts,
+    node: &str,
+    before: Option<&String>,
+) -> Result<(), Failure> {
+    if hosts.on(node, Step::QueryMaintenance)? == before.map_or(UNSET, String::as_str) {
+        return Ok(());
+    }
+    hosts.on(node, Step::SetMaintenance(before.cloned())).map(drop)
+}
+
+/// Waits for [`await_online`], and restores the standby modes and the value from before the
+/// maintenance.
 ///
 /// # Errors
 /// Nodes are missing. Maintenance mode stays on, because Pacemaker would recover their resources.
@@ -47,6 +73,7 @@ pub(super) fn end_maintenance(
 ) -> Result<(), Failure> {
     let Some(first) = nodes.first() else { return Ok(()) };
     await_online(hosts, nodes)?;
+    nodes.iter().try_for_each(|node| standby::restore(hosts, node))?;
     hosts.on(first, Step::SetMaintenance(before.cloned())).map(drop)
 }
 

@@ -7,11 +7,11 @@ use std::time::Instant;
 use client::Node;
 use text::quote;
 
+use super::Ssh;
 use super::hosts::{Failure, Hosts};
-use super::journal::Journal;
+use super::lock::lock;
 use super::step::Step;
-use super::transaction::restart;
-use super::{Ssh, lock};
+use super::transaction::restart::{self, Unfinished};
 use crate::cluster::engine::PACEMAKER;
 use crate::cluster::finding::{Checked, Finding};
 use crate::cluster::pacemaker::is_vacated;
@@ -22,12 +22,6 @@ pub(in crate::cluster) struct Restarts<'a> {
     remote: &'a Remote,
     members: Vec<String>,
     _lock: Option<File>,
-}
-
-/// A restart that an earlier run has begun.
-pub(in crate::cluster) struct Unfinished {
-    pub(in crate::cluster) node: String,
-    journal: Journal,
 }
 
 impl<'a> Restarts<'a> {
@@ -41,31 +35,16 @@ impl<'a> Restarts<'a> {
         result.map_err(|why| Finding::new(why, "correct that, and run this again").into())
     }
 
-    /// Looks for the journal of an earlier run. Its nodes count as members from now on.
+    /// Looks for the journal of an earlier run. Its nodes count as members from now on. Fails while
+    /// another node has a live run.
     pub(in crate::cluster) fn unfinished(&mut self) -> Checked<Option<Unfinished>> {
-        let found = self.on_hosts(|hosts| {
-            for member in &self.members {
-                let text = hosts.on(member, Step::QueryUpgradeJournal)?;
-                if !text.is_empty() {
-                    let journal = serde_json::from_str::<Journal>(&text).ok();
-                    let found = journal.and_then(|journal| {
-                        Some(Unfinished { node: journal.restarts.clone()?, journal })
-                    });
-                    let path = control::upgrade_journal();
-                    let damaged = || format!("{member}: {} is damaged", path.display());
-                    return found.map(Some).ok_or_else(damaged);
-                }
-            }
-            Ok(None)
-        })?;
-        self.members.extend(found.iter().flat_map(|it| it.journal.units.keys().cloned()));
-        self.members.sort();
-        self.members.dedup();
-        Ok(found)
+        let (remote, start) = (self.remote, Instant::now());
+        let mut ssh = Ssh { remote, nodes: &[], start, out: None };
+        Ok(restart::find_abandoned(&mut ssh, &mut self.members, &|it| remote.is_own(it))?)
     }
 
     pub(in crate::cluster) fn resume(&self, earlier: Unfinished) -> Checked<()> {
-        self.on_hosts(|hosts| restart::resume(hosts, earlier.journal, &earlier.node))
+        self.on_hosts(|hosts| restart::resume(hosts, earlier))
     }
 
     /// Fails if the resources or programs of a node would not survive the restart of its daemon.

@@ -3,6 +3,7 @@
 use text::quote_for_script as quote;
 
 use super::journal::Journal;
+use super::lock::RUN_LOCK;
 use crate::cluster::access::inventory::{LAST_QUORUM, STATE_DIR};
 use crate::cluster::engine::{Engine, stop_line};
 use crate::cluster::key::agreed;
@@ -18,7 +19,18 @@ const ATTRIBUTES: &str = "id=$(crm_node --cluster-id) && { cibadmin --query --xp
 
 const SAVED_ATTRIBUTES: &str = "/run/cluster-upgrade-attributes.xml";
 
-/// Output of [`Step::QueryMaintenance`] if the property is not set.
+const STANDBY: &str = "node=$(crm_node --name) && \
+                       crm_attribute --type nodes --node \"$node\" --name standby";
+
+const SAVED_STANDBY: &str = "/run/cluster-adopt-standby";
+
+/// Ends the shell unless the running Pacemaker has a start state.
+const REQUIRE_START_STATE: &str = "\
+    process=/proc/$(systemctl show pacemaker.service -P MainPID); \
+    grep -qazE '^((PCMK|HA)_node_start_state=.*|-s|--standby)$' $process/environ $process/cmdline \
+    || { test $? = 1; exit; }";
+
+/// Output of a query if the property or attribute is not set.
 pub(super) const UNSET: &str = "unset";
 
 /// Seconds for Pacemaker to complete pending actions.
@@ -34,6 +46,8 @@ const QUERY_TIMEOUT: u32 = 100;
 pub(super) enum Step {
     /// Waits for the steps of an earlier run.
     AwaitIdle,
+    /// Prints a word if a run holds the lock of the node. Does not wait for the steps of that run.
+    QueryRunLock,
     WriteJournal(Journal),
     RemoveJournal,
     /// Prints the journal of an upgrade, if there is one.
@@ -53,6 +67,11 @@ pub(super) enum Step {
     SaveAttributes,
     QuerySavedAttributes,
     SetAttribute(String, String),
+    /// Keeps the permanent attribute `standby` in the same way. A second copy changes nothing.
+    SaveStandby,
+    /// Prints that copy if the start of Pacemaker has overwritten the attribute.
+    QueryOverwrittenStandby,
+    SetStandby(Option<String>),
     QueryProxmox,
     DisarmProxmox,
     ArmProxmox,
@@ -68,24 +87,15 @@ impl Step {
     pub(super) fn line(&self) -> String {
         let words =
             |units: &[String]| units.iter().map(|unit| quote(unit)).collect::<Vec<_>>().join(" ");
-        let [adoption, upgrade] =
-            ["adoption", "upgrade"].map(|it| format!("{STATE_DIR}/{it}.json"));
-        let is_upgrade = matches!(self, Self::WriteJournal(it) if it.restarts.is_some());
-        let journal = if is_upgrade { &upgrade } else { &adoption };
+        let [adoption, upgrade] = journal_files();
         let print = |file: &str| format!("test ! -e {file} || cat {file}");
         let line = match self {
             Self::AwaitIdle => "true".to_owned(),
-            // The journal arrives on stdin, and a lost connection may cut it off.
-            Self::WriteJournal(_) => format!(
-                "mkdir -p {STATE_DIR} && cat >{journal}.new && \
-                 test $(wc -c <{journal}.new) = {} && sync {journal}.new && \
-                 mv {journal}.new {journal} && \
-                 sync {STATE_DIR} {STATE_DIR}/..",
-                self.input().len()
+            Self::QueryRunLock => return query_lock_line(RUN_LOCK),
+            Self::WriteJournal(journal) => write_line(journal, self.input().len()),
+            Self::RemoveJournal => format!(
+                "rm -f {SAVED_ATTRIBUTES} {SAVED_STANDBY} {adoption} {upgrade} && sync {STATE_DIR}"
             ),
-            Self::RemoveJournal => {
-                format!("rm -f {SAVED_ATTRIBUTES} {adoption} {upgrade} && sync {STATE_DIR}")
-            }
             Self::QueryUpgradeJournal => print(&upgrade),
             Self::EraseState => {
                 format!("rm -f {LAST_QUORUM} {} && sync {STATE_DIR}", agreed::FILES)
@@ -101,6 +111,17 @@ impl Step {
             Self::SetAttribute(name, value) => {
                 format!("attrd_updater --name={} --update={}", quote(name), quote(value))
             }
+            Self::SaveStandby => format!(
+                "test -s {SAVED_STANDBY} || \
+                 {{ {STANDBY} --query --quiet --default {UNSET} >{SAVED_STANDBY}; }}"
+            ),
+            Self::QueryOverwrittenStandby => {
+                format!(
+                    "test -s {SAVED_STANDBY} || exit 0; {REQUIRE_START_STATE}; cat {SAVED_STANDBY}"
+                )
+            }
+            Self::SetStandby(Some(value)) => format!("{STANDBY} --update {}", quote(value)),
+            Self::SetStandby(None) => format!("{STANDBY} --delete"),
             Self::QueryProxmox => "ha-manager status".to_owned(),
             Self::DisarmProxmox => "ha-manager crm-command disarm-ha freeze".to_owned(),
             Self::ArmProxmox => "ha-manager crm-command arm-ha".to_owned(),
@@ -128,5 +149,58 @@ impl Step {
         let is_long =
             matches!(self, Self::AwaitIdle | Self::Stop(_) | Self::Start(_) | Self::Restart(_));
         if is_long { UNIT_TIMEOUT } else { QUERY_TIMEOUT }
+    }
+}
+
+/// The journals of a switch and of an upgrade.
+fn journal_files() -> [String; 2] {
+    ["adoption", "upgrade"].map(|it| format!("{STATE_DIR}/{it}.json"))
+}
+
+/// The journal arrives on stdin, and a lost connection may cut it off. Copies in `/run` that have
+/// outlived their journal are outdated.
+fn write_line(journal: &Journal, length: usize) -> String {
+    let [adoption, upgrade] = journal_files();
+    let file = if journal.restarts.is_some() { upgrade } else { adoption };
+    format!(
+        "test -e {file} || rm -f {SAVED_ATTRIBUTES} {SAVED_STANDBY}; \
+         mkdir -p {STATE_DIR} && cat >{file}.new && test $(wc -c <{file}.new) = {length} && \
+         sync {file}.new && mv {file}.new {file} && sync {STATE_DIR} {STATE_DIR}/.."
+    )
+}
+
+/// The lock is shared, so that two queries do not see each other. 75 is `EX_TEMPFAIL`.
+fn query_lock_line(file: &str) -> String {
+    format!(
+        "test ! -e {file} || flock --shared --nonblock --conflict-exit-code 75 {file} true || \
+         {{ test $? = 75 && echo locked; }}"
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use std::process::Command;
+
+    use rustix::fs::{FlockOperation, flock};
+
+    use super::query_lock_line;
+    use crate::scratch::Scratch;
+
+    #[test]
+    fn only_the_exclusive_lock_of_a_run_is_reported() {
+        let scratch = Scratch::new();
+        let path = scratch.path().join("lock");
+        let query = || {
+            let line = query_lock_line(path.to_str().unwrap());
+            let output = Command::new("sh").args(["-c", &line]).output().unwrap();
+            assert!(output.status.success(), "{output:?}");
+            String::from_utf8(output.stdout).unwrap()
+        };
+        assert!(query().is_empty() && !path.exists());
+        let file = os::file::open_lock(&path).unwrap();
+        flock(&file, FlockOperation::LockShared).unwrap();
+        assert_eq!(query(), "");
+        flock(&file, FlockOperation::LockExclusive).unwrap();
+        assert_eq!(query(), "locked\n");
     }
 }

@@ -162,7 +162,7 @@ impl Transaction<'_> {
         }
         if !all_run(journal.to) {
             journal.proxmox.map_or(Ok(()), |it| it.disarm(self.hosts, &nodes))?;
-            pacemaker::begin_maintenance(self.hosts)?;
+            pacemaker::begin_maintenance(self.hosts, &nodes)?;
             self.for_units(&nodes, is_user, Step::Stop)?;
             self.is_quiet = true;
             self.replace_engines(&nodes, journal.to)?;

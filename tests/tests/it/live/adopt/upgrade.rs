@@ -13,9 +13,15 @@ use crate::live::packages::corosync::with_next_packages;
 const UPGRADE: &str = "cluster upgrade /root/2/*.deb";
 
 /// Takes the place of `flock`, through which every step runs. Fails the start of the engine once.
+/// Before that, other runs begin on `iscsi3`.
 const TRAP: &str = "#!/bin/sh
-case $* in *'systemctl start corosync.service'*) ! rm /run/trap 2>/dev/null || exit 1 ;; esac
-exec /usr/bin/flock \"$@\"
+case $* in *'systemctl start corosync.service'*) ;; *) exec /usr/bin/flock \"$@\" ;; esac
+rm /run/trap 2>/dev/null || exec /usr/bin/flock \"$@\"
+for words in 'upgrade /root/2/*.deb' 'adopt --back'; do
+    ssh -n iscsi3 \"cluster $words\"
+    echo status $?
+done >/root/rivals 2>&1
+exit 1
 ";
 
 /// The service needs an attribute that only `iscsi2` has, and that a restart of Pacemaker erases.
@@ -36,6 +42,27 @@ const REMOTE_NODE: &str = r#"cibadmin --create -o resources -X '<primitive id="f
 /// Counts the operations that have changed a resource on this host.
 const CHANGES: &str = "journalctl -u pacemaker | \
                        grep -cE 'Result of (start|stop|promote|demote) operation'";
+
+/// An agent whose actions all succeed. The hosts do not have those of Debian.
+const AGENT: &str = r#"#!/bin/sh
+grep -q '^action=metadata' || exit 0
+echo '<resource-agent name="fence_dummy"><parameters/><actions><action name="on"/>
+    <action name="off"/><action name="monitor"/></actions></resource-agent>'
+"#;
+
+/// A fence device that admits each node, like `fence_scsi`. It runs on `iscsi1`.
+const UNFENCING: &str = r#"cibadmin --create -o resources -X '<primitive id="disk" class="stonith"
+    type="fence_dummy"><meta_attributes id="d"><nvpair id="u" name="provides" value="unfencing"/>
+    </meta_attributes><instance_attributes id="i">
+    <nvpair id="h" name="pcmk_host_list" value="iscsi1 iscsi2"/></instance_attributes>
+    </primitive>' && cibadmin --create -o constraints -X '<rsc_location id="at" rsc="disk"
+    node="iscsi1" score="INFINITY"/>' && crm_attribute -n stonith-enabled -v true"#;
+
+/// Prints those of four units that `needrestart` would restart, by the rule of its source code.
+const RESTARTED: &str = r#"perl -e 'do "/etc/needrestart/conf.d/clusterd.conf";
+    %rc = %{$nrconf{override_rc}};
+    for $unit (@ARGV) { print $unit unless grep { $unit =~ /$_/ && !$rc{$_} } keys %rc }' \
+    clusterd.service corosync.service pacemaker.service ssh.service"#;
 
 const MAINTENANCE: &str = "crm_attribute -t crm_config -n maintenance-mode -Gq -d unset";
 
@@ -105,6 +132,13 @@ fn an_upgrade_with_sbd_stops_no_resource_although_it_is_interrupted() {
     assert!(run(&hosts, "cluster status", 1).contains("finish it: cluster upgrade"));
     assert!(run(&hosts, "cluster adopt --back", 3).contains("finish it: cluster upgrade"));
     assert!(run(&hosts, UPGRADE, 1).contains("iscsi2: finishing the restart"));
+    // The host of the live run was a member at the first trap, and none at the second one.
+    for host in 0..2 {
+        let printed = hosts.run_ok(host, "cat /root/rivals");
+        let refusal = "iscsi1: an upgrade or a switch of the engine is still running there";
+        let counts = [refusal, "status 3\n"].map(|text| printed.matches(text).count());
+        assert_eq!(counts, [2, 2], "{printed}");
+    }
     assert!(run(&hosts, UPGRADE, 3).contains("start it with systemctl start corosync"));
     run(&hosts, "systemctl start corosync", 0);
     hosts.until(0, "cluster engine | grep '3 members, quorate'");
@@ -120,6 +154,7 @@ fn an_upgrade_of_two_nodes_with_a_cluster_conf_stops_no_resource_of_pacemaker() 
     let image = with_next_packages(Image::default(), scratch.path());
     let image = with_packages(image, scratch.path());
     let image = image.with("/etc/systemd/system/web.service", SERVICE, 0o644);
+    let image = image.with("/usr/sbin/fence_dummy", AGENT, 0o755);
     let mut hosts = Machines::new(&with_ssh(image, scratch.path()), 2);
     for host in 0..2 {
         hosts.boot(host, &[]);
@@ -136,7 +171,30 @@ fn an_upgrade_of_two_nodes_with_a_cluster_conf_stops_no_resource_of_pacemaker() 
     let before = resources(&hosts, 2);
 
     // A daemon that has outlived its package is restarted, too.
-    let _ = hosts.run_ok(0, &INSTALL.replace("/1/", "/2/"));
+    let advice = hosts.run_ok(0, &INSTALL.replace("/1/", "/2/"));
+    assert!(advice.contains("cluster upgrade") && !advice.contains("restart corosync"), "{advice}");
+    assert_eq!(hosts.run_ok(0, RESTARTED), "ssh.service");
     assert_eq!(run(&hosts, UPGRADE, 0).matches("restarting its daemon").count(), 2);
     assert_upgraded(&hosts, &before, "false");
+    unfencing_and_a_start_state_stop_no_resource(&hosts);
+}
+
+/// Restarts the host of the service once more. The first attempt fails before it stops anything.
+fn unfencing_and_a_start_state_stop_no_resource(hosts: &Machines) {
+    run(hosts, UNFENCING, 0);
+    hosts.until(0, "crm_attribute -N iscsi2 -l reboot -n '#node-unfenced' -G");
+    let before = resources(hosts, 2);
+    assert_ne!(hosts.run_ok(1, "systemctl show web -P MainPID"), "0\n");
+    let _ = hosts.run_ok(1, "echo PCMK_node_start_state=standby >>/etc/default/pacemaker");
+    let _ = hosts.run_ok(1, &INSTALL.replace("/1/", "/2/"));
+
+    let _ = hosts.run_ok(1, "ln -s /bin/false /usr/local/sbin/cibadmin");
+    assert!(run(hosts, UPGRADE, 1).contains("nothing was stopped"));
+    assert_eq!(hosts.run_ok(0, MAINTENANCE), "false\n");
+    let _ = hosts.run_ok(1, "rm /usr/local/sbin/cibadmin");
+
+    let printed = run(hosts, UPGRADE, 0);
+    assert!(printed.contains("iscsi2: restarting") && !printed.contains("finishing"), "{printed}");
+    let _ = hosts.run_ok(1, "journalctl -u pacemaker | grep 'to join in standby state'");
+    assert_upgraded(hosts, &before, "false");
 }

@@ -36,6 +36,10 @@ struct Node {
     running: Option<Engine>,
     units: BTreeSet<String>,
     journal: Option<String>,
+    upgrade_journal: Option<String>,
+    /// Its permanent attribute in Pacemaker, and the copy of that in `/run`.
+    standby: Option<String>,
+    saved_standby: Option<String>,
     /// Version and `maintenance-mode` of its copy of Pacemaker's configuration.
     cib: (u32, Option<String>),
 }
@@ -55,9 +59,19 @@ pub(super) struct Model {
     pub(super) has_broken_witness: bool,
     /// Nodes whose stored quorum lists nodes that no longer exist.
     pub(super) outdated: BTreeSet<usize>,
+    /// Number of nodes that the command inspects.
+    pub(super) known: usize,
+    /// Nodes on which another run holds the lock.
+    pub(super) locked: BTreeSet<usize>,
+    /// A step that fails on all nodes.
+    pub(super) broken_step: Option<Step>,
+    /// The value of `standby` that the administrator has set on all nodes.
+    standby: Option<String>,
+    /// The value that each start of Pacemaker sets.
+    start_state: Option<&'static str>,
 }
 
-fn name(index: usize) -> String {
+pub(super) fn name(index: usize) -> String {
     format!("node{index}")
 }
 
@@ -71,6 +85,9 @@ impl Model {
             running: Some(engine),
             units: Self::units(stack),
             journal: None,
+            upgrade_journal: None,
+            standby: None,
+            saved_standby: None,
             cib: (0, maintenance.map(str::to_owned)),
         };
         Self {
@@ -83,7 +100,28 @@ impl Model {
             has_broken_node: false,
             has_broken_witness: false,
             outdated: BTreeSet::new(),
+            known: NODES,
+            locked: BTreeSet::new(),
+            broken_step: None,
+            standby: None,
+            start_state: None,
         }
+    }
+
+    /// Sets the attribute `standby` of all nodes, and the value that a start gives it.
+    pub(super) fn with_start_state(mut self, standby: Option<&str>, start: &'static str) -> Self {
+        (self.standby, self.start_state) = (standby.map(str::to_owned), Some(start));
+        self.nodes.iter_mut().for_each(|node| node.standby.clone_from(&self.standby));
+        self
+    }
+
+    /// Whether the engines and their users run on all nodes.
+    pub(super) fn runs_everything(&self) -> bool {
+        self.nodes.iter().all(|it| it.running.is_some() && it.units == Self::units(self.stack))
+    }
+
+    pub(super) fn maintenance(&self, index: usize) -> Option<&str> {
+        self.nodes[index].cib.1.as_deref()
     }
 
     fn units(stack: Stack) -> BTreeSet<String> {
@@ -104,7 +142,7 @@ impl Model {
     }
 
     pub(super) fn has_journal(&self) -> bool {
-        self.nodes.iter().any(|node| node.journal.is_some())
+        self.nodes.iter().any(|node| node.journal.is_some() || node.upgrade_journal.is_some())
     }
 
     /// Ends the fault. Hosts without power boot, and start the cluster if it `is_enabled`.
@@ -164,29 +202,29 @@ impl Model {
         !self.online(index).is_empty() || self.is_armed && units.contains(HA_SERVICES[1])
     }
 
+    #[expect(clippy::wildcard_enum_match_arm, reason = "`access_files` has the other steps")]
     fn apply(&mut self, index: usize, step: &Step) -> Result<String, String> {
         let (online, is_quorate) = (self.online(index), self.is_quorate(index));
         let powered = self.nodes.iter().filter(|node| node.is_on).count();
         let is_broken = self.has_broken_node && index == NODES - 1;
+        let keeps_standby = self.nodes.iter().all(|node| node.standby == self.standby);
+        let (is_locked, has_start_state) =
+            (self.locked.contains(&index), self.start_state.is_some());
         let node = &mut self.nodes[index];
         match step {
             Step::QueryMaintenance
             | Step::SetMaintenance(_)
             | Step::Settle
             | Step::QueryPacemaker
+            | Step::SaveStandby
+            | Step::SetStandby(_)
                 if online.is_empty() =>
             {
                 return Err("Pacemaker does not answer".to_owned());
             }
             Step::DisarmProxmox | Step::ArmProxmox if !is_quorate => return Err("no quorum".into()),
-            Step::AwaitIdle | Step::Settle => {}
-            Step::QueryUpgradeJournal
-            | Step::QueryAttributes
-            | Step::SaveAttributes
-            | Step::QuerySavedAttributes
-            | Step::SetAttribute(..) => unreachable!("only an upgrade has this step"),
-            Step::WriteJournal(_) => node.journal = String::from_utf8(step.input()).ok(),
-            Step::RemoveJournal => node.journal = None,
+            Step::QueryRunLock if is_locked => return Ok("locked".to_owned()),
+            Step::QueryOverwrittenStandby if !has_start_state => {}
             Step::EraseState => {
                 assert_eq!(node.running, Some(Engine::Corosync), "the state is in use");
                 self.outdated.remove(&index);
@@ -195,6 +233,7 @@ impl Model {
             Step::SetMaintenance(value) => {
                 let ends = node.cib.1.as_deref() == Some("true") && *value != node.cib.1;
                 assert!(!ends || online.len() == powered, "Pacemaker recovers running services");
+                assert!(!ends || keeps_standby, "services move");
                 node.cib = (node.cib.0 + 1, value.clone());
             }
             Step::QueryPacemaker => {
@@ -202,26 +241,17 @@ impl Model {
                 return Ok(line.repeat(online.len()));
             }
             Step::QueryProxmox if self.stack == Stack::Proxmox(Disarm::ByStop) => {}
-            Step::QueryProxmox => {
-                return Ok(format!("fencing {}", if self.is_armed { "armed" } else { "disarmed" }));
-            }
+            Step::QueryProxmox if self.is_armed => return Ok("fencing armed".to_owned()),
+            Step::QueryProxmox => return Ok("fencing disarmed".to_owned()),
             Step::DisarmProxmox | Step::ArmProxmox => self.is_armed = *step == Step::ArmProxmox,
-            Step::Stop(units) => {
-                let stops = |unit: &str| units.iter().any(|it| it == unit);
-                let is_managing = !online.is_empty() && node.cib.1.as_deref() != Some("true");
-                assert!(!is_managing || !stops(PACEMAKER) && !stops(COROSYNC), "services stop");
-                node.units.retain(|unit| !stops(unit));
-                if stops(COROSYNC) {
-                    node.running = None;
-                    node.units.retain(|unit| unit.starts_with("pve-"));
-                }
-            }
+            Step::Stop(units) => stop(node, units, !online.is_empty()),
             Step::Start(units) => return start(node, units, is_broken),
             Step::Restart(unit) => return start(node, std::slice::from_ref(unit), is_broken),
             Step::Select(engine) => {
                 assert_eq!(node.running, None, "the node would switch alone");
                 (node.selected, node.libraries) = (*engine, *engine);
             }
+            _ => return Ok(access_files(node, step)),
         }
         Ok(String::new())
     }
@@ -256,6 +286,7 @@ impl Model {
                         node.libraries = *engine;
                     }
                     (node.is_on, node.running, node.units) = (false, None, BTreeSet::new());
+                    node.saved_standby = None;
                     self.unreachable.extend(if lost == 0 { 0..NODES } else { lost..lost + 1 });
                 }
             }
@@ -268,14 +299,60 @@ impl Model {
         if !self.is_reachable(index) {
             return Err("ssh failed".to_owned());
         }
+        if self.broken_step.as_ref() == Some(step) {
+            return Err("the step is broken".to_owned());
+        }
+        let had_pacemaker = self.nodes[index].units.contains(PACEMAKER);
         let was_quorate: Vec<bool> = (0..NODES).map(|it| self.is_quorate(it)).collect();
         let result = self.apply(index, step);
+        let node = &mut self.nodes[index];
+        if let Some(value) = self.start_state
+            && !had_pacemaker
+            && node.units.contains(PACEMAKER)
+        {
+            node.standby = Some(value.to_owned());
+        }
         self.share_cib();
         for (index, was_quorate) in was_quorate.into_iter().enumerate() {
             let is_reset = was_quorate && !self.is_quorate(index) && self.has_watchdog(index);
             assert!(!is_reset, "{step:?} resets node {index}");
         }
         result
+    }
+}
+
+/// Runs a step that only concerns the journals and attributes of a node. It has no transient ones.
+#[expect(clippy::wildcard_enum_match_arm, reason = "the other steps have no effect or output")]
+fn access_files(node: &mut Node, step: &Step) -> String {
+    match step {
+        Step::WriteJournal(journal) => {
+            let is_upgrade = journal.restarts.is_some();
+            let file = if is_upgrade { &mut node.upgrade_journal } else { &mut node.journal };
+            *file = String::from_utf8(step.input()).ok();
+        }
+        Step::RemoveJournal => {
+            (node.journal, node.upgrade_journal, node.saved_standby) = (None, None, None);
+        }
+        Step::QueryUpgradeJournal => return node.upgrade_journal.clone().unwrap_or_default(),
+        Step::SaveStandby => {
+            node.saved_standby.get_or_insert(node.standby.clone().unwrap_or(UNSET.to_owned()));
+        }
+        Step::QueryOverwrittenStandby => return node.saved_standby.clone().unwrap_or_default(),
+        Step::SetStandby(value) => node.standby.clone_from(value),
+        _ => {}
+    }
+    String::new()
+}
+
+/// Stops units, and those that require them.
+fn stop(node: &mut Node, units: &[String], is_online: bool) {
+    let stops = |unit: &str| units.iter().any(|it| it == unit);
+    let is_managing = is_online && node.cib.1.as_deref() != Some("true");
+    assert!(!is_managing || !stops(PACEMAKER) && !stops(COROSYNC), "services stop");
+    node.units.retain(|unit| !stops(unit));
+    if stops(COROSYNC) {
+        node.running = None;
+        node.units.retain(|unit| unit.starts_with("pve-"));
     }
 }
 
@@ -314,7 +391,8 @@ impl Hosts for Model {
             };
             (name(index), report)
         };
-        let (reached, lost): (Vec<_>, Vec<_>) = (0..NODES).partition(|it| self.is_reachable(*it));
+        let (reached, lost): (Vec<_>, Vec<_>) =
+            (0..self.known).partition(|it| self.is_reachable(*it));
         (reached.into_iter().map(report).collect(), lost.into_iter().map(name).collect())
     }
 

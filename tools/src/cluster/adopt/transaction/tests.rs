@@ -131,3 +131,12 @@ fn a_damaged_journal_is_not_taken_for_a_missing_one() {
     let outcome = adopt(&mut model, &reports, Engine::Clusterd);
     assert!(matches!(&outcome, Outcome::Unchanged(why) if why.contains("damaged")), "{outcome:?}");
 }
+
+#[test]
+fn the_start_state_of_pacemaker_moves_no_service() {
+    let start = Model::new(Stack::Pacemaker(None), Engine::Corosync).with_start_state(None, "on");
+    for mut model in interrupted(&start, Engine::Clusterd, Fault::Kill) {
+        run(&mut model, Engine::Clusterd, None);
+        assert_eq!(model.settled_engine(), Some(Engine::Clusterd));
+    }
+}
