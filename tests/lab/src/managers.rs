@@ -59,7 +59,7 @@ pub struct Scenario {
     run: fn(&mut Hosts, &mut Report<'_>) -> Result<(), String>,
 }
 
-const THREE_NODES: ClusterShape = ClusterShape { nodes: 3, witness: false };
+const THREE_NODES: ClusterShape = ClusterShape { nodes: 3, witness: false, bypass: false };
 
 /// Installs the project's libraries into a directory with `install-libs`, which was built next to
 /// `clusterd`.
@@ -91,7 +91,7 @@ const STONITH: &[(&str, &str)] = &[
     ("ipmitool", "ipmitool"),
 ];
 
-pub const SCENARIOS: [Scenario; 10] = [
+pub const SCENARIOS: [Scenario; 11] = [
     Scenario {
         name: "tools",
         needs: &[
@@ -148,7 +148,7 @@ pub const SCENARIOS: [Scenario; 10] = [
             ("corosync-qdevice", "corosync-qdevice"),
             ("corosync-qnetd", "corosync-qnetd"),
         ],
-        shape: ClusterShape { nodes: 2, witness: true },
+        shape: ClusterShape { nodes: 2, witness: true, bypass: false },
         run: witness::run,
     },
     Scenario {
@@ -179,6 +179,20 @@ pub const SCENARIOS: [Scenario; 10] = [
         needs: STONITH,
         shape: THREE_NODES,
         run: pacemaker::power_loss::run,
+    },
+    Scenario {
+        name: "silent-host",
+        needs: &[
+            QUORUMTOOL,
+            ("pacemakerd", "pacemaker"),
+            ("crm_mon", "pacemaker-cli-utils"),
+            ("fence_ipmilan", "fence-agents"),
+            ("ipmi_sim", "openipmi"),
+            ("ipmitool", "ipmitool"),
+            ("dlm_controld", "dlm-controld"),
+        ],
+        shape: ClusterShape { bypass: true, ..THREE_NODES },
+        run: pacemaker::silent_host::run,
     },
     Scenario {
         name: "www",

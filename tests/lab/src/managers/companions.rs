@@ -2,7 +2,8 @@
 //! lock manager (DLM).
 //!
 //! The kernel has no DLM. `dlm_controld` finds empty files in place of the kernel's interface, and
-//! ends before it would use them.
+//! ends before it would use them. [`start_lock_space`] keeps it running: it then manages members,
+//! fencing and recovery of a lock space, but no locks.
 
 use std::time::Instant;
 
@@ -26,6 +27,18 @@ const EXPECTED_OUTPUT: [&str; 6] = [
 
 /// Last line of its output.
 const LAST_LINE: &str = "Failure to open plock device: No such device";
+
+/// Follows [`KERNEL`]. An idle terminal stands for the device of the POSIX locks.
+const KEEP_RUNNING: &str = "\
+    mkdir /dev/pts && mount -t devpts -o newinstance pts /dev/pts && \
+    ln -sf ../pts/ptmx /dev/misc/dlm_plock && echo 2 dlm_plock >/run/misc && exec dlm_controld -D";
+
+/// Sends the uevent with which the kernel asks `dlm_controld` to join the lock space `data`. The
+/// numbers are `AF_NETLINK`, `SOCK_DGRAM` and `NETLINK_KOBJECT_UEVENT`.
+const JOIN: &str = "\
+    perl -e 'socket(S, 16, 2, 15) and
+        send(S, q(online@/kernel/dlm/data), 0, pack(q(SSLL), 16, 0, shift, 0)) or die $!' \
+    $(cat /run/dlm_controld/dlm_controld.pid)";
 
 /// Runs the scenario.
 ///
@@ -73,14 +86,57 @@ fn locks(place: &Hosts, report: &mut Report<'_>) -> Result<(), String> {
     report.check("dlm_controld learns of its node and the others", so, &ran.output);
     let so = ran.code == Some(1) && ran.contains("No /sys/kernel/config, is configfs loaded?");
     report.check("it ends where it needs its kernel's configfs", so, &ran.output);
-    let file = place.scratch().join("kernel.sh");
-    std::fs::write(&file, KERNEL).map_err(|error| format!("{}: {error}", file.display()))?;
-    let ran = machine
-        .run(&format!("unshare --mount bash {} timeout 20 dlm_controld -D", file.display()))?;
+    let ran = machine.run(&format!("{} timeout 20 dlm_controld -D", with_kernel(place)?))?;
     let absent: Vec<&str> =
         EXPECTED_OUTPUT.into_iter().filter(|line| !ran.contains(line)).collect();
     let seen = format!("without {absent:?}:\n{}", ran.output);
     report.check("dlm_controld joins its group and agrees on a protocol", absent.is_empty(), &seen);
     report.check(&format!("it ends with {LAST_LINE:?}"), ran.contains(LAST_LINE), &ran.output);
     Ok(())
+}
+
+/// The beginning of a command that finds the files of [`KERNEL`].
+fn with_kernel(place: &Hosts) -> Result<String, String> {
+    let file = place.scratch().join("kernel.sh");
+    std::fs::write(&file, KERNEL).map_err(|error| format!("{}: {error}", file.display()))?;
+    Ok(format!("unshare --mount bash {}", file.display()))
+}
+
+/// Starts `dlm_controld` on these hosts, and waits until they are the members of one lock space.
+///
+/// # Errors
+/// A step is not reached in time.
+pub fn start_lock_space(place: &mut Hosts, hosts: &[usize]) -> Result<Instant, String> {
+    let line = format!("exec {} bash -c '{KEEP_RUNNING}'", with_kernel(place)?);
+    hosts.iter().try_for_each(|&host| place.start(host, "dlm", &line))?;
+    for &host in hosts {
+        place.until("dlm_controld is ready", |place| {
+            let log = place.machines[host].printed("dlm");
+            Ok(Condition::when(log.contains("fence_in_progress_unknown 0"), &log))
+        })?;
+        let sent = place.machines[host].run(JOIN)?;
+        if !sent.fine() {
+            return Err(format!("dlm_controld gets no uevent: {}", sent.output));
+        }
+    }
+    lock_space_has(place, hosts)
+}
+
+/// Waits until the lock space has exactly these members, and its recovery has ended on all of them.
+///
+/// # Errors
+/// A timeout.
+pub fn lock_space_has(place: &Hosts, hosts: &[usize]) -> Result<Instant, String> {
+    let ids: Vec<String> =
+        hosts.iter().map(|&host| place.machines[host].id().to_string()).collect();
+    place.until(&format!("the lock space has the members {ids:?}"), |place| {
+        for &host in hosts {
+            let ran = place.machines[host].run("dlm_tool ls")?;
+            let has_members = cluster::value(&ran.stdout, "members") == Some(&ids.join(" "));
+            if !has_members || ran.contains("new change") {
+                return Ok(Condition::NotYet(ran.output));
+            }
+        }
+        Ok(Condition::Met)
+    })
 }

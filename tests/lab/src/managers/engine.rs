@@ -17,6 +17,9 @@ use super::machine::VirtualHost;
 /// Size of the cluster key in bytes.
 const KEY: usize = 256;
 
+/// Token timeout of a cluster whose hosts pause, in milliseconds.
+const BYPASS_TOKEN: u32 = 10_000;
+
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Engine {
     /// Corosync from Debian.
@@ -52,9 +55,16 @@ pub struct ClusterShape {
     pub nodes: usize,
     /// An additional host, `witness`, runs the quorum device server.
     pub witness: bool,
+    /// The configuration of `clusterd` turns the bypass on, and the token timeout has room for it.
+    pub bypass: bool,
 }
 
 impl ClusterShape {
+    /// The token timeout in milliseconds; `None` for the daemon's default.
+    fn token(&self, setup: &Setup) -> Option<u32> {
+        if self.bypass { Some(BYPASS_TOKEN) } else { setup.token }
+    }
+
     /// Names of the hosts.
     #[must_use]
     pub fn names(&self) -> Vec<String> {
@@ -112,7 +122,7 @@ pub(super) fn start(setup: &Setup, machine: &VirtualHost) -> Result<Option<Proce
 }
 
 fn corosync_conf(setup: &Setup, shape: &ClusterShape) -> String {
-    let token = setup.token.map_or_else(String::new, |token| format!("  token: {token}\n"));
+    let token = shape.token(setup).map_or_else(String::new, |token| format!("  token: {token}\n"));
     let transport = match setup.transport {
         Transport::Knet => "knet\n  crypto_cipher: aes256\n  crypto_hash: sha256",
         Transport::Udp => "udp",
@@ -146,7 +156,8 @@ fn corosync_device(shape: &ClusterShape) -> String {
 }
 
 fn cluster_conf(setup: &Setup, shape: &ClusterShape) -> String {
-    let token = setup.token.map_or_else(String::new, |t| format!("  <totem token=\"{t}\"/>\n"));
+    let token =
+        shape.token(setup).map_or_else(String::new, |t| format!("  <totem token=\"{t}\"/>\n"));
     let mut nodes = String::new();
     for (host, name) in shape.names().iter().take(shape.nodes).enumerate() {
         let id = host + 1;
@@ -156,8 +167,9 @@ fn cluster_conf(setup: &Setup, shape: &ClusterShape) -> String {
     let device = if shape.witness { cluster_device(shape) } else { String::new() };
     format!(
         "<?xml version=\"1.0\"?>\n<cluster name=\"managers\" config_version=\"1\">\n  \
-         <cman keyfile=\"/etc/cluster/key\"{expected}/>\n{token}{device}  <clusternodes>\n{nodes}  \
+         <cman keyfile=\"/etc/cluster/key\"{expected}{bypass}/>\n{token}{device}  <clusternodes>\n{nodes}  \
          </clusternodes>\n</cluster>\n",
+        bypass = if shape.bypass { " bypass=\"1\"" } else { "" },
         expected = if shape.witness {
             format!(" expected_votes=\"{}\"", shape.nodes + 1)
         } else {

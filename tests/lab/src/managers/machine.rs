@@ -149,6 +149,23 @@ impl VirtualHost {
         Ok(before)
     }
 
+    /// Stops all programs on the host, like a virtual machine that is migrated.
+    ///
+    /// # Errors
+    /// The host is off.
+    pub fn pause(&self) -> Result<(), String> {
+        // The parent of the shell is `timeout`, which has to end.
+        self.run("kill -STOP -1; kill -CONT $PPID").map(drop)
+    }
+
+    /// Ends a pause.
+    ///
+    /// # Errors
+    /// The host is off.
+    pub fn resume(&self) -> Result<(), String> {
+        self.run("kill -CONT -1").map(drop)
+    }
+
     /// Runs a shell command on the host.
     ///
     /// # Errors

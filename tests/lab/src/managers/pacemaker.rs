@@ -12,6 +12,7 @@ use super::report::Report;
 mod failures;
 mod outputs;
 pub mod power_loss;
+pub mod silent_host;
 pub mod stonith;
 
 /// A dummy resource, without fencing.

@@ -95,3 +95,9 @@ fn pacemaker_fences_a_lost_node() {
 fn pacemaker_does_not_wait_for_a_host_that_is_off() {
     play("power-loss", Engine::Clusterd);
 }
+
+#[test]
+#[ignore = "root"]
+fn pacemaker_and_dlm_run_through_pauses_and_a_crash_with_the_bypass() {
+    play("silent-host", Engine::Clusterd);
+}
