@@ -4,7 +4,8 @@
 //! is completed before another one starts, so fragments of different messages never mix.
 //!
 //! While the token bypasses a member, a safe message would stop the delivery of all later ones. So
-//! it is deferred here, together with the messages that must not overtake it.
+//! it is deferred here, together with the later messages of its source. It then returns to its
+//! place in the queue, and is not deferred again, so that a series of bypasses cannot starve it.
 
 use alloc::collections::{BTreeSet, VecDeque};
 
@@ -28,6 +29,10 @@ pub(crate) struct Backlog {
     deferred: Queue,
     /// The sources of these messages; `None` unless safe messages are deferred.
     deferred_sources: Option<BTreeSet<Source>>,
+    /// Serial number of the newest message.
+    serial: u64,
+    /// The messages up to this serial number have waited for the end of a bypass.
+    released: u64,
     /// Lane whose first message is partly sent, and the number of its bytes sent.
     begun: Option<(Lane, usize)>,
     /// Maximum of waiting bytes per lane, including [`ENTRY_COST`].
@@ -56,6 +61,8 @@ impl Backlog {
             data_open: false,
             deferred: Queue::new(),
             deferred_sources: None,
+            serial: 0,
+            released: 0,
             begun: None,
             limit: limits.backlog,
             max_message: limits.message,
@@ -87,7 +94,8 @@ impl Backlog {
         if self.room(lane).is_none_or(|room| size > room) {
             return Err(Refused::Full { waiting: self.lane_cost(lane), size });
         }
-        let entry = Entry { source, guarantee, message };
+        self.serial += 1;
+        let entry = Entry { serial: self.serial, source, guarantee, message };
         match lane {
             Lane::Sync => self.sync.push(entry),
             Lane::Data => self.push_data(entry),
@@ -97,11 +105,7 @@ impl Backlog {
 
     fn push_data(&mut self, entry: Entry) {
         let Some(sources) = &mut self.deferred_sources else { return self.data.push(entry) };
-        let follows = match entry.source {
-            Source::Node => !sources.is_empty(),
-            Source::Client(_) => sources.contains(&entry.source) || sources.contains(&Source::Node),
-        };
-        if follows || entry.guarantee == Guarantee::Safe {
+        if entry.guarantee == Guarantee::Safe || sources.contains(&entry.source) {
             sources.insert(entry.source);
             self.deferred.push(entry);
         } else {
@@ -115,13 +119,24 @@ impl Backlog {
             return;
         }
         self.deferred_sources = on.then(BTreeSet::new);
-        let from = if on { &mut self.data } else { &mut self.deferred };
-        let mut entries = core::mem::replace(from, Queue::new()).messages.into_iter();
-        let is_begun = on && self.begun.is_some_and(|(lane, _)| lane == Lane::Data);
-        if is_begun && let Some(entry) = entries.next() {
+        let mut waiting = core::mem::replace(&mut self.data, Queue::new()).messages;
+        if self.begun.is_some_and(|(lane, _)| lane == Lane::Data)
+            && let Some(entry) = waiting.pop_front()
+        {
             self.data.push(entry);
         }
-        entries.for_each(|entry| self.push_data(entry));
+        if !on {
+            waiting.append(&mut core::mem::replace(&mut self.deferred, Queue::new()).messages);
+            waiting.make_contiguous().sort_by_key(|entry| entry.serial);
+            self.released = self.serial;
+        }
+        for entry in waiting {
+            if entry.serial <= self.released {
+                self.data.push(entry);
+            } else {
+                self.push_data(entry);
+            }
+        }
     }
 
     fn lane_cost(&self, lane: Lane) -> usize {
@@ -257,6 +272,7 @@ struct Queue {
 
 #[derive(Clone, Debug)]
 struct Entry {
+    serial: u64,
     source: Source,
     guarantee: Guarantee,
     message: Bytes,

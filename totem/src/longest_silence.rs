@@ -2,8 +2,9 @@
 //!
 //! This needs no packets of its own. A running member passes the token to its successor, or
 //! retransmits it at least every eighth of the token timeout, also while the ring waits for another
-//! member. So each member measures the time between two tokens of its predecessor, without its own
-//! pauses. Up to a quarter of the token timeout, the cause may still be another member.
+//! member. It probes a successor that the token bypasses. So each member measures the time between
+//! two tokens or probes of its predecessor, without its own pauses. Up to a quarter of the token
+//! timeout, the cause may still be another member.
 
 use alloc::collections::BTreeMap;
 use core::time::Duration;
@@ -37,7 +38,7 @@ impl LongestSilences {
 }
 
 impl Ring {
-    /// Called for each token that arrives, including retransmissions.
+    /// Called for each token and each probe that arrives, including retransmissions.
     pub(crate) fn measure_silence(&mut self, now: Instant, from: NodeId) {
         let Some(Phase::Operational(phase)) = &self.phase else { return };
         let (ring, arrival) = (phase.ring(), ClockReading { at: now, paused: self.local.paused });

@@ -123,12 +123,12 @@ pub enum Guarantee {
 }
 
 /// Origin of a message on its node. While a member is bypassed, safe messages wait, and the
-/// messages of other clients may overtake them.
+/// messages of other sources may overtake them.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Source {
-    /// The message keeps its place among all messages of its lane.
+    /// The services of the node itself.
     Node,
-    /// The message keeps its place among those of the node and of the client with this number.
+    /// One or several clients whose messages keep their order.
     Client(u64),
 }
 

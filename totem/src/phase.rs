@@ -8,6 +8,7 @@ pub(crate) mod commit;
 pub(crate) mod gather;
 pub(crate) mod operational;
 mod pause_grace;
+mod ration;
 pub(crate) mod recovery;
 pub(crate) mod ring_state;
 mod stall;

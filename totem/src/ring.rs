@@ -151,6 +151,7 @@ impl Ring {
             }
             Packet::Signal(Signal::Receipt(ring, seq)) => PhaseEvent::Receipt(from, ring, seq),
             Packet::Signal(Signal::Probe(nonce)) => {
+                self.measure_silence(now, from);
                 self.on_probe(now, from, nonce);
                 return Ok(());
             }

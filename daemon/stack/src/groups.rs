@@ -23,7 +23,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use totem::{Configuration, Guarantee, Kind, NodeId, NodeSet, Plant, RingId, planted};
+use totem::{Configuration, Guarantee, Kind, NodeId, NodeSet, Plant, RingId, Source, planted};
 
 use self::message::{MemberEntry, Message, decode_list, encode_list};
 use self::registry::{Delivery, Membership, Registry};
@@ -54,6 +54,9 @@ struct Local {
     group: Bytes,
     pid: u32,
     standing: JoinState,
+    /// The local members of a group share one source, so that a bypass keeps their order. A join
+    /// would otherwise overtake the leave of a dead process whose safe message is deferred.
+    source: Source,
     /// Send the ring membership after the first group membership.
     wants_ring: bool,
     /// Requests with the last fragment of a message, in sending order. The reply follows the
@@ -62,8 +65,9 @@ struct Local {
 }
 
 impl Local {
-    const fn joining(group: Bytes, pid: u32, wants_ring: bool) -> Self {
-        Self { group, pid, standing: JoinState::Joining, wants_ring, sent: Vec::new() }
+    const fn joining(session: SessionId, group: Bytes, pid: u32, wants_ring: bool) -> Self {
+        let source = Source::Client(session.0);
+        Self { group, pid, standing: JoinState::Joining, source, wants_ring, sent: Vec::new() }
     }
 }
 
@@ -367,8 +371,9 @@ impl Groups {
             return Reply::Refused(refusal);
         }
         let listed = MemberEntry { session, pid, group: group.clone() };
-        outbox.multicast_for(session, Message::Join(listed).encode());
-        self.local.insert(session, new);
+        let source = self.local.values().find(|it| it.group == *group).unwrap_or(&new).source;
+        outbox.multicast_for(source, Message::Join(listed).encode());
+        self.local.insert(session, Local { source, ..new });
         Reply::JoinedGroup(message::prefix(session).into())
     }
 
@@ -395,7 +400,7 @@ impl Groups {
             return false;
         };
         local.standing = JoinState::Leaving;
-        outbox.multicast_for(session, Message::Leave { session, why }.encode());
+        outbox.multicast_for(local.source, Message::Leave { session, why }.encode());
         true
     }
 

@@ -107,10 +107,9 @@ impl Outbox {
         });
     }
 
-    /// The same on the data lane, for a message that concerns only this client.
-    pub(crate) fn multicast_for(&mut self, session: SessionId, message: Vec<u8>) {
+    /// The same on the data lane, for a message that keeps its place among those of clients.
+    pub(crate) fn multicast_for(&mut self, source: Source, message: Vec<u8>) {
         let (message, guarantee) = (message.into(), Guarantee::Agreed);
-        let source = Source::Client(session.0);
         self.data.push_back(Pending { message, guarantee, source, ring: None });
     }
 

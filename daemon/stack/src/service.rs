@@ -115,10 +115,19 @@ impl RequestContext<'_> {
         guarantee: Guarantee,
         message: Bytes,
     ) -> Result<(), Refusal> {
+        self.multicast_from(Source::Client(self.request.session.0), guarantee, message)
+    }
+
+    /// The same for a client whose messages keep their place among those of other clients.
+    pub(super) fn multicast_from(
+        &mut self,
+        source: Source,
+        guarantee: Guarantee,
+        message: Bytes,
+    ) -> Result<(), Refusal> {
         if self.members.is_ending() {
             return Err(Refusal::Leaving);
         }
-        let source = Source::Client(self.request.session.0);
         match self.ring.multicast_from(self.now, source, guarantee, message) {
             Ok(()) => Ok(()),
             Err(Refused::Full { .. }) => Err(Refusal::TryAgain),

@@ -6,6 +6,8 @@
 use core::time::Duration;
 use std::panic::catch_unwind;
 
+use daemon::stack::command::{BarrierCommand, Command, PortCommand};
+use daemon::stack::effect::Part;
 use simulator::campaign::{Campaign, run_all, run_seed};
 use simulator::check::CheckResult;
 use simulator::check::group::NodeIndexSet;
@@ -13,8 +15,9 @@ use simulator::faults::Fault;
 use simulator::message::MessageId;
 use simulator::plan::draw::bypassed::with_bypass;
 use simulator::plan::draw::large::healthy;
-use simulator::plan::{Kind, Plan};
-use simulator::schedules::rings::{Parcel, Rings};
+use simulator::plan::{DurationRange, Kind, Plan, Quality};
+use simulator::programs::Act;
+use simulator::schedules::rings::{Parcel, Rings, id};
 use simulator::schedules::{BRISK, play};
 use simulator::trace::Detail;
 use simulator::world::World;
@@ -38,13 +41,14 @@ fn random_schedules_violate_no_property() {
 }
 
 /// Seeds that have found a bug, where the search begins.
-const FIRST: [(Planted, u64); 7] = [
-    (Planted::BypassReceiptForPassed, 957),
-    (Planted::BypassLateKept, 698),
-    (Planted::BypassNoCollect, 167),
-    (Planted::BypassReceiptWhileFrozen, 137),
-    (Planted::BypassThawInGather, 124),
-    (Planted::BypassNextEarly, 112),
+const FIRST: [(Planted, u64); 8] = [
+    (Planted::BypassReceiptForPassed, 993),
+    (Planted::BypassLateKept, 1_487),
+    (Planted::BypassNoCollect, 305),
+    (Planted::BypassReceiptWhileFrozen, 393),
+    (Planted::BypassThawInGather, 820),
+    (Planted::BypassNextEarly, 391),
+    (Planted::BypassAruMoves, 177),
     (Planted::BypassRegularTail, 95),
 ];
 
@@ -162,7 +166,11 @@ impl Cluster {
     }
 
     fn send(&mut self, sender: usize, guarantee: Guarantee) -> MessageId {
-        self.world.multicast(sender, guarantee, 100);
+        self.send_bytes(sender, guarantee, 100)
+    }
+
+    fn send_bytes(&mut self, sender: usize, guarantee: Guarantee, size: usize) -> MessageId {
+        self.world.multicast(sender, guarantee, size);
         self.sent[sender] += 1;
         MessageId { sender, number: self.sent[sender] - 1 }
     }
@@ -188,6 +196,14 @@ impl Cluster {
                     return (longest, message);
                 }
             }
+        }
+    }
+
+    /// The node offers this number of full frames in each millisecond.
+    fn flood(&mut self, node: usize, frames: usize, span: Duration) {
+        for _ in 0..span.as_millis() {
+            self.send_bytes(node, Guarantee::Agreed, frames * 1_300);
+            self.advance(ms(1));
         }
     }
 
@@ -248,18 +264,85 @@ fn a_member_that_runs_only_in_short_bursts_stays_in_the_ring() {
 }
 
 #[test]
+fn a_member_that_runs_for_an_instant_every_four_seconds_stays_in_the_ring() {
+    let mut cluster = Cluster::new(3, |_| {});
+    let before = cluster.world.figures.configurations;
+    for _ in 0..6 {
+        cluster.world.inject(&Fault::Pause { node: 1, length: ms(4_000) });
+        cluster.advance(ms(4_000));
+    }
+    cluster.advance(ms(1_000));
+    assert_eq!(cluster.world.figures.configurations, before);
+}
+
+/// Leases lapse if their renewal takes 3 s longer than the token timeout.
+#[test]
+fn a_member_that_runs_in_bursts_beside_a_busy_writer_starves_no_safe_message() {
+    for (writer, renewer) in [(0, 1), (1, 0)] {
+        let mut cluster = Cluster::new(3, |plan| {
+            plan.limits = Limits { window: 16, per_turn: 16, accelerated: 8, ..plan.limits };
+            plan.calm = Quality::calm(DurationRange::micros(500, 500));
+            plan.rough = plan.calm;
+        });
+        let (mut began, mut renewal) =
+            (cluster.world.now(), cluster.send(renewer, Guarantee::Safe));
+        for _ in 0..40 {
+            cluster.world.inject(&Fault::Pause { node: 2, length: ms(130) });
+            cluster.flood(writer, 16, ms(120));
+            if cluster.has_delivered(renewer, renewal) {
+                (began, renewal) = (cluster.world.now(), cluster.send(renewer, Guarantee::Safe));
+            }
+            cluster.flood(writer, 16, ms(30));
+            assert!(cluster.world.now().since(began) < ms(3_000), "node {renewer} starves");
+        }
+        assert!(cluster.world.figures.faults["skip frame"] > 1);
+    }
+}
+
+#[test]
+fn a_writer_that_waits_for_each_message_continues_until_the_removal() {
+    for lost in 0..3 {
+        let mut cluster = Cluster::new(3, |plan| plan.limits.span = 1_024);
+        let (before, writer) = (cluster.world.figures.configurations, (lost + 1) % 3);
+        cluster.world.inject(&Fault::Crash { node: lost, written: true });
+        while cluster.world.figures.configurations == before {
+            let (began, message) = (cluster.world.now(), cluster.send(writer, Guarantee::Agreed));
+            while !cluster.has_delivered(writer, message) {
+                assert!(cluster.world.now().since(began) < ms(250), "{message} waits");
+                cluster.advance(ms(1));
+            }
+        }
+    }
+}
+
+#[test]
+fn a_busy_writer_leaves_room_for_another_one_until_the_absent_member_returns() {
+    for (node, busy, other) in [(0, 1, 2), (0, 2, 1), (2, 0, 1)] {
+        let mut cluster = Cluster::new(3, |_| {});
+        let before = cluster.world.figures.configurations;
+        cluster.world.inject(&Fault::Freeze { node, length: ms(9_000) });
+        for _ in 0..35 {
+            let message = cluster.send(other, Guarantee::Agreed);
+            cluster.flood(busy, 4, ms(250));
+            assert!(cluster.has_delivered(other, message), "{message} waits");
+        }
+        let last = cluster.send(other, Guarantee::Agreed);
+        cluster.advance(ms(1_000));
+        assert!(cluster.has_delivered(node, last));
+        assert_eq!(cluster.world.figures.configurations, before);
+    }
+}
+
+#[test]
 fn a_full_window_rests_until_the_absent_member_has_caught_up() {
     let mut cluster = Cluster::new(3, |plan| {
-        plan.limits = Limits { span: 256, window: 64, per_turn: 32, accelerated: 8, ..plan.limits };
+        plan.limits = Limits { span: 64, window: 32, per_turn: 16, accelerated: 8, ..plan.limits };
     });
     let before = cluster.world.figures.configurations;
-    cluster.world.inject(&Fault::Freeze { node: 2, length: ms(4_000) });
+    cluster.world.inject(&Fault::Freeze { node: 2, length: ms(7_000) });
     cluster.write(&[0, 1], ms(300));
-    let mut last = cluster.send(0, Guarantee::Agreed);
-    for _ in 0..300 {
-        cluster.advance(ms(3));
-        last = cluster.send(0, Guarantee::Agreed);
-    }
+    let last = cluster.send_bytes(0, Guarantee::Agreed, 100_000);
+    cluster.advance(ms(4_000));
     let packets = cluster.world.figures.packets;
     cluster.advance(ms(2_000));
     let packets = cluster.world.figures.packets - packets;
@@ -267,6 +350,60 @@ fn a_full_window_rests_until_the_absent_member_has_caught_up() {
     cluster.advance(ms(2_000));
     assert!((0..3).all(|node| cluster.has_delivered(node, last)));
     assert_eq!(cluster.world.figures.configurations, before);
+}
+
+/// Timers of bare rings that bypass a silent member by themselves, and remove it after 10 s.
+const ALERT: Timing = Timing { token: ms(10_000), bypass: Some(ms(20)), ..BRISK };
+
+fn formed(nodes: usize, timing: Timing) -> Rings {
+    let mut net = Rings::new(nodes, timing, Limits::for_packet(1_400), Plant::default());
+    run(&mut net, |_| true, |_| false);
+    net
+}
+
+#[test]
+fn the_token_rests_while_only_the_absent_member_has_a_frame() {
+    let net = &mut formed(3, ALERT);
+    let is_frame = |it: &Parcel| matches!(Packet::decode(&it.bytes), Ok(Packet::Frame(_)));
+    net.multicast(2, Guarantee::Agreed, 8);
+    run(net, |_| true, |net| net.sent.iter().any(is_frame));
+    let before = net.rings[0].stats().tokens;
+    run(net, |it| !is_frame(it), |net| net.rings[0].stats().tokens > before);
+    run(net, |it| it.from != 2 && it.to != 2, |_| false);
+    let stats = net.rings[0].stats();
+    assert!(stats.bypasses == 1 && stats.tokens - before < 200, "{stats:?}");
+    run(net, |_| true, |_| false);
+    assert!(net.history.has_delivered(0, MessageId { sender: 2, number: 0 }));
+}
+
+/// A node of release 0.5 cannot join a ring whose recovery sends more than 12,288 frames.
+#[test]
+fn a_recovery_sends_no_frame_that_waits_only_behind_a_safe_one() {
+    let net = &mut formed(5, Timing { token: ms(1_000), ..ALERT });
+    let is_frame = |it: &Parcel| matches!(Packet::decode(&it.bytes), Ok(Packet::Frame(_)));
+    net.multicast(0, Guarantee::Safe, 8);
+    run(net, |_| true, |net| net.sent.iter().any(is_frame));
+    let survives = |it: &Parcel| it.from != 4 && it.to != 4;
+    run(net, survives, |net| net.rings[0].stats().bypasses == 1);
+    net.multicast(1, Guarantee::Agreed, 500_000);
+    let before: u64 = net.rings.iter().map(|ring| ring.stats().recovery_sent).sum();
+    run(net, survives, |net| net.history.has_delivered(0, MessageId { sender: 1, number: 0 }));
+    let sent: u64 = net.rings.iter().map(|ring| ring.stats().recovery_sent).sum();
+    assert_eq!((&net.result, net.rings[0].status().members.len()), (&Ok(()), 4));
+    assert_eq!(sent, before);
+}
+
+#[test]
+fn only_the_bypassed_member_has_a_long_silence() {
+    let net = &mut formed(4, Timing { token: ms(4_000), ..ALERT });
+    run(net, |it| it.from != 2, |_| false);
+    run(net, |_| true, |_| false);
+    assert_eq!(net.rings[0].stats().bypasses, 1);
+    for node in 0..4 {
+        let longest = net.rings[(node + 1) % 4].longest_silences()[&id(node)];
+        let expected = if node == 2 { ms(1_900)..ms(2_600) } else { ms(0)..ms(1_000) };
+        assert!(expected.contains(&longest), "node {node}: {longest:?}");
+    }
 }
 
 #[test]
@@ -310,6 +447,41 @@ fn a_safe_message_waits_for_the_absent_member_and_stops_no_other_node() {
     assert!(!waiting.iter().any(|&message| cluster.has_delivered(0, message)));
     cluster.advance(ms(1_000));
     assert!(waiting.iter().all(|&message| (0..3).all(|node| cluster.has_delivered(node, message))));
+}
+
+/// Node 2 is absent for 3 s, and a safe message of a program on node 0 waits for it.
+fn with_deferred_message() -> Cluster {
+    let mut cluster = Cluster::new(3, |_| {});
+    (0..2).for_each(|node| cluster.world.act(node, Act::Join("locks".into())));
+    cluster.advance(ms(100));
+    cluster.world.inject(&Fault::Freeze { node: 2, length: ms(3_000) });
+    cluster.write(&[0, 1], ms(500));
+    cluster.world.act(0, Act::Say(Part::Whole, Guarantee::Safe));
+    cluster
+}
+
+#[test]
+fn a_program_joins_its_group_only_after_its_dead_predecessor_has_left() {
+    let mut cluster = with_deferred_message();
+    cluster.world.act(0, Act::Kill);
+    cluster.world.act(0, Act::Join("locks".into()));
+    cluster.advance(ms(3_000));
+    let lines = cluster.world.trace.lines().iter().filter(|line| line.node == Some(1));
+    let views: Vec<&str> = lines.filter_map(|it| it.text.strip_prefix("1001 is with ")).collect();
+    let last = ["{2:1001} - 1:1001 (ProcessDown)", "{1:1002 2:1001} + 1:1002 (Join)"];
+    assert!(views.ends_with(&last), "{views:?}");
+}
+
+#[test]
+fn a_message_of_the_daemon_behind_a_deferred_one_stops_no_client() {
+    let barrier = |command| PortCommand::Barrier { name: "start".into(), command };
+    let arrive = [BarrierCommand::Register { nodes: 2, once: false }, BarrierCommand::Wait];
+    for commands in [vec![PortCommand::Listen(11)], arrive.map(barrier).into()] {
+        let mut cluster = with_deferred_message();
+        commands.into_iter().for_each(|it| cluster.world.ask(0, "port", Command::Port(it)));
+        let (stall, _) = cluster.write(&[0, 1], ms(500));
+        assert!(stall < ms(50), "{stall:?}");
+    }
 }
 
 /// Whether a ring of four sends packets that release 0.5 cannot read. The node `old` announces the

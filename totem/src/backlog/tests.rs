@@ -131,7 +131,7 @@ fn drain(backlog: &mut Backlog) -> alloc::vec::Vec<u8> {
 }
 
 #[test]
-fn only_other_clients_overtake_a_deferred_safe_message() {
+fn only_other_sources_overtake_a_deferred_safe_message() {
     let mut backlog = Backlog::new(&Limits::for_packet(1_400));
     backlog.open_data();
     let (safe, agreed) = (Guarantee::Safe, Guarantee::Agreed);
@@ -148,8 +148,27 @@ fn only_other_clients_overtake_a_deferred_safe_message() {
         backlog.defer_safe(number >= 3);
         backlog.push_from(source, Lane::Data, guarantee, Bytes::from(alloc::vec![number])).unwrap();
     }
-    assert_eq!(drain(&mut backlog), [0, 2]);
-    assert_eq!(backlog.cost(), 4 * (1 + ENTRY_COST));
+    assert_eq!(drain(&mut backlog), [0, 2, 4, 5]);
+    assert_eq!(backlog.cost(), 2 * (1 + ENTRY_COST));
     backlog.defer_safe(false);
-    assert_eq!(drain(&mut backlog), [1, 3, 4, 5]);
+    assert_eq!(drain(&mut backlog), [1, 3]);
+}
+
+#[test]
+fn a_deferred_message_returns_to_its_place_and_is_not_deferred_again() {
+    let mut backlog = Backlog::new(&Limits::for_packet(1_400));
+    backlog.open_data();
+    let push = |backlog: &mut Backlog, number: u8, guarantee| {
+        let (source, message) = (Source::Client(number.into()), alloc::vec![number; 2].into());
+        backlog.push_from(source, Lane::Data, guarantee, message).unwrap();
+    };
+    backlog.defer_safe(true);
+    push(&mut backlog, 0, Guarantee::Safe);
+    push(&mut backlog, 1, Guarantee::Agreed);
+    push(&mut backlog, 2, Guarantee::Agreed);
+    backlog.advance(1);
+    backlog.defer_safe(false);
+    push(&mut backlog, 3, Guarantee::Safe);
+    backlog.defer_safe(true);
+    assert_eq!(drain(&mut backlog), [1, 0, 2]);
 }

@@ -10,6 +10,7 @@
 
 use core::time::Duration;
 
+use crate::config::Config;
 use crate::features::Features;
 use crate::ids::{NodeId, RingId, Seq};
 use crate::instant::Instant;
@@ -17,6 +18,7 @@ use crate::local::Local;
 use crate::output::Destination;
 use crate::pause::PauseEvent;
 use crate::phase::operational::Operational;
+use crate::phase::ration::Ration;
 use crate::planted;
 use crate::timers::Timer;
 use crate::wire::{Bypass, Packet, Signal, Stage, Token};
@@ -27,6 +29,9 @@ const PROBES: u32 = 3;
 /// Number of times that the token is taken back from an absent member that has answered. The next
 /// offer stands: a member that runs only in short bursts would otherwise never return.
 const MAX_WITHDRAWALS: u32 = 1;
+
+/// After this many rotations without the next frame, only the absent member seems to have it.
+const FUTILE_ROTATIONS: u32 = 4;
 
 /// Shorter bypasses are only counted, so that a busy host does not fill the log.
 const REPORT_AFTER: Duration = Duration::from_millis(500);
@@ -40,10 +45,14 @@ pub(super) struct Watch {
     has_answered: bool,
     /// How often that has happened during this bypass.
     offers: u32,
+    /// The aru of this member, and the number of rotations in which it has lacked the next frame.
+    lacking: Option<(Seq, u32)>,
+    /// The last sequence number of the last bypass, until all members have received it.
+    catching_up: Option<Seq>,
     current: Option<Observed>,
 }
 
-/// A bypass in progress, for reports.
+/// A bypass in progress, from its skip frame until the return.
 #[derive(Clone, Copy, Debug)]
 struct Observed {
     node: NodeId,
@@ -61,11 +70,50 @@ impl Operational {
         self.state.follow_bypass(local, token);
         local.backlog.defer_safe(token.bypass.absence().is_some());
         if !self.is_successor_absent() {
-            self.watch = Watch { current: self.watch.current, ..Watch::default() };
+            let Watch { catching_up, current, .. } = self.watch;
+            self.watch = Watch { catching_up, current, ..Watch::default() };
             local.timers.disarm(Timer::Bypass);
         }
+        self.watch.catching_up = token.bypass.absence().map(|_| token.seq).or(self.catching_up());
         let absence = token.bypass.absence().filter(|it| it.stage != Stage::Collecting);
         self.report_bypass(local, now, absence.map(|absence| absence.node));
+        if let Some(ration) = self.ration(local, token) {
+            self.state.limit_room(ration.frames(now, self.state.members.len()));
+        }
+    }
+
+    fn catching_up(&self) -> Option<Seq> {
+        self.watch.catching_up.filter(|end| end.after(self.state.window.safe()))
+    }
+
+    /// The rate limit, while the others write without the absent member.
+    fn ration(&self, local: &Local, token: &Token) -> Option<Ration> {
+        let skip = token.bypass.absence().filter(|it| it.stage == Stage::Skipping)?.skip;
+        let Config { timing, limits, .. } = &local.config;
+        let free = limits.span.saturating_sub(skip.distance_from(self.state.window.released()));
+        let used = token.seq.distance_from(skip);
+        Some(Ration::new(self.watch.current?.since, timing.silence_timeout(), free, used))
+    }
+
+    /// When the predecessor of an absent member may start its visit. Only this member delays the
+    /// token, because it is the first to know that the absent one has answered.
+    pub(super) fn rest_during_bypass(
+        &mut self,
+        local: &Local,
+        now: Instant,
+        token: &Token,
+    ) -> Option<Instant> {
+        if !self.is_successor_absent() || self.watch.has_answered {
+            return None;
+        }
+        let (mut until, aru) = (self.ration(local, token)?.due(), self.state.window.aru());
+        let before = self.watch.lacking.filter(|(it, _)| *it == aru);
+        let rotations = before.map_or(0, |(_, rotations)| rotations.saturating_add(1));
+        self.watch.lacking = (aru != token.seq).then_some((aru, rotations));
+        if aru != token.seq && rotations >= FUTILE_ROTATIONS {
+            until = until.max(now + local.config.timing.probe);
+        }
+        (until > now).then(|| until.min(now + local.config.timing.hold))
     }
 
     fn report_bypass(&mut self, local: &mut Local, now: Instant, absent: Option<NodeId>) {
@@ -121,8 +169,12 @@ impl Operational {
     }
 
     pub(super) fn on_bypass_timer(&mut self, local: &mut Local, now: Instant) {
-        if self.watch.unanswered >= PROBES && self.watch.offers <= MAX_WITHDRAWALS {
-            self.bypass_successor(local, now);
+        if self.watch.unanswered >= PROBES && self.may_withdraw(local, now) {
+            // Safe messages wait until the last absent member has caught up. A member that runs in
+            // bursts would never do so if it were bypassed after each of them.
+            if self.is_successor_absent() || self.catching_up().is_none() {
+                self.bypass_successor(local, now);
+            }
             if !self.is_successor_absent() {
                 self.watch.unanswered = 0;
                 return;
@@ -131,6 +183,14 @@ impl Operational {
         self.watch.unanswered = self.watch.unanswered.saturating_add(1);
         local.probe(self.state.successor());
         arm_next_probe(local, now);
+    }
+
+    /// Whether the token may be taken back if it was offered. Each withdrawal delays the next sign
+    /// of life by one more silence of the absent member, so a late offer stands, too.
+    fn may_withdraw(&self, local: &Local, now: Instant) -> bool {
+        let is_early = |arrived| now.since(arrived) < local.config.timing.token / 4;
+        self.watch.offers == 0
+            || self.watch.offers <= MAX_WITHDRAWALS && self.state.arrived().is_some_and(is_early)
     }
 
     pub(super) fn bypass_successor(&mut self, local: &mut Local, now: Instant) {

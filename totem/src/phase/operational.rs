@@ -186,7 +186,7 @@ impl Operational {
             self.take_turn(local, now, token, Keep::Never);
             return self.abandon_ring(local, now, cause);
         }
-        match self.rest_until(local, now, &token) {
+        match self.rest_until(local, now, &token).max(self.rest_during_bypass(local, now, &token)) {
             Some(at) => {
                 local.timers.arm(Timer::Hold, at);
                 self.held = Some(HeldToken::Resting(token));

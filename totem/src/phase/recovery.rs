@@ -27,7 +27,7 @@ use crate::phase::{OldRing, Phase};
 use crate::planted;
 use crate::timers::Timer;
 use crate::window::{Insertion, Stored, Window};
-use crate::wire::{Body, Bypass, CommitToken, DraftFrame, Frame, Guard, Join, Origin, Token};
+use crate::wire::{Body, Bypass, CommitToken, DraftFrame, Frame, Join, Origin, Token};
 
 /// A member of a new ring that is not installed yet.
 #[derive(Debug)]
@@ -415,10 +415,8 @@ impl Recovery {
 /// Old frames that are passed over, or may be. The commit token does not show whether a member has
 /// such a frame or only the skip frame, so each member sends them until it receives a copy.
 fn owed_after_bypass(window: &Window) -> impl Iterator<Item = (u32, Bytes)> {
-    let undelivered = (1..=window.high().distance_from(window.delivered()))
-        .filter_map(|offset| window.get(window.delivered().add(offset)))
-        .filter(|stored| stored.frame.guard != Guard::Off);
-    undelivered.chain(window.late()).map(|stored| (stored.frame.seq.get(), stored.packet.clone()))
+    let frames = window.withheld().chain(window.late());
+    frames.map(|stored| (stored.frame.seq.get(), stored.packet.clone()))
 }
 
 /// Old frames that this node has to send: those that another member may lack, if this node is the

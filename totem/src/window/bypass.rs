@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 
 use super::{Slot, Stored, Window};
 use crate::ids::{NodeId, Seq};
-use crate::wire::{Frame, Range};
+use crate::wire::{Frame, Guard, Range};
 
 impl Window {
     /// Raises the capacity.
@@ -18,6 +18,14 @@ impl Window {
     /// Whether the guarded frame at `seq` must not be delivered yet.
     pub(super) fn is_withheld(&self, seq: Seq) -> bool {
         self.is_frozen(seq) || self.unconfirmed.is_some_and(|own| own.contains(seq))
+    }
+
+    /// The frames that a skip frame may pass over. A skip frame exists only after the collecting
+    /// rotation, which leaves a limit at every member except the sender of these frames.
+    pub(crate) fn withheld(&self) -> impl Iterator<Item = &Stored> {
+        (1..=self.high.distance_from(self.delivered))
+            .filter_map(|offset| self.get(self.delivered.add(offset)))
+            .filter(|stored| stored.frame.guard != Guard::Off && self.is_withheld(stored.frame.seq))
     }
 
     /// Whether `seq` lies above the limit of the collecting rotation.

@@ -5,7 +5,7 @@
 //! overtake the join of its sender.
 
 use bytes::Bytes;
-use totem::Guarantee;
+use totem::{Guarantee, Source};
 
 use super::super::api::groups::{GroupCommand, GroupList, Part};
 use super::super::command::RequestId;
@@ -41,7 +41,7 @@ impl Groups {
                 Reply::Refused(Refusal::Leaving)
             }
             GroupCommand::Join { group, pid, ring } => {
-                self.join(session, Local::joining(group, pid, ring), context.outbox)
+                self.join(session, Local::joining(session, group, pid, ring), context.outbox)
             }
             GroupCommand::Leave => self.leave(session, context.outbox),
             GroupCommand::Multicast { guarantee, message } => {
@@ -66,14 +66,14 @@ impl Groups {
         message: Bytes,
         context: &mut RequestContext<'_>,
     ) -> Option<Reply> {
-        let part = match self.part(context.request, &message) {
-            Ok(part) => part,
+        let (source, part) = match self.part(context.request, &message) {
+            Ok(checked) => checked,
             Err(refusal) => return Some(Reply::Refused(refusal)),
         };
         if context.outbox.has_data() {
             return Some(Reply::Refused(Refusal::TryAgain));
         }
-        match context.multicast(guarantee, message) {
+        match context.multicast_from(source, guarantee, message) {
             Ok(()) if part == Part::Last => {
                 self.sent(context.request);
                 None
@@ -88,17 +88,16 @@ impl Groups {
         }
     }
 
-    /// Checks that the client may send this message, and returns the position of the fragment.
-    fn part(&self, request: RequestId, message: &Bytes) -> Result<Part, Refusal> {
-        let local = self.local.get(&request.session);
-        if local.is_none_or(|local| local.standing == JoinState::Leaving) {
-            return Err(Refusal::NotInGroup);
-        }
+    /// Checks that the client may send this message. Returns its source, and the position of the
+    /// fragment.
+    fn part(&self, request: RequestId, message: &Bytes) -> Result<(Source, Part), Refusal> {
+        let local = self.local.get(&request.session).filter(|it| it.standing != JoinState::Leaving);
+        let source = local.ok_or(Refusal::NotInGroup)?.source;
         if !message.starts_with(&message::prefix(request.session)) {
             return Err(Refusal::NotItsOwn);
         }
         let part = message.get(PREFIX).copied().and_then(Part::from_number);
-        part.ok_or(Refusal::NotItsOwn)
+        Ok((source, part.ok_or(Refusal::NotItsOwn)?))
     }
 
     pub(super) fn sent(&mut self, request: RequestId) {

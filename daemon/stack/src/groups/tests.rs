@@ -127,7 +127,11 @@ impl Cluster {
 
     fn join(&mut self, id: u32, session: u64, pid: u32) -> Reply {
         let (groups, outbox) = self.nodes.get_mut(&id).expect("a known node");
-        groups.join(SessionId(session), Local::joining(group(), pid, false), outbox)
+        groups.join(
+            SessionId(session),
+            Local::joining(SessionId(session), group(), pid, false),
+            outbox,
+        )
     }
 
     fn joined(&mut self, id: u32, session: u64, pid: u32, ring: &[u32]) {
@@ -332,7 +336,7 @@ fn a_ring_notice_follows_the_views_of_that_ring() {
     let Some(GroupNotice::Ring(ring)) = notices.last() else { panic!("no ring") };
     assert_eq!((ring.ring.seq.get(), &ring.members), (12, &set(ALL)));
     let (groups, outbox) = cluster.nodes.get_mut(&3).expect("a known node");
-    groups.join(SessionId(5), Local::joining(group(), 30, true), outbox);
+    groups.join(SessionId(5), Local::joining(SessionId(5), group(), 30, true), outbox);
     cluster.settle(ALL);
     let notices = cluster.notices(3, 5);
     assert!(matches!(&notices[..], [GroupNotice::View(_), GroupNotice::Ring(it)] if it == ring));
@@ -345,7 +349,7 @@ fn the_list_of_groups_is_paginated() {
     let (groups, outbox) = cluster.nodes.get_mut(&1).expect("a known node");
     for session in 0..3000 {
         let name = Bytes::from(format!("{session:0120}"));
-        groups.join(SessionId(session), Local::joining(name, 1, false), outbox);
+        groups.join(SessionId(session), Local::joining(SessionId(session), name, 1, false), outbox);
         let sent = outbox.next_message(Lane::Data).expect("a join");
         let (_, _, body) = split(sent.message).expect("well-formed");
         groups.handle_message(message_from(1, body), outbox).expect("readable");

@@ -153,6 +153,11 @@ impl RingState {
 
     // -- visit ------------------------------------------------------------------------------
 
+    /// Limits the frames that this member assigns before it passes the token on.
+    pub(crate) fn limit_room(&mut self, frames: u32) {
+        self.room = self.room.min(frames);
+    }
+
     pub(super) fn requeue_late(&mut self, me: NodeId) {
         self.again.extend(self.window.take_late(|sender| sender == me));
     }
