@@ -17,6 +17,7 @@ use std::sync::MutexGuard;
 use std::time::{Duration, Instant};
 use std::{fs, io};
 
+use client::Connection;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::fs::{Mode, OFlags, mkfifoat};
 use testbed::lan::ETHERNET_MTU;
@@ -215,6 +216,19 @@ impl Machines {
                 write(Path::new(&path), content.as_bytes(), 0o644).expect("the test owns it");
             }
         }
+    }
+
+    /// Connects to the daemon of a host.
+    ///
+    /// # Errors
+    /// The same as [`Connection::open`].
+    ///
+    /// # Panics
+    /// If the host is off.
+    pub fn connect(&self, host: usize) -> Result<Connection, client::Error> {
+        let first = self.hosts[host].init_pid().expect("the host is on");
+        let socket = format!("/proc/{first}/root/run/cluster/clusterd.sock");
+        Connection::open(Path::new(&socket), super::NAME)
     }
 
     /// Boots a host with these arguments on its kernel command line, and waits until its service
