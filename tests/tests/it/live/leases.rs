@@ -5,7 +5,10 @@ mod campaign;
 mod site;
 mod speed;
 
+use std::time::Duration;
+
 use self::site::{ADDRESS, Layout, Site};
+use super::bypass::replicas::{Pace, Replicas};
 
 /// A unit that ignores its stop, so that only a kill ends it.
 const STUBBORN: &str = "mkdir -p /run/systemd/system/job.service.d && \
@@ -93,6 +96,27 @@ fn the_service_outlives_restarts_of_the_daemons_and_the_loss_of_its_standby_or_w
         site.power_on(host);
         site.settle();
     }
+}
+
+/// A renewal that is ordered just before the loss stops all delivery, so one loss may stall.
+#[test]
+#[ignore = "root"]
+fn programs_beside_the_managers_continue_to_write_through_a_power_loss() {
+    let (mut site, mut stalls) = (Site::with_token(Layout::Three, 4000), Vec::new());
+    let edit = "sed -i 's|<clusternodes>|<cman bypass=\"1\"/>&|'";
+    site.ok(0, &format!("cluster config show --passwords >/run/new && {edit} /run/new"));
+    site.ok(0, "cluster apply /run/new");
+    for (owner, next) in [(0, 1), (1, 0), (0, 1)] {
+        site.settle();
+        let mut replicas = Replicas::new(Pace { interval: Duration::from_millis(5), safe: 0 });
+        [next, 2].into_iter().for_each(|host| replicas.add(host, site.hosts.connect(host)));
+        site.power_off(owner);
+        site.await_owner(next);
+        stalls.extend(replicas.finish().iter().map(|replica| replica.stall).max());
+        site.power_on(owner);
+    }
+    stalls.sort_unstable();
+    assert!(stalls[1] < Duration::from_secs(1), "{stalls:?}");
 }
 
 #[test]

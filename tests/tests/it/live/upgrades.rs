@@ -3,6 +3,7 @@
 //! Nodes are replaced one at a time while the others work. Nodes of both releases serve programs
 //! that were built for either one, and services fail over between them.
 
+mod bypass;
 mod corosync_conf;
 mod promotion;
 mod releases;

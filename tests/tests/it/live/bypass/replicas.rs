@@ -93,7 +93,7 @@ impl Replica {
                         vec![0; if rng.u8(..8) == 0 { rng.usize(8..5_000) } else { 8 }];
                     rng.fill(&mut content);
                     let is_last = self.shared.stop.load(Ordering::Relaxed);
-                    let payload = [&number.to_be_bytes(), if is_last { END } else { &content }];
+                    let payload = [&number.to_be_bytes()[..], if is_last { END } else { &content }];
                     let is_safe = pace.safe > 0 && rng.u32(..pace.safe) == 0;
                     let guarantee = if is_safe { Guarantee::Safe } else { Guarantee::Agreed };
                     (written, number) = (Instant::now(), number + 1);
