@@ -1,15 +1,16 @@
 /*
  * Load generator for every cluster engine with the C libraries of process groups and quorum.
  *
- *   race load SIZE SECONDS MEMBERS RATE SENDS FLIGHT
+ *   race load SIZE SECONDS MEMBERS RATE SENDS FLIGHT SAFE GROUP
  *   race watch
  *   race write
  *
- * load joins a group and waits until MEMBERS processes are in it. With SENDS it then sends messages
+ * load joins GROUP and waits until MEMBERS processes are in it. With SENDS it then sends messages
  * of SIZE bytes: RATE per second, or with RATE 0 as fast as the daemon accepts them. With FLIGHT, at
  * most this many of its own messages are undelivered at any time. It counts the messages delivered
  * from all members and samples their latency. Messages contain the monotonic clock, which all hosts
- * of one kernel share. Prints one JSON object per second and a total.
+ * of one kernel share. Prints one JSON object per second and a total. With RATE the members take
+ * turns, and with SAFE they request safe delivery.
  *
  * watch prints an object with the time for each notification about members or quorum, and never ends.
  *
@@ -39,7 +40,7 @@ enum {
     BURST = 64,               /* messages sent or received before switching to the other direction */
     DELIVERIES = 256,
     FORMATION_SECONDS = 120,  /* timeout for the daemon and all members */
-    GRACE_SECONDS = 1,        /* delay before the exit, until the others have their totals */
+    GRACE_MILLISECONDS = 250, /* delay before the exit, until the others have their totals */
     SAMPLES = 1 << 18,        /* number of stored latencies */
     NODES = 4097,             /* node ids are less than this */
     EVERY = 16,               /* at full speed, one in this many messages is sampled */
@@ -66,6 +67,7 @@ static uint64_t said, heard[NODES], missing;
 static struct delays own, others;
 static uint64_t seen, last_at, silence;
 static int counting, every = 1;
+static cpg_guarantee_t guarantee = CPG_TYPE_AGREED;
 
 static uint64_t now_nanos(void)
 {
@@ -160,7 +162,7 @@ static uint64_t give(cpg_handle_t handle, const struct iovec *message, uint64_t 
         uint64_t number = said + 1;
         if (message->iov_len >= 2 * sizeof number)
             memcpy((char *)message->iov_base + sizeof number, &number, sizeof number);
-        cs_error_t status = cpg_mcast_joined(handle, CPG_TYPE_AGREED, message, 1);
+        cs_error_t status = cpg_mcast_joined(handle, guarantee, message, 1);
         if (status == CS_ERR_TRY_AGAIN)
             break;
         if (status != CS_OK)
@@ -243,7 +245,8 @@ static uint64_t due(uint64_t rate, uint64_t since, uint64_t now, uint64_t sent)
 {
     if (rate == 0)
         return BURST;
-    uint64_t planned = (now - since) / 1000 * rate / 1000000;
+    since += SECOND / rate * (node - 1) / members;
+    uint64_t planned = now > since ? (now - since) / 1000 * rate / 1000000 : 0;
     return planned > sent ? planned - sent : 0;
 }
 
@@ -277,7 +280,7 @@ static void measure(cpg_handle_t handle, int fd, size_t size, uint64_t seconds, 
     if (last_at && now - last_at > silence)
         silence = now - last_at;
     print("total", size, none, now - began);
-    while (now_nanos() < now + GRACE_SECONDS * SECOND) {
+    while (now_nanos() < now + GRACE_MILLISECONDS * (SECOND / 1000)) {
         pause_for(fd, 50);
         take(handle);
     }
@@ -297,7 +300,9 @@ static int load(char **words)
     others.nanos = malloc(SAMPLES * sizeof *others.nanos);
     if (own.nanos == NULL || others.nanos == NULL)
         fail("memory", 0);
-    cpg_handle_t handle = join(on_message, "load");
+    if (words[6][0] == '1')
+        guarantee = CPG_TYPE_SAFE;
+    cpg_handle_t handle = join(on_message, words[7]);
     if (cpg_local_get(handle, &node) != CS_OK || cpg_fd_get(handle, &fd) != CS_OK)
         fail("descriptor", 0);
     wait_for(handle, fd, (unsigned)strtoul(words[2], NULL, 10));
@@ -378,13 +383,13 @@ static int write_often(void)
 
 int main(int count, char **words)
 {
-    if (count == 8 && strcmp(words[1], "load") == 0)
+    if (count == 10 && strcmp(words[1], "load") == 0)
         return load(words + 2);
     if (count == 2 && strcmp(words[1], "watch") == 0)
         return watch();
     if (count == 2 && strcmp(words[1], "write") == 0)
         return write_often();
-    fprintf(stderr,
-            "usage: race load SIZE SECONDS MEMBERS RATE SENDS FLIGHT | race watch | race write\n");
+    fprintf(stderr, "usage: race load SIZE SECONDS MEMBERS RATE SENDS FLIGHT SAFE GROUP\n"
+                    "       race watch | race write\n");
     return 1;
 }

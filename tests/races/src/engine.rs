@@ -5,6 +5,7 @@
 //! clients have the same priority. Each Corosync daemon has its own `/etc/corosync`,
 //! `/var/lib/corosync`, `/run` and `/dev/shm`, so an installation on this machine is not affected.
 
+use std::cell::Cell;
 use std::fs::{self, File};
 use std::io::Write as _;
 use std::os::unix::process::CommandExt;
@@ -44,6 +45,8 @@ pub enum Engine {
     Clusterd,
     /// `clusterd` with the C client and the project's `libcpg.so.4`.
     ClusterdCpg,
+    /// The same without the bypass.
+    ClusterdNoBypass,
     /// `clusterd` with the same client and the `corosync.conf` of [`Engine::CorosyncAes256`], as
     /// after `cluster adopt`.
     ClusterdAdopted,
@@ -64,6 +67,7 @@ impl Engine {
         match self {
             Self::Clusterd => "clusterd",
             Self::ClusterdCpg => "clusterd-cpg",
+            Self::ClusterdNoBypass => "clusterd-no-bypass",
             Self::ClusterdAdopted => "clusterd-adopted",
             Self::ClusterdFormer => "clusterd-former",
             Self::CorosyncAes256 => "corosync-aes256",
@@ -76,17 +80,34 @@ impl Engine {
     #[must_use]
     pub const fn is_own(self) -> bool {
         match self {
-            Self::Clusterd | Self::ClusterdCpg | Self::ClusterdAdopted | Self::ClusterdFormer => {
-                true
-            }
+            Self::Clusterd
+            | Self::ClusterdCpg
+            | Self::ClusterdNoBypass
+            | Self::ClusterdAdopted
+            | Self::ClusterdFormer => true,
             Self::CorosyncAes256 | Self::CorosyncPlain | Self::CorosyncUdpu => false,
+        }
+    }
+
+    /// The attribute of `<cman>` that turns the bypass on or off.
+    const fn bypass(self) -> &'static str {
+        match self {
+            Self::Clusterd | Self::ClusterdCpg => "bypass=\"1\"",
+            Self::ClusterdNoBypass => "bypass=\"0\"",
+            Self::ClusterdAdopted
+            | Self::ClusterdFormer
+            | Self::CorosyncAes256
+            | Self::CorosyncPlain
+            | Self::CorosyncUdpu => "",
         }
     }
 
     /// Whether the daemon reads a `corosync.conf`.
     const fn reads_corosync_conf(self) -> bool {
         match self {
-            Self::Clusterd | Self::ClusterdCpg | Self::ClusterdFormer => false,
+            Self::Clusterd | Self::ClusterdCpg | Self::ClusterdNoBypass | Self::ClusterdFormer => {
+                false
+            }
             Self::ClusterdAdopted
             | Self::CorosyncAes256
             | Self::CorosyncPlain
@@ -103,6 +124,8 @@ pub struct RaceCluster<'a> {
     start: Start,
     homes: Vec<Home>,
     daemons: Vec<Process>,
+    /// Number of load generators that were started. Each run has one on each host.
+    senders: Cell<usize>,
 }
 
 /// Parameters of a cluster.
@@ -121,12 +144,26 @@ impl<'a> RaceCluster<'a> {
     /// # Errors
     /// A program does not start.
     pub fn new(site: &'a TestHosts, tools: &'a Tools, start: Start) -> Result<Self, String> {
+        Self::with_attributes(site, tools, start, "")
+    }
+
+    /// The same with further attributes of `<cman>`, for daemons that read a `cluster.conf`.
+    ///
+    /// # Errors
+    /// A program does not start.
+    pub fn with_attributes(
+        site: &'a TestHosts,
+        tools: &'a Tools,
+        start: Start,
+        cman: &str,
+    ) -> Result<Self, String> {
         let Start { engine, nodes, .. } = start;
-        let mut team = Self { site, tools, start, homes: Vec::new(), daemons: Vec::new() };
+        let (homes, daemons, senders) = (Vec::new(), Vec::new(), Cell::new(0));
+        let mut team = Self { site, tools, start, homes, daemons, senders };
         let names: Vec<String> = site.names().into_iter().take(nodes).collect();
         for host in 0..names.len() {
             if engine.is_own() {
-                team.configure(&names, host)?;
+                team.configure(&names, host, cman)?;
             } else {
                 corosync::configure(site, tools, start, host)?;
             }
@@ -136,14 +173,14 @@ impl<'a> RaceCluster<'a> {
     }
 
     /// Creates the files of `clusterd` on a host.
-    fn configure(&mut self, names: &[String], host: usize) -> Result<(), String> {
+    fn configure(&mut self, names: &[String], host: usize, cman: &str) -> Result<(), String> {
         let name = names.get(host).ok_or("no such host")?;
         let failed = |error: std::io::Error| format!("{name}: {error}");
         let dir = self.site.fresh(name)?;
         let (file, text) = if self.start.engine.reads_corosync_conf() {
             ("corosync.conf", corosync::configuration(self.site, self.tools, self.start))
         } else {
-            ("cluster.conf", self.cluster_conf(names))
+            ("cluster.conf", self.cluster_conf(names, cman))
         };
         let config = dir.join(file);
         fs::write(&config, text).map_err(failed)?;
@@ -172,8 +209,9 @@ impl<'a> RaceCluster<'a> {
         self.site.spawn(host, &mut command)
     }
 
-    fn cluster_conf(&self, names: &[String]) -> String {
-        let mut text = conf::text("bench", names, "");
+    fn cluster_conf(&self, names: &[String], cman: &str) -> String {
+        let cman = format!("{} {cman}", self.start.engine.bypass());
+        let mut text = conf::text("bench", names, cman.trim());
         if let Some(token) = self.start.token {
             let totem = format!("  <totem token=\"{token}\"/>\n</cluster>");
             text = text.replace("</cluster>", &totem);
@@ -260,7 +298,8 @@ impl<'a> RaceCluster<'a> {
     pub fn sender(&self, host: usize, load: &Load) -> Result<Process, String> {
         let manner = SendMode { ordinary: load.manner.ordinary || self.is_large(), ..load.manner };
         if self.start.engine != Engine::Clusterd {
-            return self.spawn(host, self.peer(host, manner, &load.words(host, self.len()))?);
+            let run = self.senders.replace(self.senders.get() + 1) / self.len();
+            return self.spawn(host, self.peer(host, manner, &load.words(host, self.len(), run))?);
         }
         let home = self.home(host).ok_or("no such host")?;
         watch::reach(&home.socket()).map_err(|why| self.explain(&why.to_string()))?;

@@ -19,7 +19,7 @@ pub struct Load {
     pub manner: SendMode,
 }
 
-/// Priority and flow control of the senders.
+/// Priority, flow control and guarantee of the senders.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct SendMode {
     /// Normal priority of user programs, instead of a real-time priority below that of the daemons.
@@ -27,6 +27,8 @@ pub struct SendMode {
     /// Maximum number of undelivered messages of the C client; zero to send until a message is
     /// refused.
     pub in_flight: usize,
+    /// The C client requests safe delivery.
+    pub safe: bool,
 }
 
 impl Load {
@@ -39,9 +41,9 @@ impl Load {
         words.into_iter().chain(["--one-clock"]).map(str::to_owned).collect()
     }
 
-    /// Arguments of the C client on a host.
+    /// Arguments of the C client on a host, for the run with this number.
     #[must_use]
-    pub fn words(&self, host: usize, hosts: usize) -> Vec<String> {
+    pub fn words(&self, host: usize, hosts: usize, run: usize) -> Vec<String> {
         let sends = u8::from(host < self.senders);
         let (size, rate) = (self.size, self.rate);
         let words = [
@@ -52,6 +54,9 @@ impl Load {
             rate.to_string(),
             sends.to_string(),
             self.manner.in_flight.to_string(),
+            u8::from(self.manner.safe).to_string(),
+            // The programs of the previous run may still be members of their group.
+            format!("load-{run}"),
         ];
         words.into()
     }

@@ -20,6 +20,7 @@ pub mod limit;
 pub mod links;
 pub mod loss;
 pub mod ordinary;
+pub mod table;
 mod watchers;
 
 /// Parameters of a comparison.

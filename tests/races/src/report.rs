@@ -16,6 +16,7 @@ mod plot;
 mod releases;
 mod rows;
 mod summary;
+mod table;
 
 /// The daemon that all results are compared with.
 const BASE: &str = "corosync-aes256";
@@ -41,6 +42,14 @@ pub fn faults(records: &[PathBuf]) -> Result<String, String> {
 /// The same as for [`faults`].
 pub fn large(records: &[PathBuf]) -> Result<String, String> {
     Ok(large::table(&read(records)?))
+}
+
+/// Formats the table of messages in `docs/speed.md`.
+///
+/// # Errors
+/// The same as for [`faults`].
+pub fn table(records: &[PathBuf]) -> Result<String, String> {
+    Ok(table::table(&read(records)?))
 }
 
 fn read(records: &[PathBuf]) -> Result<Rows, String> {

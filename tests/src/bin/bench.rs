@@ -11,6 +11,7 @@ use lab::site;
 use races::engine::Engine;
 use races::race::faults::Fault;
 use races::race::limit::Flood;
+use races::race::table::Case;
 use races::race::{self, Plan};
 use races::{Effort, report, steady, watch};
 
@@ -61,6 +62,12 @@ enum Part {
         #[arg(long, value_name = "DIR", default_value = "target/speed")]
         into: PathBuf,
     },
+    /// Print the table of messages in docs/speed.md
+    Table {
+        /// Files with results
+        #[arg(required = true)]
+        records: Vec<PathBuf>,
+    },
     /// Print the table of faults in docs/speed.md
     Faults {
         /// Files with results
@@ -109,12 +116,14 @@ enum Part {
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, ValueEnum)]
 enum Topic {
-    /// All of the following
+    /// All of the following, except the table
     All,
     /// Datagrams without a protocol, as an upper limit
     Limit,
     /// Throughput and latency
     Speed,
+    /// The table of messages in docs/speed.md
+    Table,
     /// Throughput of programs with normal priority that use the C libraries
     Ordinary,
     /// Throughput with packet loss
@@ -134,9 +143,10 @@ enum Topic {
 }
 
 impl Topic {
-    const ALL: [Self; 10] = [
+    const ALL: [Self; 11] = [
         Self::Limit,
         Self::Speed,
+        Self::Table,
         Self::Ordinary,
         Self::Loss,
         Self::Links,
@@ -152,6 +162,7 @@ impl Topic {
         match self {
             Self::All => &[],
             Self::Limit | Self::Speed => &[2, 3, 5, 8],
+            Self::Table => &[2, 3, 8],
             Self::Ordinary => &[3, 8],
             Self::Loss | Self::Links => &[3],
             Self::Failure => &[3, 5, 8, 16],
@@ -182,6 +193,9 @@ struct Race {
     /// Kinds of faults for the comparison of faults; default: all
     #[arg(long, value_enum, value_delimiter = ',')]
     faults: Vec<Fault>,
+    /// Groups of rows for the table of messages; default: all
+    #[arg(long, value_enum, value_delimiter = ',')]
+    cases: Vec<Case>,
     /// Message sizes in bytes
     #[arg(long, value_delimiter = ',', default_value = "64,1024,8192,65536,1000000")]
     sizes: Vec<usize>,
@@ -217,6 +231,7 @@ fn main() -> ExitCode {
         Some(Part::Report { records, into }) => {
             report::write(records, into).err().into_iter().collect()
         }
+        Some(Part::Table { records }) => print_table(report::table(records)),
         Some(Part::Faults { records }) => print_table(report::faults(records)),
         Some(Part::Large { records }) => print_table(report::large(records)),
         Some(Part::Steady { name, times }) => return steady(name, *times),
@@ -246,7 +261,8 @@ fn run(options: &Race) -> Vec<String> {
         }
     };
     for topic in Topic::ALL {
-        if !options.topics.contains(&Topic::All) && !options.topics.contains(&topic) {
+        let is_implied = options.topics.contains(&Topic::All) && topic != Topic::Table;
+        if !is_implied && !options.topics.contains(&topic) {
             continue;
         }
         let plan = Plan {
@@ -265,6 +281,7 @@ fn run(options: &Race) -> Vec<String> {
             Topic::All => Ok(()),
             Topic::Limit => race::limit::limits(&plan, &mut journal),
             Topic::Speed => race::speed(&plan, &mut journal),
+            Topic::Table => race::table::table(&plan, &options.cases, &mut journal),
             Topic::Ordinary => race::ordinary::speeds(&plan, &mut journal),
             Topic::Loss => race::loss::losses(&plan, &mut journal),
             Topic::Links => race::links::links(&plan, &mut journal),

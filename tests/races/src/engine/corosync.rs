@@ -69,6 +69,7 @@ pub(super) fn configuration(site: &TestHosts, tools: &Tools, start: Start) -> St
         Engine::CorosyncAes256
         | Engine::Clusterd
         | Engine::ClusterdCpg
+        | Engine::ClusterdNoBypass
         | Engine::ClusterdFormer
         | Engine::ClusterdAdopted => {
             "  transport: knet\n  crypto_cipher: aes256\n  crypto_hash: sha256\n"

@@ -34,8 +34,7 @@ impl Tools {
     /// The missing programs with their packages.
     pub fn find(site: &TestHosts, engines: &[Engine]) -> Result<Self, String> {
         let corosync = engines.iter().any(|engine| engine.reads_corosync_conf());
-        let own_c = [Engine::ClusterdCpg, Engine::ClusterdAdopted, Engine::ClusterdFormer];
-        let own_c = own_c.iter().any(|engine| engines.contains(engine));
+        let own_c = engines.iter().any(|&engine| engine.is_own() && engine != Engine::Clusterd);
         let dir = site.fresh("tools")?;
         let (libraries, former) = (directory("CLUSTER_LIBS"), directory("CLUSTER_FORMER"));
         let mut tools = Self { race: dir.join("race"), key: None, libraries, former };

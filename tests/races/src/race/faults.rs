@@ -147,7 +147,7 @@ impl Fault {
             }
             Self::Crash => {
                 crash(site, team, last)?;
-                pass(30);
+                pass(5);
                 Ok(())
             }
             Self::Pause => {

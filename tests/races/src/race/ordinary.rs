@@ -41,7 +41,7 @@ fn every_size(plan: &Plan, team: &RaceCluster<'_>, journal: &mut Journal) -> Res
         for senders in [1, start.nodes] {
             let bounded = (MAX_IN_FLIGHT / size.max(1)).clamp(8, 1024);
             let loads = [0, bounded].map(|in_flight| {
-                let manner = SendMode { ordinary: true, in_flight };
+                let manner = SendMode { ordinary: true, in_flight, safe: false };
                 Load { size, rate: 0, senders, length: plan.length, manner }
             });
             let load_average = meter::load();
