@@ -21,8 +21,9 @@ pub(crate) fn news(at: i64, before: &View, now: &View) -> Vec<Event> {
     let unknown = Node::default();
     let mut news = Vec::new();
     for (id, node) in now.domain.nodes().iter().filter(|it| !now.exempt.contains(&it.1.name)) {
-        let old = before.domain.nodes().get(id).unwrap_or(&unknown);
         let name = &node.name;
+        let old = before.domain.nodes().get(id).filter(|_| !before.exempt.contains(name));
+        let old = old.unwrap_or(&unknown);
         if let (None, Some(victim)) = (&old.victim, &node.victim) {
             let why = victim.why.text();
             let text = format!("{name} {why} and must be fenced before other nodes take over");
@@ -87,5 +88,6 @@ mod tests {
         assert_eq!(news(0, &View::default(), &view).len(), 2);
         view.exempt.insert(view.domain.nodes()[&3].name.clone());
         assert!(news(0, &View::default(), &view).is_empty());
+        assert_eq!(news(0, &view, &failed_fencing()).len(), 2, "the exemption has ended");
     }
 }
