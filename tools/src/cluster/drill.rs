@@ -149,9 +149,7 @@ impl Drill {
         name: &str,
         node: &str,
     ) -> Checked<Plan> {
-        // The service has run at home, whatever a test of readiness says there.
-        let force = self.force || self.homes.get(name).is_some_and(|home| home == node);
-        verbs::plan(cluster, facts, name, Verb::Move(Some(node)), force)
+        verbs::plan(cluster, facts, name, Verb::Move(Some(node)), self.force)
     }
 
     fn confirm(&self) -> Result<(), Finding> {

@@ -116,8 +116,8 @@ fn stranded(effect: &Effect) -> Finding {
     Finding::problem([&effect.node], effect.to_string(), remedy)
 }
 
-/// A move to a standby whose present test of readiness fails. A new configuration may repair that,
-/// and a fencing must not wait for it.
+/// A move to a standby whose present test of readiness fails. Only the fencing of a node whose
+/// `rgmanager` hangs does not wait for that.
 fn unready(view: &ServiceView, changes: &[Change], effect: &Effect) -> Option<Finding> {
     let (Effect { service, .. }, EffectKind::Moves(to)) = (effect, &effect.kind) else {
         return None;
@@ -125,7 +125,8 @@ fn unready(view: &ServiceView, changes: &[Change], effect: &Effect) -> Option<Fi
     let services = &view.services;
     let unready = [services.failed_ready_commands(service), services.obstacles(service)].concat();
     let (_, why) = unready.iter().find(|it| services.policies().name(it.0) == *to)?;
-    let is_repair = |it: &Change| matches!(it, Change::Configure(_) | Change::Fence(_));
+    let is_repair =
+        |it: &Change| matches!(it, Change::Fence(id) if services.unresponsive().contains(id));
     let what = format!("{service} would move to {to}, which is not ready: {why}");
     let remedy = "repair it there, or accept that with --force";
     (!changes.iter().any(is_repair)).then(|| Finding::problem([to], what, remedy))

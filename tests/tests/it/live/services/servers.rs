@@ -122,7 +122,9 @@ fn a_standby_that_is_broken_or_runs_the_unit_is_reported() {
     site.until("cluster status --full | grep 'WARNING iscsi2 is not ready for service:www'");
     site.expect("cluster service show www", 0, "not ready: its ready command exits with 1");
     site.expect("cluster drill --yes", 3, "repair it there, or try it with --force");
-    for command in ["stop iscsi1", "standby iscsi1", "service move www"] {
+    for command in
+        ["stop iscsi1", "standby iscsi1", "service move www", "service change www --only iscsi2"]
+    {
         site.expect(&format!("cluster {command}"), 3, "would move to iscsi2, which is not ready");
     }
     site.ok(1, REPAIR);
