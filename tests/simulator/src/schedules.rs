@@ -35,7 +35,7 @@ pub const BRISK: Timing = Timing {
 /// Timers of a ring that never ends by itself.
 const PATIENT: Timing = Timing { token: Duration::from_secs(3_600), ..BRISK };
 
-/// What may happen next.
+/// A possible next step of a schedule.
 #[derive(Clone, Copy, Debug)]
 enum Step {
     Token,

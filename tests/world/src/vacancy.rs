@@ -32,7 +32,7 @@ pub(crate) struct Vacancies {
     /// Hosts with another program that relies on fencing.
     with_other_users: BTreeSet<u32>,
     with_locks: BTreeSet<u32>,
-    /// What the present `fenced` of each host has received.
+    /// The last report that the present `fenced` of each host has received.
     pub(crate) reported: BTreeMap<u32, (bool, BTreeSet<u32>)>,
 }
 

@@ -1,4 +1,4 @@
-//! What a bypass does to the token: its start, its stages, and its way around the absent member.
+//! The token during a bypass: its start, its stages, and its path around the absent member.
 //!
 //! P, X and S follow each other on the ring, and X is silent. P sends the token that it gave to X
 //! to S, too. Two facts make that safe at any moment:

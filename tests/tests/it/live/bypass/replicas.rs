@@ -34,7 +34,7 @@ struct Shared {
     comparisons: AtomicUsize,
 }
 
-/// What one program has seen.
+/// The deliveries to one program.
 pub(in crate::live) struct Replica {
     /// Covers the current view and its messages.
     hash: Sha256,
