@@ -4,8 +4,8 @@
 //! is completed before another one starts, so fragments of different messages never mix.
 //!
 //! While the token bypasses a member, a safe message would stop the delivery of all later ones. So
-//! it is deferred here, together with the later messages of its source. It then returns to its
-//! place in the queue, and is not deferred again, so that a series of bypasses cannot starve it.
+//! it is deferred here, together with the later messages that must not overtake it ([`Source`]). It
+//! then returns to its place in the queue, and is not deferred again.
 
 use alloc::collections::{BTreeSet, VecDeque};
 
@@ -13,7 +13,7 @@ use bytes::Bytes;
 
 use crate::config::Limits;
 use crate::error::Refused;
-use crate::output::{Guarantee, Lane, Source};
+use crate::output::{Guarantee, Lane, Source, Topic};
 
 /// Bytes that each message counts in addition to its content, about the memory of a queue entry.
 /// Otherwise the number of empty messages would be unlimited.
@@ -28,11 +28,14 @@ pub(crate) struct Backlog {
     /// Messages of the data lane that wait for the end of a bypass.
     deferred: Queue,
     /// The sources of these messages; `None` unless safe messages are deferred.
-    deferred_sources: Option<BTreeSet<Source>>,
+    deferred_sources: Option<Sources>,
     /// Serial number of the newest message.
     serial: u64,
     /// The messages up to this serial number have waited for the end of a bypass.
     released: u64,
+    /// Serial number of the newest safe message, and its value at [`Backlog::mark_overdue`].
+    last_safe: u64,
+    overdue: u64,
     /// Lane whose first message is partly sent, and the number of its bytes sent.
     begun: Option<(Lane, usize)>,
     /// Maximum of waiting bytes per lane, including [`ENTRY_COST`].
@@ -63,6 +66,8 @@ impl Backlog {
             deferred_sources: None,
             serial: 0,
             released: 0,
+            last_safe: 0,
+            overdue: 0,
             begun: None,
             limit: limits.backlog,
             max_message: limits.message,
@@ -76,7 +81,7 @@ impl Backlog {
         guarantee: Guarantee,
         message: Bytes,
     ) -> Result<(), Refused> {
-        self.push_from(Source::Node, lane, guarantee, message)
+        self.push_from(Source::NODE, lane, guarantee, message)
     }
 
     /// Appends a message to a lane. A closed lane accepts messages too, while there is room.
@@ -95,6 +100,9 @@ impl Backlog {
             return Err(Refused::Full { waiting: self.lane_cost(lane), size });
         }
         self.serial += 1;
+        if guarantee == Guarantee::Safe {
+            self.last_safe = self.serial;
+        }
         let entry = Entry { serial: self.serial, source, guarantee, message };
         match lane {
             Lane::Sync => self.sync.push(entry),
@@ -105,7 +113,7 @@ impl Backlog {
 
     fn push_data(&mut self, entry: Entry) {
         let Some(sources) = &mut self.deferred_sources else { return self.data.push(entry) };
-        if entry.guarantee == Guarantee::Safe || sources.contains(&entry.source) {
+        if entry.guarantee == Guarantee::Safe || sources.overlaps(entry.source) {
             sources.insert(entry.source);
             self.deferred.push(entry);
         } else {
@@ -118,7 +126,7 @@ impl Backlog {
         if on == self.deferred_sources.is_some() {
             return;
         }
-        self.deferred_sources = on.then(BTreeSet::new);
+        self.deferred_sources = on.then(Sources::default);
         let mut waiting = core::mem::replace(&mut self.data, Queue::new()).messages;
         if self.begun.is_some_and(|(lane, _)| lane == Lane::Data)
             && let Some(entry) = waiting.pop_front()
@@ -137,6 +145,18 @@ impl Backlog {
                 self.push_data(entry);
             }
         }
+    }
+
+    /// Marks the waiting safe messages as delayed by a bypass.
+    pub(crate) const fn mark_overdue(&mut self) {
+        self.overdue = self.last_safe;
+    }
+
+    /// Whether a safe message is deferred, or marked and not sent yet.
+    pub(crate) fn has_overdue(&self) -> bool {
+        // A partly sent message may precede older ones.
+        let mut oldest = self.data.messages.iter().take(2).chain(self.sync.messages.front());
+        !self.deferred.messages.is_empty() || oldest.any(|entry| entry.serial <= self.overdue)
     }
 
     fn lane_cost(&self, lane: Lane) -> usize {
@@ -171,7 +191,7 @@ impl Backlog {
     /// [`Backlog::restart_partial`] is called.
     pub(crate) fn shut_data(&mut self) {
         self.defer_safe(false);
-        self.data_open = false;
+        (self.data_open, self.overdue) = (false, 0);
     }
 
     /// Whether the data lane may send.
@@ -260,6 +280,25 @@ pub(crate) struct Pending {
     pub(crate) messages: usize,
     /// Bytes not sent yet.
     pub(crate) bytes: usize,
+}
+
+/// The clients and topics of several messages.
+#[derive(Clone, Debug, Default)]
+struct Sources {
+    clients: BTreeSet<u64>,
+    topics: BTreeSet<Topic>,
+}
+
+impl Sources {
+    fn insert(&mut self, source: Source) {
+        self.clients.extend(source.client);
+        self.topics.extend(source.topic);
+    }
+
+    fn overlaps(&self, source: Source) -> bool {
+        source.client.is_some_and(|client| self.clients.contains(&client))
+            || source.topic.is_some_and(|topic| self.topics.contains(&topic))
+    }
 }
 
 /// One lane.

@@ -91,6 +91,7 @@ mod ids;
 mod input;
 mod instant;
 mod invariants;
+mod lateness;
 pub mod links;
 mod local;
 mod longest_silence;
@@ -127,7 +128,7 @@ pub use ids::{NodeId, RingId, RingSeq, Seq};
 pub use input::Input;
 pub use instant::Instant;
 pub use node_set::NodeSet;
-pub use output::{Attempt, Destination, Event, Guarantee, Lane, Message, Output, Source};
+pub use output::{Attempt, Destination, Event, Guarantee, Lane, Message, Output, Source, Topic};
 pub use pause::PauseEvent;
 pub use planted::Plant;
 #[cfg(feature = "planted")]

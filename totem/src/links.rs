@@ -214,6 +214,13 @@ impl Links {
         self.update_cover();
     }
 
+    /// Multiplies the timeout of path probes by [`crate::Ring::lateness`].
+    pub fn set_lateness(&mut self, factor: u32) {
+        for link in &mut self.links {
+            link.paths.lateness = factor;
+        }
+    }
+
     /// Sets the current time for the following calls.
     pub const fn set_time(&mut self, now: Instant) {
         self.now = now;

@@ -8,11 +8,12 @@ use core::time::Duration;
 use bytes::{Bytes, BytesMut};
 
 use crate::backlog::Backlog;
-use crate::config::Config;
+use crate::config::{Config, Timing};
 use crate::configuration::{Cause, Evidence};
 use crate::features::Software;
 use crate::ids::{NodeId, RingSeq};
 use crate::instant::Instant;
+use crate::lateness::{Lateness, MAX_JOIN_FACTOR};
 use crate::negotiation::Negotiation;
 use crate::node_set::NodeSet;
 use crate::old_nodes::OldNodes;
@@ -51,6 +52,7 @@ pub(crate) struct Local {
     pub(crate) pauses: Pauses,
     /// Total duration of pauses of this process, as far as its clock shows them.
     pub(crate) paused: Duration,
+    pub(crate) lateness: Lateness,
     /// See [`crate::Gauges::outage`].
     pub(crate) outage: Duration,
     /// Time of the last input.
@@ -85,6 +87,9 @@ pub(crate) struct Transition {
     pub(crate) agreed: Instant,
     pub(crate) committed: Instant,
 }
+
+/// Number of join intervals in the settle time.
+const SETTLE_INTERVALS: u32 = 4;
 
 /// Longer rotations contain a pause of some member, and do not predict the next rotation.
 const MAX_ROTATION_SAMPLE: Duration = Duration::from_millis(250);
@@ -141,6 +146,7 @@ impl Local {
             old_nodes: OldNodes::default(),
             pauses: Pauses::default(),
             paused: Duration::ZERO,
+            lateness: Lateness::default(),
             outage: Duration::ZERO,
             last_active: Instant::ORIGIN,
             departures: BTreeMap::new(),
@@ -236,15 +242,18 @@ impl Local {
     }
 
     /// Interval between two joins. It grows with the number of nodes, because every node processes
-    /// the joins of all others.
+    /// the joins of all others. On a node that runs late it grows further, as long as the settle
+    /// time fits into the consensus timeout.
     pub(crate) fn join_interval(&self) -> Duration {
-        let join = self.config.timing.join;
-        join + join * self.negotiation.excess_nodes() / 16
+        let Timing { join, consensus, .. } = self.config.timing;
+        let usual = join + join * self.negotiation.excess_nodes() / 16;
+        let factor = self.lateness.factor().min(MAX_JOIN_FACTOR);
+        (usual * factor).min(consensus / SETTLE_INTERVALS).max(usual)
     }
 
     /// How long a gathering node waits for nodes that may be slow or starting.
     pub(crate) fn settle_time(&self) -> Duration {
-        4 * self.join_interval()
+        SETTLE_INTERVALS * self.join_interval()
     }
 
     // -- departures -------------------------------------------------------------------------

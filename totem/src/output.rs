@@ -122,14 +122,28 @@ pub enum Guarantee {
     Safe,
 }
 
-/// Origin of a message on its node. While a member is bypassed, safe messages wait, and the
-/// messages of other sources may overtake them.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub enum Source {
+/// Origin of a message on its node. While a member is bypassed, safe messages wait. A later message
+/// overtakes a waiting one only if they have neither the client nor the topic in common.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Source {
+    /// The client whose request has caused the message.
+    pub client: Option<u64>,
+    /// The state that the message changes, if several clients share it.
+    pub topic: Option<Topic>,
+}
+
+impl Source {
     /// The services of the node itself.
+    pub const NODE: Self = Self { client: None, topic: Some(Topic::Node) };
+}
+
+/// Messages that keep their order across the clients of a node.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum Topic {
+    /// Those of the node's services.
     Node,
-    /// One or several clients whose messages keep their order.
-    Client(u64),
+    /// Those of one process group.
+    Group(u64),
 }
 
 /// Send queue of a message.

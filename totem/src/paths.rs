@@ -178,6 +178,8 @@ pub struct Paths {
     postponement: Postponement,
     actions: VecDeque<Action>,
     restricted: bool,
+    /// Factor of the reply timeout while this node runs late.
+    pub(crate) lateness: u32,
 }
 
 impl Paths {
@@ -202,6 +204,7 @@ impl Paths {
             postponement: Postponement::new(),
             actions: VecDeque::new(),
             restricted: false,
+            lateness: 1,
         }
     }
 
@@ -418,7 +421,7 @@ impl Paths {
     }
 
     fn reply_timeout(&self) -> Duration {
-        REPLY_TIMEOUT + REPLY_TIMEOUT_PER_NODE * self.excess_nodes()
+        (REPLY_TIMEOUT + REPLY_TIMEOUT_PER_NODE * self.excess_nodes()) * self.lateness
     }
 
     fn excess_nodes(&self) -> u32 {

@@ -130,7 +130,9 @@ bugs! {
     RelayTakenForSender,
     /// A silent member counts as alive while the joins of other nodes mention it.
     DeadKeptByOthers,
-    // -- bypass: `tests/simulator/tests/bypass.rs` finds these ------------------------------
+    /// A node whose timers fire late keeps its intervals and timeouts.
+    LatenessIgnored,
+    // -- bypass: `tests/simulator/tests/bypass` finds these ------------------------------
     /// A sender delivers its guarded frames without a confirmation.
     BypassOwnAtOnce,
     /// Members deliver frames above `keep` during the collecting rotation.
@@ -169,6 +171,10 @@ bugs! {
     BypassLateOfStrangers,
     /// A token is accepted although the window has later frames.
     BypassTokenBelowWindow,
+    /// Every token that has visited all members restarts the timeout, even during the catch-up.
+    BypassNoDeadline,
+    /// In a large recovery, members send frames whose copies are still on their way.
+    BypassCopiesNotAwaited,
     // -- storage, services, packets ---------------------------------------------------------
     /// A restarted node ignores its stored ring sequence.
     DiskIgnored,

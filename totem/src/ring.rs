@@ -278,6 +278,9 @@ impl Ring {
         // After a pause, queued packets arrive before the timeouts. The pause counts only once.
         let idle = now.since(core::mem::replace(&mut self.local.last_active, now));
         let Some(deadline) = self.local.timers.next() else { return };
+        if !crate::planted!(self.local.config.plant, LatenessIgnored) {
+            self.local.lateness.note(now, now.since(deadline.at));
+        }
         let late = now.since(deadline.at).min(idle);
         if late <= threshold.max(Duration::from_millis(50)) {
             return;
@@ -510,6 +513,12 @@ impl Ring {
     #[must_use]
     pub fn room(&self, lane: Lane) -> usize {
         self.local.backlog.room(lane).unwrap_or(0)
+    }
+
+    /// The factor for [`crate::links::Links::set_lateness`]: 1 unless timers fire late.
+    #[must_use]
+    pub fn lateness(&self) -> u32 {
+        self.local.lateness.factor()
     }
 
     /// Counters since the start.

@@ -23,7 +23,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use totem::{Configuration, Guarantee, Kind, NodeId, NodeSet, Plant, RingId, Source, planted};
+use totem::{Configuration, Guarantee, Kind, NodeId, NodeSet, Plant, RingId, Topic, planted};
 
 use self::message::{MemberEntry, Message, decode_list, encode_list};
 use self::registry::{Delivery, Membership, Registry};
@@ -54,9 +54,9 @@ struct Local {
     group: Bytes,
     pid: u32,
     standing: JoinState,
-    /// The local members of a group share one source, so that a bypass keeps their order. A join
+    /// The local members of a group share one topic, so that a bypass keeps their order. A join
     /// would otherwise overtake the leave of a dead process whose safe message is deferred.
-    source: Source,
+    topic: Topic,
     /// Send the ring membership after the first group membership.
     wants_ring: bool,
     /// Requests with the last fragment of a message, in sending order. The reply follows the
@@ -66,8 +66,8 @@ struct Local {
 
 impl Local {
     const fn joining(session: SessionId, group: Bytes, pid: u32, wants_ring: bool) -> Self {
-        let source = Source::Client(session.0);
-        Self { group, pid, standing: JoinState::Joining, source, wants_ring, sent: Vec::new() }
+        let topic = Topic::Group(session.0);
+        Self { group, pid, standing: JoinState::Joining, topic, wants_ring, sent: Vec::new() }
     }
 }
 
@@ -371,9 +371,9 @@ impl Groups {
             return Reply::Refused(refusal);
         }
         let listed = MemberEntry { session, pid, group: group.clone() };
-        let source = self.local.values().find(|it| it.group == *group).unwrap_or(&new).source;
-        outbox.multicast_for(source, Message::Join(listed).encode());
-        self.local.insert(session, Local { source, ..new });
+        let topic = self.local.values().find(|it| it.group == *group).unwrap_or(&new).topic;
+        outbox.multicast_on(topic, Message::Join(listed).encode());
+        self.local.insert(session, Local { topic, ..new });
         Reply::JoinedGroup(message::prefix(session).into())
     }
 
@@ -400,7 +400,7 @@ impl Groups {
             return false;
         };
         local.standing = JoinState::Leaving;
-        outbox.multicast_for(local.source, Message::Leave { session, why }.encode());
+        outbox.multicast_on(local.topic, Message::Leave { session, why }.encode());
         true
     }
 

@@ -140,15 +140,19 @@ impl Stack {
     /// Processes a request of a client.
     pub fn command(&mut self, now: Instant, request: RequestId, command: Command) {
         let Self { ring, members, services, outbox, .. } = self;
+        outbox.client = Some(request.session);
         services.command(command, &mut RequestContext { now, request, ring, members, outbox });
+        outbox.client = None;
         self.settle(now);
     }
 
     /// Processes the end of a client connection.
     pub fn remove_session(&mut self, now: Instant, session: SessionId) {
         self.outbox.watch(session, false);
+        self.outbox.client = Some(session);
         self.members.remove_session(session, &mut self.outbox);
         self.for_each_service(now, |service, context| service.on_disconnected(session, context));
+        self.outbox.client = None;
         self.settle(now);
     }
 

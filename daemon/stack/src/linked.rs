@@ -116,6 +116,7 @@ impl LinkedStack {
             return;
         }
         self.stack.expect_relays();
+        adapter.transport().links.set_lateness(self.stack.ring.lateness());
         while !self.has_effects() {
             let has_changed = adapter.run_timers(now);
             self.stack.set_path_mtu(adapter.transport().links.mtu());

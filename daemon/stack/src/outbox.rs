@@ -7,7 +7,7 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use bytes::Bytes;
-use totem::{Attempt, Destination, Guarantee, Lane, RingId, Source};
+use totem::{Attempt, Destination, Guarantee, Lane, RingId, Source, Topic};
 
 use super::command::{RequestId, SessionId};
 use super::effect::{Effect, Notice, Reply, Report};
@@ -26,6 +26,9 @@ pub(crate) struct Outbox {
     /// delay those of the exchange.
     sync: VecDeque<Pending>,
     data: VecDeque<Pending>,
+    /// The client whose request or end the services are processing. The resulting messages keep
+    /// their place among its others.
+    pub(crate) client: Option<SessionId>,
     watchers: BTreeSet<SessionId>,
     /// Whether a published notification has changed the membership, the state of a node or the
     /// quorum state.
@@ -98,26 +101,24 @@ impl Outbox {
 
     /// Queues a message for multicast with agreed delivery.
     pub(crate) fn multicast(&mut self, lane: Lane, message: Vec<u8>) {
-        let (message, guarantee) = (message.into(), Guarantee::Agreed);
-        self.queue(lane).push_back(Pending {
-            message,
-            guarantee,
-            source: Source::Node,
-            ring: None,
-        });
+        self.push_message(lane, Topic::Node, Guarantee::Agreed, message);
     }
 
     /// The same on the data lane, for a message that keeps its place among those of clients.
-    pub(crate) fn multicast_for(&mut self, source: Source, message: Vec<u8>) {
-        let (message, guarantee) = (message.into(), Guarantee::Agreed);
-        self.data.push_back(Pending { message, guarantee, source, ring: None });
+    pub(crate) fn multicast_on(&mut self, topic: Topic, message: Vec<u8>) {
+        self.push_message(Lane::Data, topic, Guarantee::Agreed, message);
     }
 
     /// Queues a message for multicast on the data lane with safe delivery: no member delivers it
     /// before all have received it.
     pub(crate) fn multicast_safe(&mut self, message: Vec<u8>) {
-        let (message, guarantee) = (message.into(), Guarantee::Safe);
-        self.data.push_back(Pending { message, guarantee, source: Source::Node, ring: None });
+        self.push_message(Lane::Data, Topic::Node, Guarantee::Safe, message);
+    }
+
+    fn push_message(&mut self, lane: Lane, topic: Topic, guarantee: Guarantee, message: Vec<u8>) {
+        let source = Source { client: self.client.map(|session| session.0), topic: Some(topic) };
+        let message = message.into();
+        self.queue(lane).push_back(Pending { message, guarantee, source, ring: None });
     }
 
     /// Queues a message on the sync lane that is valid only on `ring`.
@@ -132,7 +133,7 @@ impl Outbox {
         guarantee: Guarantee,
         message: Vec<u8>,
     ) {
-        let (message, source) = (message.into(), Source::Node);
+        let (message, source) = (message.into(), Source::NODE);
         self.sync.push_back(Pending { message, guarantee, source, ring: Some(ring) });
     }
 

@@ -7,7 +7,7 @@
 //! immediately, so that the client notices when the ring is full (backpressure).
 
 use bytes::Bytes;
-use totem::{Configuration, Guarantee, Instant, NodeId, NodeSet, Refused, Ring, Source};
+use totem::{Configuration, Guarantee, Instant, NodeId, NodeSet, Refused, Ring, Source, Topic};
 
 use super::api::membership::MembershipEvent;
 use super::command::{RequestId, SessionId};
@@ -115,19 +115,20 @@ impl RequestContext<'_> {
         guarantee: Guarantee,
         message: Bytes,
     ) -> Result<(), Refusal> {
-        self.multicast_from(Source::Client(self.request.session.0), guarantee, message)
+        self.multicast_on(None, guarantee, message)
     }
 
-    /// The same for a client whose messages keep their place among those of other clients.
-    pub(super) fn multicast_from(
+    /// The same for a message that keeps its place among those of other clients.
+    pub(super) fn multicast_on(
         &mut self,
-        source: Source,
+        topic: Option<Topic>,
         guarantee: Guarantee,
         message: Bytes,
     ) -> Result<(), Refusal> {
         if self.members.is_ending() {
             return Err(Refusal::Leaving);
         }
+        let source = Source { client: Some(self.request.session.0), topic };
         match self.ring.multicast_from(self.now, source, guarantee, message) {
             Ok(()) => Ok(()),
             Err(Refused::Full { .. }) => Err(Refusal::TryAgain),

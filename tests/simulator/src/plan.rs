@@ -49,6 +49,8 @@ pub struct Plan {
     pub lateness: DurationRange,
     /// Processor time that a daemon needs to send or receive a packet.
     pub packet_cost: Duration,
+    /// Number of processors that all daemons share; `None` if each has its own.
+    pub shared_processors: Option<u32>,
     /// Messages of the clients.
     pub traffic: Traffic,
     /// Time between two actions of the programs in process groups; `None` if there are none.

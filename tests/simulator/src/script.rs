@@ -154,6 +154,7 @@ pub fn plain() -> Plan {
         disk: fixed(2),
         lateness: DurationRange::NONE,
         packet_cost: Duration::ZERO,
+        shared_processors: None,
         traffic: Traffic { pause: fixed(1), burst: 1, safe: 0, long: 0, huge: 0 },
         programs: None,
         callback: 0,

@@ -285,6 +285,12 @@ impl World {
         self.nodes[node].is_up()
     }
 
+    /// Whether the node's daemon is forming a ring.
+    #[must_use]
+    pub fn is_between_rings(&self, node: usize) -> bool {
+        self.nodes[node].is_between()
+    }
+
     /// The nodes that a running daemon refuses for their release.
     #[must_use]
     pub fn old_nodes(&self, node: usize) -> Vec<NodeId> {

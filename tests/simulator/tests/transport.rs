@@ -188,6 +188,21 @@ fn daemons_that_lack_processor_time_form_a_ring() {
     }
 }
 
+/// The daemons together handle 28,000 packets a second, and their timers fire late.
+#[test]
+#[ignore = "slow"]
+fn daemons_that_share_two_processors_form_a_ring_only_if_they_slow_down() {
+    let failure = |seed, bug| {
+        let (packet_cost, plant) = (Duration::from_micros(70), Plant::new(bug));
+        let plan = Plan { packet_cost, shared_processors: Some(2), plant, ..healthy(seed, 32) };
+        let mut world = World::new(plan, Detail::Nothing);
+        let violation = world.advance(ms(4_000)).err().map(|violation| violation.to_string());
+        violation.or_else(|| (!world.is_operational()).then(|| "no ring".into()))
+    };
+    kit::check_seeds(kit::seeds(0..4), |seed| assert_eq!(failure(seed, None), None));
+    assert_eq!(kit::find_bug(Planted::LatenessIgnored, 0..4, failure), Ok(()));
+}
+
 /// Sends 20 messages in two seconds. Returns the longest delivery time and the number of packets.
 fn measure_fault(nodes: usize, faults: &[Fault]) -> (Duration, u64) {
     let mut cluster = Cluster::form(healthy(1, nodes), &[]);

@@ -63,8 +63,11 @@ fn chosen() -> Vec<Planted> {
     let names = std::env::var("PLANTED").unwrap_or_default();
     let wanted =
         |bug: &Planted| names.is_empty() || names.split(',').any(|name| name == format!("{bug:?}"));
-    // `tests/simulator/tests/bypass.rs` searches for those of the bypass.
-    let is_here = |bug: &Planted| !format!("{bug:?}").starts_with("Bypass");
+    // `tests/simulator/tests/bypass` searches for those of the bypass, and `transport.rs` beside
+    // it for the lateness.
+    let is_here = |bug: &Planted| {
+        !format!("{bug:?}").starts_with("Bypass") && *bug != Planted::LatenessIgnored
+    };
     Planted::ALL.iter().copied().filter(is_here).filter(wanted).collect()
 }
 

@@ -120,6 +120,10 @@ proptest! {
     }
 }
 
+const fn client(number: u64) -> Source {
+    Source { client: Some(number), topic: None }
+}
+
 /// Removes all messages that can be sent now, and returns their first bytes.
 fn drain(backlog: &mut Backlog) -> alloc::vec::Vec<u8> {
     let mut sent = alloc::vec::Vec::new();
@@ -135,13 +139,13 @@ fn only_other_sources_overtake_a_deferred_safe_message() {
     let mut backlog = Backlog::new(&Limits::for_packet(1_400));
     backlog.open_data();
     let (safe, agreed) = (Guarantee::Safe, Guarantee::Agreed);
-    let [one, two] = [1, 2].map(Source::Client);
+    let [one, two] = [1, 2].map(client);
     let messages = [
         (one, agreed),
         (one, safe),
         (two, agreed),
         (one, agreed),
-        (Source::Node, agreed),
+        (Source::NODE, agreed),
         (two, agreed),
     ];
     for (number, (source, guarantee)) in (0..).zip(messages) {
@@ -159,7 +163,7 @@ fn a_deferred_message_returns_to_its_place_and_is_not_deferred_again() {
     let mut backlog = Backlog::new(&Limits::for_packet(1_400));
     backlog.open_data();
     let push = |backlog: &mut Backlog, number: u8, guarantee| {
-        let (source, message) = (Source::Client(number.into()), alloc::vec![number; 2].into());
+        let (source, message) = (client(number.into()), alloc::vec![number; 2].into());
         backlog.push_from(source, Lane::Data, guarantee, message).unwrap();
     };
     backlog.defer_safe(true);
@@ -171,4 +175,25 @@ fn a_deferred_message_returns_to_its_place_and_is_not_deferred_again() {
     push(&mut backlog, 3, Guarantee::Safe);
     backlog.defer_safe(true);
     assert_eq!(drain(&mut backlog), [1, 0, 2]);
+}
+
+#[test]
+fn the_order_of_clients_and_topics_holds_through_a_chain_of_messages() {
+    let mut backlog = Backlog::new(&Limits::for_packet(1_400));
+    backlog.open_data();
+    backlog.defer_safe(true);
+    let (group, node) = (Some(Topic::Group(1)), Some(Topic::Node));
+    let sources = [(1, None), (1, group), (2, group), (3, node), (2, node), (4, node), (3, None)];
+    for (number, (client, topic)) in (0..).zip(sources) {
+        let guarantee = if number == 0 { Guarantee::Safe } else { Guarantee::Agreed };
+        let (source, message) = (Source { client: Some(client), topic }, alloc::vec![number]);
+        backlog.push_from(source, Lane::Data, guarantee, message.into()).unwrap();
+    }
+    assert_eq!(drain(&mut backlog), [3, 6]);
+    backlog.mark_overdue();
+    backlog.defer_safe(false);
+    assert!(backlog.has_overdue());
+    backlog.advance(1);
+    assert!(!backlog.has_overdue());
+    assert_eq!(drain(&mut backlog), [1, 2, 4, 5]);
 }

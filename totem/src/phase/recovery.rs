@@ -44,6 +44,8 @@ pub(crate) struct Recovery {
     delivered: Seq,
     /// Old frames that this node still has to send, by sequence number.
     owed: BTreeMap<u32, Bytes>,
+    /// Sequence number before the first frame of the new ring.
+    first: Seq,
     /// Consecutive visits during which no member had old frames to send.
     idle_visits: u32,
     /// Sequence number that all members must have received before the ring is installed.
@@ -87,13 +89,13 @@ impl Recovery {
             promised,
             delivered,
             owed,
+            first: token.first,
             idle_visits,
             install_seq,
             stall,
         };
         if phase.state.is_alone() {
-            let first = token.first;
-            let token = phase.first_token(local, first);
+            let token = phase.first_token(local);
             return phase.finish(local, now, Some(token));
         }
         Phase::Recovery(Box::new(phase))
@@ -104,13 +106,13 @@ impl Recovery {
         &self.old.members
     }
 
-    const fn first_token(&self, local: &mut Local, first: Seq) -> Token {
+    const fn first_token(&self, local: &mut Local) -> Token {
         local.stats.tokens_made += 1;
         Token {
             ring: self.state.ring,
             hop: 1,
-            seq: first,
-            aru: first,
+            seq: self.first,
+            aru: self.first,
             aru_setter: None,
             sent: 0,
             backlog: 0,
@@ -142,7 +144,7 @@ impl Recovery {
         if !(rounds && mine && token.is_complete()) {
             return Phase::Recovery(Box::new(self));
         }
-        let first = self.first_token(local, token.first);
+        let first = self.first_token(local);
         self.on_token(local, now, first)
     }
 
@@ -174,7 +176,7 @@ impl Recovery {
             // After a bypass, the members may owe more frames than the window can hold.
             self.state.window.release_recovered();
         }
-        let queued = u32::try_from(self.owed.len()).unwrap_or(u32::MAX);
+        let queued = self.frames_to_send(local, &token);
         let Self { state, owed, .. } = &mut self;
         let post_token = state.visit(local, &mut token, queued, |local| {
             planted!(local.config.plant, ForgetRecoveryMessage => drop(owed.pop_first()));
@@ -196,6 +198,18 @@ impl Recovery {
         }
     }
 
+    /// Several members may owe a frame, and each sends it until it receives a copy. Release 0.5
+    /// refuses a recovery of more than a span and a half. So in a large one, a member sends only
+    /// after it has received all copies.
+    fn frames_to_send(&self, local: &Local, token: &Token) -> u32 {
+        let is_large = token.seq.distance_from(self.first) >= local.config.limits.span / 8;
+        let lacks_copies = self.state.window.aru() != token.seq;
+        if is_large && lacks_copies && !planted!(local.config.plant, BypassCopiesNotAwaited) {
+            return 0;
+        }
+        u32::try_from(self.owed.len()).unwrap_or(u32::MAX)
+    }
+
     /// Whether a member has requested the same frame for a token timeout. The packets of the node
     /// that has the frame are lost, and the recovery would never end.
     fn is_stalled(&mut self, local: &Local, now: Instant, token: &Token) -> bool {
@@ -214,11 +228,7 @@ impl Recovery {
     /// visits without a name, the sequence number to wait for is fixed. The third one ends the
     /// phase if all members have received everything up to it.
     fn update_progress(&mut self, me: NodeId, token: &mut Token) -> bool {
-        token.owing = match token.owing {
-            None if !self.owed.is_empty() => Some(me),
-            Some(debtor) if debtor == me && self.owed.is_empty() => None,
-            unchanged => unchanged,
-        };
+        token.set_owing(me, !self.owed.is_empty());
         if token.owing.is_some() {
             (self.idle_visits, self.install_seq) = (0, None);
             return false;

@@ -5,7 +5,7 @@
 //! overtake the join of its sender.
 
 use bytes::Bytes;
-use totem::{Guarantee, Source};
+use totem::{Guarantee, Topic};
 
 use super::super::api::groups::{GroupCommand, GroupList, Part};
 use super::super::command::RequestId;
@@ -66,14 +66,14 @@ impl Groups {
         message: Bytes,
         context: &mut RequestContext<'_>,
     ) -> Option<Reply> {
-        let (source, part) = match self.part(context.request, &message) {
+        let (topic, part) = match self.part(context.request, &message) {
             Ok(checked) => checked,
             Err(refusal) => return Some(Reply::Refused(refusal)),
         };
         if context.outbox.has_data() {
             return Some(Reply::Refused(Refusal::TryAgain));
         }
-        match context.multicast_from(source, guarantee, message) {
+        match context.multicast_on(Some(topic), guarantee, message) {
             Ok(()) if part == Part::Last => {
                 self.sent(context.request);
                 None
@@ -88,16 +88,16 @@ impl Groups {
         }
     }
 
-    /// Checks that the client may send this message. Returns its source, and the position of the
+    /// Checks that the client may send this message. Returns its topic, and the position of the
     /// fragment.
-    fn part(&self, request: RequestId, message: &Bytes) -> Result<(Source, Part), Refusal> {
+    fn part(&self, request: RequestId, message: &Bytes) -> Result<(Topic, Part), Refusal> {
         let local = self.local.get(&request.session).filter(|it| it.standing != JoinState::Leaving);
-        let source = local.ok_or(Refusal::NotInGroup)?.source;
+        let topic = local.ok_or(Refusal::NotInGroup)?.topic;
         if !message.starts_with(&message::prefix(request.session)) {
             return Err(Refusal::NotItsOwn);
         }
         let part = message.get(PREFIX).copied().and_then(Part::from_number);
-        Ok((source, part.ok_or(Refusal::NotItsOwn)?))
+        Ok((topic, part.ok_or(Refusal::NotItsOwn)?))
     }
 
     pub(super) fn sent(&mut self, request: RequestId) {

@@ -86,6 +86,7 @@ pub fn draw(seed: u64) -> Plan {
         disk,
         lateness,
         packet_cost: Duration::ZERO,
+        shared_processors: None,
         traffic,
         programs: programs(seed),
         callback: 0,

@@ -5,7 +5,7 @@
 use core::time::Duration;
 
 use bytes::Bytes;
-use daemon::stack::command::{Command, Leave, VoteCommand};
+use daemon::stack::command::{Command, Leave, RequestId, SessionId, VoteCommand};
 use totem::wire::Packet;
 use totem::{Guarantee, Input, NodeId};
 
@@ -149,6 +149,12 @@ impl World {
     pub fn ask(&mut self, node: usize, words: &str, command: Command) {
         self.trace.story(self.now, Some(node), || format!("asks: {words}"));
         self.nodes[node].ask(self.now, words, command);
+        self.settle(node);
+    }
+
+    /// Sends a request of a further client, and ignores the reply.
+    pub fn ask_as(&mut self, node: usize, session: SessionId, command: Command) {
+        self.nodes[node].request(self.now, RequestId { session, number: u64::MAX }, command);
         self.settle(node);
     }
 

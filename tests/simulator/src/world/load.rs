@@ -40,10 +40,17 @@ impl Processor {
 }
 
 impl World {
-    /// The daemon spends processor time on one packet.
+    /// The daemon spends processor time on one packet. Busy daemons get equal parts of shared
+    /// processors.
     pub(super) fn spend(&mut self, node: usize) {
+        let mut cost = self.plan.packet_cost;
+        if let Some(shared) = self.plan.shared_processors {
+            let is_busy = |it: &usize| *it == node || self.busy_until(*it).is_some();
+            let busy = u32::try_from((0..self.nodes.len()).filter(is_busy).count());
+            cost = cost * busy.expect("plans have few nodes").max(shared) / shared;
+        }
         let processor = &mut self.processors[node];
-        processor.free = processor.free.max(self.now) + self.plan.packet_cost;
+        processor.free = processor.free.max(self.now) + cost;
     }
 
     /// When a packet leaves that the daemon sends now.

@@ -201,7 +201,9 @@ impl RingState {
         let is_offer = sent.bypass.absent() == Some(self.successor);
         let rival = if is_offer { Some(sent.clone()) } else { self.start_bypass(local, &sent) };
         let Some(rival) = rival else { return false };
-        (self.bypass, self.idle_visits) = (rival.bypass, 0);
+        // An idle ring stays idle if the rival loses. This member must not expect the token sooner
+        // than the others pass it on, or its retransmissions would suggest a broken path.
+        self.bypass = rival.bypass;
         self.send_past_successor(local, now, sent, rival);
         true
     }

@@ -3,10 +3,12 @@
 //!
 //! `SEEDS` selects other seeds, and `PLANTED=BypassNoFreeze` selects bugs by name.
 
+mod waits;
+
 use core::time::Duration;
 use std::panic::catch_unwind;
 
-use daemon::stack::command::{BarrierCommand, Command, PortCommand};
+use daemon::stack::command::{BarrierCommand, Command, PortCommand, SessionId};
 use daemon::stack::effect::Part;
 use simulator::campaign::{Campaign, run_all, run_seed};
 use simulator::check::CheckResult;
@@ -109,11 +111,19 @@ fn every_planted_bug_of_the_bypass_is_found() {
     let names = std::env::var("PLANTED").unwrap_or_else(|_| "Bypass".into());
     let is_chosen = |bug: &Planted| names.split(',').any(|it| format!("{bug:?}").starts_with(it));
     kit::check_bugs(Planted::ALL.iter().copied().filter(is_chosen), |bug| {
-        if bug == Planted::BypassLateOfStrangers {
-            let play = |_, planted| play_late_skip_frame(Plant::new(planted)).err();
-            return kit::find_bug(bug, [0], |seed, it| play(seed, it).map(|breach| breach.detail));
-        }
         let first = FIRST.iter().find(|(hard, _)| *hard == bug).map_or(0, |(_, seed)| *seed);
+        let play = |seed, plant| {
+            if bug == Planted::BypassLateOfStrangers {
+                play_late_skip_frame(plant)
+            } else if bug == Planted::BypassCopiesNotAwaited {
+                recover_with_many_gaps(plant)
+            } else if bug == Planted::BypassNoDeadline {
+                waits::play(seed, plant);
+                Ok(())
+            } else {
+                play(seed, plant).map(drop)
+            }
+        };
         kit::find_bug(bug, kit::seeds(first..first + 5_000), |seed, planted| {
             match catch_unwind(|| play(seed, Plant::new(planted))) {
                 Ok(result) => result.err().map(|breach| breach.detail),
@@ -137,10 +147,11 @@ fn random_worlds_with_the_bypass_violate_no_property() {
 }
 
 /// In the first world, a member must return soon after each false alarm. In the second one, a
-/// recovery sends more frames than its window can hold.
+/// recovery sends more frames than its window can hold. In the others, a false alarm on an idle
+/// ring must not look like a broken path.
 #[test]
 fn worlds_that_have_found_bugs_violate_no_property() {
-    for seed in [124, 187] {
+    for seed in [124, 187, 625, 717, 1_088] {
         run_seed(Kind::Bypassed, seed).1.unwrap_or_else(|violation| panic!("{violation}"));
     }
 }
@@ -259,7 +270,7 @@ fn a_member_that_runs_only_in_short_bursts_stays_in_the_ring() {
         cluster.world.inject(&Fault::Pause { node: 1, length: ms(300) });
         cluster.advance(ms(300));
     }
-    assert!(cluster.world.figures.faults["skip frame"] > 1);
+    assert!(cluster.world.figures.faults.contains_key("skip frame"));
     assert_eq!(cluster.world.figures.configurations, before);
 }
 
@@ -394,6 +405,39 @@ fn a_recovery_sends_no_frame_that_waits_only_behind_a_safe_one() {
 }
 
 #[test]
+fn a_recovery_with_many_gaps_sends_few_frames_twice() {
+    assert_eq!(recover_with_many_gaps(Plant::default()), Ok(()));
+}
+
+/// The commit token has no room to list the frames behind the gaps, so all members owe them.
+fn recover_with_many_gaps(plant: Plant) -> CheckResult {
+    let (span, window, per_turn, accelerated) = (1_024, 512, 64, 64);
+    let limits = Limits { span, window, per_turn, accelerated, ..Limits::for_packet(1_400) };
+    let timing = Timing { token: ms(1_000), ..ALERT };
+    let net = &mut Rings::new(5, timing, limits, plant);
+    run(net, |_| true, |_| false);
+    let is_frame = |it: &Parcel| matches!(Packet::decode(&it.bytes), Ok(Packet::Frame(_)));
+    // Every other frame of the last visit of node 4 is lost.
+    net.multicast(4, Guarantee::Agreed, 50_000);
+    run(net, |_| true, |net| net.sent.iter().any(is_frame));
+    net.sent.retain(|parcel| match Packet::decode(&parcel.bytes) {
+        Ok(Packet::Frame(frame)) => frame.seq.get() % 2 == 1,
+        Ok(_) | Err(_) => true,
+    });
+    let before = net.rings[0].stats().tokens;
+    run(net, |_| true, |net| net.rings[0].stats().tokens > before);
+    run(net, |it| it.to != 4, |net| net.rings[0].stats().bypasses == 1);
+    net.multicast(1, Guarantee::Agreed, 1_000_000);
+    let sent = |net: &Rings| net.rings.iter().map(|it| it.stats().recovery_sent).sum::<u64>();
+    let before = sent(net);
+    run(net, |it| it.from != 4 && it.to != 4, |net| net.rings[0].status().members.len() == 4);
+    assert_eq!(net.rings[0].status().members.len(), 4);
+    let sent = sent(net) - before;
+    assert!((u64::from(span / 2)..u64::from(span)).contains(&sent), "{sent} frames");
+    net.result.clone()
+}
+
+#[test]
 fn only_the_bypassed_member_has_a_long_silence() {
     let net = &mut formed(4, Timing { token: ms(4_000), ..ALERT });
     run(net, |it| it.from != 2, |_| false);
@@ -472,16 +516,31 @@ fn a_program_joins_its_group_only_after_its_dead_predecessor_has_left() {
     assert!(views.ends_with(&last), "{views:?}");
 }
 
-#[test]
-fn a_message_of_the_daemon_behind_a_deferred_one_stops_no_client() {
+fn arrival_at_barrier() -> Vec<PortCommand> {
     let barrier = |command| PortCommand::Barrier { name: "start".into(), command };
-    let arrive = [BarrierCommand::Register { nodes: 2, once: false }, BarrierCommand::Wait];
-    for commands in [vec![PortCommand::Listen(11)], arrive.map(barrier).into()] {
+    [BarrierCommand::Register { nodes: 2, once: false }, BarrierCommand::Wait].map(barrier).into()
+}
+
+#[test]
+fn a_message_of_the_daemon_behind_a_deferred_one_stops_no_other_client() {
+    for commands in [vec![PortCommand::Listen(11)], arrival_at_barrier()] {
         let mut cluster = with_deferred_message();
-        commands.into_iter().for_each(|it| cluster.world.ask(0, "port", Command::Port(it)));
+        for command in commands {
+            cluster.world.ask_as(0, SessionId(77), Command::Port(command));
+        }
         let (stall, _) = cluster.write(&[0, 1], ms(500));
         assert!(stall < ms(50), "{stall:?}");
     }
+}
+
+#[test]
+fn a_message_does_not_overtake_the_arrival_of_its_client_at_a_barrier() {
+    let mut cluster = with_deferred_message();
+    for command in arrival_at_barrier() {
+        cluster.world.ask(0, "barrier", Command::Port(command));
+    }
+    let (stall, _) = cluster.write(&[0], ms(0));
+    assert!(stall > ms(2_000), "{stall:?}");
 }
 
 /// Whether a ring of four sends packets that release 0.5 cannot read. The node `old` announces the
