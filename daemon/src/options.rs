@@ -53,6 +53,9 @@ pub struct Options {
     /// Whether `config` is the `corosync.conf` only because there is no `cluster.conf`.
     #[cfg_attr(feature = "program", arg(skip))]
     pub falls_back: bool,
+    /// Whether the node runs inside a program.
+    #[cfg_attr(feature = "program", arg(skip))]
+    pub is_embedded: bool,
     /// Source of the configuration: xmlconfig, cluster.conf; corosync, corosync.conf; or
     /// ldapconfig, an LDAP directory, set up as "clusterd directory --help" describes. Its last
     /// good copy is kept in the lib directory. The default is the first of both files that exists.
@@ -240,6 +243,7 @@ impl Options {
             two_node,
             node_id,
             unlisted: self.no_config,
+            no_bypass: self.is_embedded,
         }
     }
 }

@@ -190,6 +190,8 @@ pub struct Overrides {
     pub node_id: Option<NonZeroU32>,
     /// Whether there is no configuration, so that nothing lists the nodes.
     pub unlisted: bool,
+    /// Turns the bypass off. The library has short timeouts, and leases that rely on them.
+    pub no_bypass: bool,
 }
 
 /// A configuration that this node cannot run with.
@@ -286,7 +288,7 @@ pub(crate) fn settings_with(
         me: node_id(me.id),
         name: me.name.clone(),
         address: me.address,
-        timing: timing(&cluster.ring.timers),
+        timing: timing(&cluster.ring.timers, overrides),
         limits: limits(&cluster.ring.limits, me.address),
         link_priorities: links::priorities(&cluster.ring.link_priorities),
         voting: voting::config(cluster, details, node_id(me.id), &nodes, overrides)?,
@@ -432,7 +434,7 @@ fn own_votes(node: &ClusterNode, me: &LocalNode, overrides: &Overrides) -> u32 {
 }
 
 /// Defaults that must stay below the token timeout shrink with it.
-fn timing(timers: &ring::Timers) -> Timing {
+fn timing(timers: &ring::Timers, overrides: &Overrides) -> Timing {
     let default = Timing::default();
     let share = (timers.token / 8).max(Duration::from_millis(1));
     Timing {
@@ -444,7 +446,7 @@ fn timing(timers: &ring::Timers) -> Timing {
         consensus: timers.consensus,
         beacon: timers.merge,
         probe: default.probe.min(share),
-        bypass: timers.bypass.then_some(default.probe.min(share)),
+        bypass: (timers.bypass && !overrides.no_bypass).then_some(default.probe.min(share)),
     }
 }
 

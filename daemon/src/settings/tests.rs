@@ -163,11 +163,13 @@ fn overrides_take_precedence_over_the_configuration() {
         votes: Some(3),
         expected_votes: Some(4),
         keyfile: Some("/etc/cluster/key".into()),
+        no_bypass: true,
         ..Overrides::default()
     };
     let me = iscsi1("192.168.10.11");
     let settings = settings(&with("keyfile=\"/x\"", ""), &me, &resolved(), &overrides).unwrap();
     assert_eq!(settings.network.everyone(), overrides.group);
+    assert_eq!(settings.timing.bypass, None);
     assert_eq!(settings.network.port, 6000);
     assert_eq!(settings.nodes[0].votes, 3);
     assert_eq!(settings.nodes[1].votes, 1);

@@ -59,7 +59,7 @@ pub struct Scenario {
     run: fn(&mut Hosts, &mut Report<'_>) -> Result<(), String>,
 }
 
-const THREE_NODES: ClusterShape = ClusterShape { nodes: 3, witness: false, bypass: false };
+const THREE_NODES: ClusterShape = ClusterShape { nodes: 3, witness: false, long_token: false };
 
 /// Installs the project's libraries into a directory with `install-libs`, which was built next to
 /// `clusterd`.
@@ -148,7 +148,7 @@ pub const SCENARIOS: [Scenario; 11] = [
             ("corosync-qdevice", "corosync-qdevice"),
             ("corosync-qnetd", "corosync-qnetd"),
         ],
-        shape: ClusterShape { nodes: 2, witness: true, bypass: false },
+        shape: ClusterShape { nodes: 2, witness: true, long_token: false },
         run: witness::run,
     },
     Scenario {
@@ -191,7 +191,7 @@ pub const SCENARIOS: [Scenario; 11] = [
             ("ipmitool", "ipmitool"),
             ("dlm_controld", "dlm-controld"),
         ],
-        shape: ClusterShape { bypass: true, ..THREE_NODES },
+        shape: ClusterShape { long_token: true, ..THREE_NODES },
         run: pacemaker::silent_host::run,
     },
     Scenario {

@@ -40,8 +40,8 @@ impl Judgement {
         judgement
     }
 
-    /// The problem that makes the effect of every action unknown. While a member is silent, the
-    /// ring delivers nothing, and an action would run after the next change of membership.
+    /// The problem that makes the effect of every action unknown. While a member is silent, safe
+    /// messages wait, and an action would run after the next change of membership.
     pub(crate) fn obstacle(&self) -> Option<&Problem> {
         self.problems.iter().find(|it| it.code == Code::DaemonDown || is_silence(it))
     }

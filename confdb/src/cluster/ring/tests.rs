@@ -10,7 +10,7 @@ fn defaults_are_those_of_cman() {
     assert_eq!(ring.port, 5405);
     assert_eq!(ring.key, Key::Name(b"x\0\0\0".to_vec()));
     let timers = Timers {
-        bypass: false,
+        bypass: true,
         token: 10_000 * MILLI,
         grace: Duration::ZERO,
         join: 60 * MILLI,

@@ -132,16 +132,13 @@ pub(in crate::cluster) const PAUSE_GRACE: Attribute = Attribute {
         default_text: "token timeout",
     },
     description: "time that a node without a response stays a member, because it may only be \
-                  paused; message delivery is suspended",
+                  paused",
     applies: Applies::Live("applies from the next pause of a node"),
 };
 
-/// Whether a cluster uses the bypass unless its configuration says otherwise.
-const BYPASS_BY_DEFAULT: bool = false;
-
 pub(in crate::cluster) const BYPASS: Attribute = boolean(
     "bypass",
-    BYPASS_BY_DEFAULT,
+    true,
     "with three or more nodes, the others continue to deliver messages while one is silent",
     Applies::Live("applies immediately"),
 );

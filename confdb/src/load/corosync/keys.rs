@@ -9,8 +9,10 @@ pub(super) const SECTIONS: [&str; 7] =
 pub(super) const OBSOLETE: [&str; 7] =
     ["aisexec", "amf", "event", "pload", "qb", "service", "uidgid"];
 
-/// Keys of `totem` that are converted or have the same effect without conversion.
-pub(super) const TOTEM: [&str; 18] = [
+/// Keys of `totem` that are converted or have the same effect without conversion. Only
+/// `clusterd` has `bypass`.
+pub(super) const TOTEM: [&str; 19] = [
+    "bypass",
     "clear_node_high_bit",
     "cluster_name",
     "cluster_uuid",

@@ -34,6 +34,10 @@ pub(super) fn translate(it: &mut Translation<'_>) {
     }
     measured(it, totem);
     times(it, totem);
+    if it.is_on(totem, "bypass") == Some(false) {
+        let position = it.position(totem, "bypass");
+        it.put(it.cman, "bypass", "0", position);
+    }
     let is_knet = transport(it, totem);
     interfaces(it, totem, is_knet);
     selection(it, totem, is_knet);

@@ -536,3 +536,11 @@ fn a_name_that_is_too_long_is_refused_with_the_limit_of_this_format() {
     assert!(problems.contains("has 256 bytes"), "{problems}");
     assert!(!problems.contains("15 characters"), "{problems}");
 }
+
+#[test]
+fn the_bypass_is_on_unless_totem_turns_it_off() {
+    let (on, warnings) = read(PCS_THREE);
+    let (off, same) = read(&with(PCS_THREE, "totem {", "totem {\n    bypass: no"));
+    assert!(on.ring.timers.bypass && !off.ring.timers.bypass);
+    assert_eq!(warnings.len(), same.len(), "{same:?}");
+}

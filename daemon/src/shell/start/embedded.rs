@@ -229,6 +229,7 @@ fn options(setup: &Setup) -> Options {
         corosync_config: PathBuf::new(),
         unused_config: None,
         falls_back: false,
+        is_embedded: true,
         loader: Some(Loader::File),
         loaders: None,
         loader_timeout: Duration::ZERO,

@@ -18,7 +18,7 @@ use super::machine::VirtualHost;
 const KEY: usize = 256;
 
 /// Token timeout of a cluster whose hosts pause, in milliseconds.
-const BYPASS_TOKEN: u32 = 10_000;
+const LONG_TOKEN: u32 = 10_000;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Engine {
@@ -55,14 +55,14 @@ pub struct ClusterShape {
     pub nodes: usize,
     /// An additional host, `witness`, runs the quorum device server.
     pub witness: bool,
-    /// The configuration of `clusterd` turns the bypass on, and the token timeout has room for it.
-    pub bypass: bool,
+    /// The token timeout is long enough to observe the bypass.
+    pub long_token: bool,
 }
 
 impl ClusterShape {
     /// The token timeout in milliseconds; `None` for the daemon's default.
     fn token(&self, setup: &Setup) -> Option<u32> {
-        if self.bypass { Some(BYPASS_TOKEN) } else { setup.token }
+        if self.long_token { Some(LONG_TOKEN) } else { setup.token }
     }
 
     /// Names of the hosts.
@@ -167,9 +167,8 @@ fn cluster_conf(setup: &Setup, shape: &ClusterShape) -> String {
     let device = if shape.witness { cluster_device(shape) } else { String::new() };
     format!(
         "<?xml version=\"1.0\"?>\n<cluster name=\"managers\" config_version=\"1\">\n  \
-         <cman keyfile=\"/etc/cluster/key\"{expected}{bypass}/>\n{token}{device}  <clusternodes>\n{nodes}  \
+         <cman keyfile=\"/etc/cluster/key\"{expected}/>\n{token}{device}  <clusternodes>\n{nodes}  \
          </clusternodes>\n</cluster>\n",
-        bypass = if shape.bypass { " bypass=\"1\"" } else { "" },
         expected = if shape.witness {
             format!(" expected_votes=\"{}\"", shape.nodes + 1)
         } else {

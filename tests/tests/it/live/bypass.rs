@@ -18,10 +18,9 @@ const TOKEN: u32 = 5_000;
 /// Some messages are safe ones, and the writers leave most of the processor to others.
 pub(super) const MIXED: Pace = Pace { interval: Duration::from_millis(5), safe: 50 };
 
-/// Three hosts with the bypass on, and a program on each that writes.
+/// Three hosts, and a program on each that writes.
 fn start(token: u32, pace: Pace) -> (Lab, Replicas) {
-    let conf = THREE.replace("<cman/>", "<cman bypass=\"1\"/>");
-    let mut lab = Lab::new(&Setup::new(&conf, 3).token(token));
+    let mut lab = Lab::new(&Setup::new(THREE, 3).token(token));
     lab.start_all();
     lab.shows(&ALL, "that all have said their release", |status| status.releases.len() == 3);
     let mut replicas = Replicas::new(pace);

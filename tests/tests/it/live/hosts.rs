@@ -83,7 +83,7 @@ impl Hosts {
             keep: false,
             token: None,
         };
-        let shape = ClusterShape { nodes, witness: true, bypass: false };
+        let shape = ClusterShape { nodes, witness: true, long_token: false };
         let place = place::Hosts::new(&setup, &shape).expect("live tests need root");
         let programs = programs.display().to_string();
         Self { place, programs, _libraries: libraries }

@@ -103,9 +103,6 @@ fn the_service_outlives_restarts_of_the_daemons_and_the_loss_of_its_standby_or_w
 #[ignore = "root"]
 fn programs_beside_the_managers_continue_to_write_through_a_power_loss() {
     let (mut site, mut stalls) = (Site::with_token(Layout::Three, 4000), Vec::new());
-    let edit = "sed -i 's|<clusternodes>|<cman bypass=\"1\"/>&|'";
-    site.ok(0, &format!("cluster config show --passwords >/run/new && {edit} /run/new"));
-    site.ok(0, "cluster apply /run/new");
     for (owner, next) in [(0, 1), (1, 0), (0, 1)] {
         site.settle();
         let mut replicas = Replicas::new(Pace { interval: Duration::from_millis(5), safe: 0 });

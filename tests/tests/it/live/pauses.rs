@@ -15,8 +15,19 @@ const PAUSE: Duration = Duration::from_secs(2);
 
 #[test]
 #[ignore = "root"]
+fn pause_grace_keeps_a_bypassed_node_in_the_ring() {
+    pause_twice("", "the token bypasses it", "is back after a bypass of ");
+}
+
+#[test]
+#[ignore = "root"]
 fn pause_grace_keeps_a_paused_node_in_the_ring() {
-    let patient = THREE.replace("<cman/>", "<cman pause_grace=\"10\"/>");
+    pause_twice(" bypass=\"0\"", "waiting up to ", "responded in time");
+}
+
+/// Pauses a host with a grace and without one. `waiting` and `resumed` are parts of the log lines.
+fn pause_twice(attribute: &str, waiting: &str, resumed: &str) {
+    let patient = THREE.replace("<cman/>", &format!("<cman{attribute} pause_grace=\"10\"/>"));
     let setup = Setup::new(&patient, 3).token(1000);
     let mut lab = Lab::new(&setup);
     lab.start_all();
@@ -26,11 +37,11 @@ fn pause_grace_keeps_a_paused_node_in_the_ring() {
     assert!(watches[0].is_quiet(PAUSE), "{}", lab.log(0));
     // A slow member logs this only if the node is still paused.
     for host in [0, 1] {
-        lab.logged(host, "no response from node 3 (iscsi3): waiting up to ");
+        lab.logged(host, &format!("no response from node 3 (iscsi3): {waiting}"));
     }
     drop(paused);
     for host in [0, 1] {
-        lab.logged(host, ": node 3 (iscsi3) responded in time");
+        lab.logged(host, &format!("node 3 (iscsi3) {resumed}"));
     }
     for (host, watch) in watches.iter_mut().enumerate() {
         assert!(watch.is_quiet(Duration::from_millis(100)), "{}", lab.log(host));

@@ -108,7 +108,7 @@ fn a_long_pause_is_tolerated_for_token_and_consensus() {
     let paused = lab.pause(2);
     assert!(watch.is_quiet(Duration::from_secs(14)), "{}", lab.log(0));
     drop(paused);
-    lab.logged(0, "node 3 (node3) responded in time");
+    lab.logged(0, "node 3 (node3) is back after a bypass of ");
     let _paused = lab.pause(2);
     watch.lost(2);
 }

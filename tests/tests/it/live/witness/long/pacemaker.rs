@@ -101,7 +101,7 @@ fn the_host_with_the_resource_wins_a_partition_and_the_other_one_takes_over() {
         keep: false,
         token: None,
     };
-    let place = Hosts::new(&setup, &ClusterShape { nodes: 2, witness: true, bypass: false });
+    let place = Hosts::new(&setup, &ClusterShape { nodes: 2, witness: true, long_token: false });
     let mut place = place.unwrap_or_else(|why| panic!("{why}"));
     if let Err(why) = play(&mut place, &programs.join("cluster-witness")) {
         panic!("{why}\n{}", place.last_log_lines(30));
