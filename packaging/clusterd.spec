@@ -280,7 +280,7 @@ grep -ls 'HOOKS *=.*http' /etc/default/cluster-monitor* /etc/sysconfig/cluster-m
 %enable_once rgmanager.service
 # The new program adopts the running services without interrupting them.
 if [ "$1" != 1 ] && systemctl --quiet is-active rgmanager.service; then
-    systemctl reload rgmanager.service || :
+    systemctl reload rgmanager.service 'cluster-postgresql@*.service' || :
 fi
 
 %preun -n rgmanager

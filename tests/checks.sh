@@ -21,7 +21,7 @@ upgrades='test(/^live::(last_release|packages|upgrades)::/) | binary_id(clusterd
 servers='test(/^runner::tests::servers::/) | binary(stores) & test(long::)'
 # Benchmarks, and tests that a script of their own prepares.
 by_script='test(/^live::(arm64|files::speed)::/) | test(/^live::(history|life|leases::campaign)::long::drawn/)
-    | test(live::leases::speed)'
+    | test(live::leases::speed) | test(/^live::postgresql::(campaign|speed)::/)'
 # Everything else is a test of CI, or of the step `hosts`.
 ci="not (test(/(^|::)long::/) | test(/^(live|directory)::/) - ($ci_live) | test(page::tests::browser) | test(promtool)
     | test(adopt::prediction) | $limits | $searches | $upgrades | $servers)"

@@ -90,6 +90,8 @@ pub enum Backend {
     Script,
     /// The systemd unit in the attribute `unit`.
     Unit,
+    /// `cluster-postgresql`, which keeps a copy of the database on each node.
+    Keeper,
     /// Debian's default server, by the name of its init script on Red Hat. If an attribute needs
     /// the agent, the agent starts a separate server with these default parameters.
     Server(&'static str, Option<(&'static str, Parameters)>),

@@ -123,7 +123,7 @@ pub(super) fn check(reader: &mut Reader<'_>, cluster: &Cluster) {
             report(service, Fault::new(why.to_string()).expected(expected));
         }
         for (object, why) in refusals(tree, service) {
-            let expected = "only addresses, systemd units and checks, or takeover=\"fence\"";
+            let expected = "only ip, systemd, postgresql and checks, or takeover=\"fence\"";
             report(object, Fault::new(why.to_string()).expected(expected));
         }
         for (unit, object) in units(service) {
@@ -167,6 +167,8 @@ fn refusals(tree: &Tree, service: Handle) -> Vec<(Handle, Refusal)> {
             "systemd" => {
                 OTHER_UNITS.iter().any(|it| name.ends_with(it)).then_some(Refusal::Unit(name))
             }
+            // Its disk belongs to one host, and no commit depends on the lease.
+            "postgresql" => None,
             other => Some(Refusal::Resource(other.to_owned())),
         };
         Some((part, why?))

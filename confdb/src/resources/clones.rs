@@ -46,7 +46,7 @@ pub(super) fn short_agent(agent: &str) -> &str {
 pub fn is_single_node(kind: &str, get: impl Fn(&str) -> Option<String>) -> bool {
     let is_local = |name: String| !SHARED_FILE_SYSTEMS.contains(&name.as_str());
     match kind {
-        "ip" | "lvm" | "drbd" | "vm" => true,
+        "ip" | "lvm" | "drbd" | "vm" | "postgresql" => true,
         "clusterfs" => get("fstype").is_some_and(is_local),
         "ocf" => match short_agent(&get("type").unwrap_or_default()) {
             "Filesystem" => exclusive("fs", get).is_some(),

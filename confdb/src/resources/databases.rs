@@ -24,6 +24,17 @@ pub(super) const TYPES: &[ResourceType] = &[
         )
     },
     ResourceType {
+        // A start includes the replay of the log.
+        timeouts: (86_400, 180),
+        checks: &[(0, 1)],
+        max_uses: Some(1),
+        levels: Some((6, 1)),
+        packages: "postgresql",
+        notes: "`name=\"15/main\"`. Each node has a copy, and no commit is lost: see \
+                [PostgreSQL](postgresql.md)",
+        ..kind("postgresql", Backend::Keeper, &[NAME, manager("min_copies").flags("c")])
+    },
+    ResourceType {
         server: several("postgresql", &["config_file"], &["/var/lib/pgsql/data/postgresql.conf"]),
         packages: "postgresql",
         notes: "`config_file=\"/etc/postgresql/15/main/postgresql.conf\"`, or the file in a data \

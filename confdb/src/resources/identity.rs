@@ -38,6 +38,7 @@ pub fn exclusive_names(kind: &str, get: impl Fn(&str) -> Option<String>) -> Vec<
         "LVM" => group("volgrpname"),
         "lvm" => group("vg_name"),
         "drbd" => get("resource").map(|name| format!("the DRBD resource {name}")),
+        "postgresql" => get("name").map(|name| format!("the database {name}")),
         _ => get("device").map(|device| disk(&device)),
     };
     Vec::from_iter(name)

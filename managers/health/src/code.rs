@@ -174,6 +174,10 @@ codes! {
     NodesLocked, "nodes_locked", Waiting, Warning, "no service may start on some members";
     PromotionVetoed, "promotion_vetoed", Waiting, Warning,
         "the agent of an instance forbids its promotion";
+    DatabaseAlone, "database_alone", Waiting, Warning,
+        "no standby of a PostgreSQL database can take over";
+    CopyImpaired, "copy_impaired", Waiting, Warning,
+        "a copy of a PostgreSQL database does not stream, or its keeper has an error";
     CrashLoop, "crash_loop", Waiting, Warning, "a service was restarted 3 times in 15 minutes";
     StartFailed, "start_failed", Waiting, Warning,
         "a service runs, and its last start on another node has failed";
@@ -199,7 +203,7 @@ codes! {
     RegisterSetAside, "register_set_aside", Waiting, Note,
         "a node keeps a record that was damaged, given up, or of another cluster";
     RegisterIdle, "register_idle", Waiting, Note,
-        "the register waits or is damaged, and no files or clones need it";
+        "the register waits or is damaged, and no files, clones or databases need it";
     Maintenance, "maintenance", Maintenance, Note, "the maintenance mode is on";
     NodeStandby, "node_standby", NodeStandby, Note, "a node is in standby";
     NoMulticast, "no_multicast", NoMulticast, Note, "a member gets unicast copies";

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use runtime::control::{self, Question};
 use serde::{Deserialize, Serialize};
-use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::UnixStream;
 use tokio::sync::watch;
 
@@ -87,13 +86,10 @@ pub async fn follow(run_dir: PathBuf, views: watch::Sender<View>) {
 }
 
 async fn read_views(run_dir: &Path, views: &watch::Sender<View>) -> io::Result<()> {
-    let mut stream = UnixStream::connect(run_dir.join(Request::SOCKET)).await?;
-    stream.write_all(format!("{}\n", serde_json::to_string(&Request::Follow)?).as_bytes()).await?;
-    let mut lines = BufReader::new(stream).lines();
-    while let Some(line) = lines.next_line().await? {
-        if let Reply::Update(Update::View(view)) = serde_json::from_str(&line)? {
+    let mut replies = control::Replies::to(run_dir, &Request::Follow).await?;
+    loop {
+        if let Reply::Update(Update::View(view)) = replies.next().await? {
             views.send_replace(view);
         }
     }
-    Ok(())
 }

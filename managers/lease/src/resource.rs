@@ -14,6 +14,9 @@ use crate::cgroup;
 /// Leaves room for the name of the guard in the 255 bytes of a unit's name.
 const MAX_NAME_LEN: usize = 220;
 
+/// Prefix of the name of a [`Resource::Primary`].
+pub const PRIMARY: &str = "primary:";
+
 const WANTED: &str = ".wanted";
 const HELD: &str = ".held";
 
@@ -23,6 +26,9 @@ pub enum Resource {
     Address(IpAddr),
     /// The name without `.service`.
     Unit(String),
+    /// A unit while it is the primary of a database. It writes only to a disk of its own host, so a
+    /// killed process that still waits for that disk harms no other owner.
+    Primary(String),
 }
 
 impl Resource {
@@ -31,7 +37,11 @@ impl Resource {
     pub fn parse(name: &str) -> Option<Self> {
         let is_plain = |it: char| it.is_ascii_alphanumeric() || ":-_.\\@".contains(it);
         let is_unit = (1..=MAX_NAME_LEN).contains(&name.len()) && name.chars().all(is_plain);
-        name.parse().map(Self::Address).ok().or(is_unit.then(|| Self::Unit(name.to_owned())))
+        let unit = || match name.strip_prefix(PRIMARY) {
+            Some(unit) => Self::Primary(unit.to_owned()),
+            None => Self::Unit(name.to_owned()),
+        };
+        name.parse().map(Self::Address).ok().or(is_unit.then(unit))
     }
 
     /// The name of its lease on all hosts.
@@ -40,6 +50,7 @@ impl Resource {
         match self {
             Self::Address(address) => address.to_string(),
             Self::Unit(name) => name.clone(),
+            Self::Primary(name) => format!("{PRIMARY}{name}"),
         }
     }
 
@@ -53,14 +64,14 @@ impl Resource {
     pub(crate) fn remove(&self) -> io::Result<()> {
         match self {
             Self::Address(ip) => address::delete(*ip),
-            Self::Unit(name) => cgroup::kill(&format!("{name}.service")),
+            Self::Unit(name) | Self::Primary(name) => cgroup::kill(&format!("{name}.service")),
         }
     }
 
     /// Waits a while until nothing of a removed resource runs.
     pub(crate) fn await_end(&self) -> io::Result<()> {
         match self {
-            Self::Address(_) => Ok(()),
+            Self::Address(_) | Self::Primary(_) => Ok(()),
             Self::Unit(name) => cgroup::await_empty(&format!("{name}.service")),
         }
     }

@@ -32,6 +32,8 @@ pub enum ResourceBackend {
     Script(PathBuf),
     /// Name of a systemd unit.
     Unit(String),
+    /// The primary of a database, which its keeper runs.
+    Database(postgresql::Instance),
     /// Path of a custom rgmanager agent. It receives all attributes.
     Own(PathBuf),
     /// The resource cannot be started. Contains the reason and a hint for the operator.
@@ -81,6 +83,13 @@ pub(crate) fn find(kind: &Type, name: &str, given: &Attributes) -> ResourceBacke
         Backend::Group => ResourceBackend::Nothing,
         Backend::Script => ResourceBackend::Script(given.get("file").unwrap_or_default().into()),
         Backend::Unit => ResourceBackend::Unit(unit(name)),
+        Backend::Keeper if given.get("min_copies").is_some_and(|it| !["1", "2"].contains(&it)) => {
+            ResourceBackend::Missing("min_copies can be 1 or 2".to_owned())
+        }
+        Backend::Keeper => match name.parse() {
+            Ok(instance) => ResourceBackend::Database(instance),
+            Err(why) => ResourceBackend::Missing(why.to_string()),
+        },
         Backend::Unsupported(why) => ResourceBackend::Missing(why.to_owned()),
         Backend::Agent(agent, parameters) => agent_backend(known, agent, parameters, name, given),
         Backend::Server(_, Some((agent, parameters))) if !given.parameters(known).is_empty() => {

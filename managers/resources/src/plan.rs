@@ -7,6 +7,7 @@
 
 pub(crate) mod claims;
 mod clones;
+mod databases;
 mod domains;
 mod leases;
 mod policy;

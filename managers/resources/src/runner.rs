@@ -421,6 +421,7 @@ fn unit_of(resource: &Resource, host: &Host) -> Option<String> {
         },
         ResourceBackend::Nothing
         | ResourceBackend::Ocf { .. }
+        | ResourceBackend::Database(_)
         | ResourceBackend::Own(_)
         | ResourceBackend::Missing(_) => None,
     };

@@ -178,6 +178,34 @@ async fn write(to: &mut (impl AsyncWriteExt + Unpin), answer: &impl Serialize) -
     to.write_all(&line).await
 }
 
+/// The replies to one request, for a client with a tokio runtime.
+#[derive(Debug)]
+pub struct Replies<Q> {
+    lines: tokio::io::Lines<BufReader<UnixStream>>,
+    questions: std::marker::PhantomData<Q>,
+}
+
+impl<Q: Question> Replies<Q> {
+    /// Sends a request to the manager whose socket is in `run_dir`.
+    ///
+    /// # Errors
+    /// The manager is not running.
+    pub async fn to(run_dir: &Path, request: &Q) -> io::Result<Self> {
+        let mut stream = UnixStream::connect(run_dir.join(Q::SOCKET)).await?;
+        write(&mut stream, request).await?;
+        Ok(Self { lines: BufReader::new(stream).lines(), questions: std::marker::PhantomData })
+    }
+
+    /// Waits for the next reply.
+    ///
+    /// # Errors
+    /// The connection was closed.
+    pub async fn next(&mut self) -> io::Result<Q::Answer> {
+        let line = self.lines.next_line().await?.ok_or(io::ErrorKind::UnexpectedEof)?;
+        Ok(serde_json::from_str(&line)?)
+    }
+}
+
 /// Client side of the control socket, blocking.
 #[derive(Debug)]
 pub struct Asker<Q> {

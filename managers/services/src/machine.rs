@@ -13,6 +13,7 @@ pub(crate) mod changes;
 pub(crate) mod claims;
 mod clones;
 mod command;
+mod databases;
 mod explain;
 mod forbidden;
 mod freezes;
@@ -121,6 +122,9 @@ pub struct Services {
     /// The lease of each service. Only in the copy of the state that clients get.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) lease_status: BTreeMap<String, LeaseStatus>,
+    /// The copies of the database of each service. Only in the copy of the state that clients get.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) databases: BTreeMap<String, postgresql::view::View>,
     /// The addresses of each service. Only in the copy of the state that clients get.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) addresses: BTreeMap<String, Vec<String>>,

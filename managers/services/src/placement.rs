@@ -68,6 +68,8 @@ pub enum Refusal {
     Elsewhere(String),
     /// The service runs only beside an instance of this clone, and none is running there.
     NoInstance(String),
+    /// The copy of its database there cannot become the primary, for this reason.
+    Unfit(String),
 }
 
 impl Refusal {
@@ -86,6 +88,7 @@ impl Refusal {
             Self::Exclusive => "another service is there, and one of them runs alone".to_owned(),
             Self::Apart(other) => format!("{other} is there, and the two never share a node"),
             Self::Elsewhere(leader) => health::services::runs_with(leader),
+            Self::Unfit(why) => why.clone(),
             Self::NoInstance(clone) => format!("it needs {clone}, which does not run there"),
         }
     }

@@ -93,6 +93,9 @@ pub struct Policy {
     /// The names of its leases. Without any, its failover waits for fencing.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub leases: BTreeSet<String>,
+    /// Its PostgreSQL database, such as `15/main`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub database: Option<String>,
 }
 
 impl Default for Policy {
@@ -111,6 +114,7 @@ impl Default for Policy {
             fences: true,
             claims: BTreeSet::new(),
             leases: BTreeSet::new(),
+            database: None,
         }
     }
 }
@@ -123,13 +127,14 @@ impl ClusterPolicy {
         standby.map(|node| node.name.clone()).collect()
     }
 
-    /// Drops the claims and the leases, as a manager of the last release does.
+    /// Drops the claims, the leases and the databases, as a manager of the last release does.
     pub(crate) fn drop_claims(&mut self) {
         let of_clones = self.clones.values_mut().flat_map(|ClonePolicy { instance, primary }| {
             primary.iter_mut().map(|(_, policy)| policy).chain([instance])
         });
         self.services.values_mut().chain(of_clones).for_each(|policy| policy.claims.clear());
         self.services.values_mut().for_each(|policy| policy.leases.clear());
+        self.services.values_mut().for_each(|policy| policy.database = None);
         self.leases_suffice = false;
     }
 

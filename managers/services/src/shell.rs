@@ -10,6 +10,7 @@ mod claims;
 mod clients;
 pub mod control;
 mod copies;
+mod databases;
 pub(crate) mod events;
 mod fence_client;
 mod fence_domain;
@@ -51,6 +52,7 @@ use tokio::task::JoinSet;
 use self::checks::Checks;
 use self::control::{ControlRequest, ServiceView};
 use self::copies::Copies;
+use self::databases::Databases;
 use self::jobs::{Jobs, News, SLOW_ACTION};
 use self::journal::Journal;
 use self::leases::Leases;
@@ -110,6 +112,7 @@ pub struct Manager {
     stored_claims: Option<ServiceClaims>,
     checks: Checks,
     providers: Providers,
+    databases: Databases,
     copies: Copies,
     failed_starts: Store<FailedStarts>,
     freezes: Store<Freezes>,
@@ -187,6 +190,8 @@ enum Own {
     Job(News),
     Chore(Chore),
     Register(Box<Update>),
+    /// The view of a database has changed.
+    Database,
     /// The fence domain, the witness, an agent's veto, a check's result or a file has changed.
     Changed,
 }
@@ -245,6 +250,7 @@ impl Manager {
             jobs,
             stored_claims: None,
             providers: Providers::default(),
+            databases: Databases::default(),
             copies: Copies::default(),
             failed_starts: Store::open(&paths.lib_dir.join(FAILED_STARTS), status.me.id, &journal),
             freezes: Store::open(&paths.lib_dir.join(FREEZES), status.me.id, &journal),
@@ -310,6 +316,7 @@ impl Manager {
                 }
                 Event::Own(Own::Chore(chore)) => self.on_chore(chore),
                 Event::Own(Own::Register(update)) => self.on_register(*update),
+                Event::Own(Own::Database) => self.on_database(),
                 Event::Own(Own::Changed) => self.defer(Input::Nothing),
                 Event::Timeout => {}
                 Event::Request(request) => self.handle(request),
@@ -358,7 +365,7 @@ impl Manager {
             let now = Instant::now();
             let settled = Some(self.changed + SETTLED).filter(|at| *at > now);
             let agent = self.checks.deadlines().chain(self.changes.deadlines());
-            let agent = agent.chain(self.providers.deadlines());
+            let agent = agent.chain(self.providers.deadlines()).chain(self.databases.deadlines());
             let agent = agent.chain(self.node_agent.deadline()).min().map(|at| self.began + at);
             let slow = self.jobs.is_working().then_some(self.stepped + SLOW_ACTION);
             let times = [agent, settled, slow, self.guard_at, self.requests.deadline()];
@@ -385,6 +392,7 @@ impl Manager {
                 () = self.witness.changed() => Own::Changed,
                 () = self.checks.changed() => Own::Changed,
                 () = self.providers.changed() => Own::Changed,
+                () = self.databases.changed() => Own::Database,
                 () = self.copies.changed() => Own::Changed,
                 () = self.leases.changed() => Own::Changed,
             }
@@ -435,6 +443,18 @@ impl Manager {
                 let report = HealthReport::Repaired(words);
                 self.replica.send(Message::Health(service, report, unix_millis() / 1000));
             }
+        }
+    }
+
+    fn on_database(&mut self) {
+        self.defer(Input::Nothing);
+        self.publish();
+    }
+
+    /// Sends the state to the clients that follow it.
+    fn publish(&self) {
+        if self.views.receiver_count() > 0 {
+            self.views.send_replace(self.view());
         }
     }
 
@@ -512,6 +532,7 @@ impl Manager {
         self.jobs.defer_changes(self.node_agent.deferred_changes());
         self.jobs.configure(settings.services);
         self.providers.configure(self.version, &self.jobs);
+        self.databases.configure(&self.paths.run_dir, &self.jobs);
         self.installation = JoinSet::new();
         if let Some((types, tree)) = settings.lacks_agent.map(|it| *it) {
             self.installation.spawn(types.await_change(tree, resources::Folders::default()));
@@ -537,9 +558,7 @@ impl Manager {
         self.events.append(entries.into_iter());
         self.step(Input::Nothing);
         self.answer();
-        if self.views.receiver_count() > 0 {
-            self.views.send_replace(self.view());
-        }
+        self.publish();
     }
 
     /// Follows the freezes of the state, which is `None` while this node may not act.
@@ -573,7 +592,8 @@ impl Manager {
         let acting = (standing == Standing::Acting).then_some(&*services);
         let reports = self.checks.step(now, self.me, acting, |name| self.jobs.is_in_flux(name));
         let routings = self.providers.step(now, self.me, acting, &self.jobs);
-        reports.into_iter().chain(routings).for_each(|it| self.replica.send(it));
+        let fitness = self.databases.step(now, self.me, acting);
+        reports.into_iter().chain(routings).chain(fitness).for_each(|it| self.replica.send(it));
         self.report_changes(now, acting);
         self.store_freezes(acting);
         self.store_lost_nodes(acting);

@@ -69,6 +69,11 @@ pub struct Image {
     pub provisioning: bool,
     /// Whether keepalived and `nft` are installed in addition to those of the tutorial.
     pub keepalived: bool,
+    /// Whether only PostgreSQL, `sshd` and `nft` are installed, and the hosts may change their
+    /// addresses.
+    pub database: bool,
+    /// Whether Patroni and etcd are installed in addition to these.
+    pub patroni: bool,
     /// Whether each host has a file system of its own, which can be frozen.
     pub disks: bool,
     /// Path below `/`, content and permissions of each file.
@@ -176,7 +181,7 @@ impl Machines {
             _remover: remover,
             scratch,
             layers,
-            addresses: image.tutorial,
+            addresses: image.tutorial || image.database,
             _alone: None,
         })
     }

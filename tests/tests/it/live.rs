@@ -59,6 +59,7 @@ mod pages;
 mod path_changes;
 mod path_mtu;
 mod pauses;
+mod postgresql;
 mod quorum_disk;
 mod quorum_loss;
 mod relays;

@@ -125,7 +125,7 @@ impl Facts {
         Assessment::of(&self.sources(), now)
     }
 
-    /// Whether it is known that no group of files and no clone needs the register.
+    /// Whether it is known that no group of files, clone or database needs the register.
     #[must_use]
     pub fn is_register_idle(&self) -> bool {
         is_register_idle(&self.sources())
@@ -154,7 +154,9 @@ fn is_register_idle(sources: &Sources<'_>) -> bool {
         |it: &NodeFaults| it.is_complete() && it.of_kind(FaultKind::NeedsFiles).next().is_none();
     let has_no_primary = |view: &ServiceView| {
         let policies = view.services.policies();
-        !policies.nodes.is_empty() && policies.clones.values().all(|it| it.primary.is_none())
+        !policies.nodes.is_empty()
+            && policies.clones.values().all(|it| it.primary.is_none())
+            && !view.services.has_database()
     };
     !sources.faults.is_empty()
         && sources.faults.iter().all(has_no_files)

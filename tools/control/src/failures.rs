@@ -22,9 +22,8 @@ pub(crate) fn problems(view: &ServiceView, now: i64) -> Vec<Problem> {
             missing_part_problem(view, name),
         ]
     };
-    names
-        .flat_map(|name| of(name).into_iter().flatten().chain(standby_problems(view, name)))
-        .collect()
+    let elsewhere = |name| [standby_problems(view, name), crate::database_problems(view, name)];
+    names.flat_map(|name| of(name).into_iter().flatten().chain(elsewhere(name).concat())).collect()
 }
 
 /// The problems of a service on the nodes that do not run it: failed starts and `ready`

@@ -13,6 +13,7 @@
 //! its replicated state machine, so that callers apply the same rules as the manager itself.
 
 mod adoption;
+mod database;
 mod facts;
 mod failures;
 mod files;
@@ -39,6 +40,7 @@ pub use services::shell::control::{
 };
 
 pub use self::adoption::{adoption_journal, unfinished_adoption, upgrade_journal};
+pub use self::database::{copy_lines, database_problems};
 pub use self::facts::{Assessment, Facts, Sources, modes};
 pub use self::failures::{
     action_text, check_problem, checks_text, missing_part_problem, restarts_text, standby_problems,
@@ -52,6 +54,7 @@ pub use self::witness::{Witness, ask_witness, witness};
 pub use fence::tools::HostPaths;
 pub use fence::watchdog;
 pub use fence::{FENCING_LOG, LogEntry, SERVICE_LOG, is_guest, read_events};
+pub use postgresql;
 pub use resources::Routing;
 pub use runtime::files::Kept as KeptFiles;
 pub use runtime::witness as vote;

@@ -5,6 +5,8 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use postgresql::Instance;
+use postgresql::control::{Reply as KeeperReply, Request as KeeperRequest};
 use runtime::control::{Asker, Question};
 use runtime::files;
 
@@ -119,6 +121,21 @@ impl Managers {
             files::Reply::Done => Ok(()),
             files::Reply::Refused(why) => Err(Unknown::Refused(why)),
             files::Reply::Summary(_) | files::Reply::Kept(_) => Err(wrong_reply()),
+        }
+    }
+
+    /// Sends a request without a result to the keeper of a database.
+    ///
+    /// # Errors
+    /// `cluster-postgresql` does not reply, or refuses.
+    pub fn tell_keeper(&self, database: &Instance, request: &KeeperRequest) -> Result<(), Unknown> {
+        let keeper = Self::in_dir(&database.directory(&self.run_dir));
+        match keeper.send(request, self.query_timeout)? {
+            KeeperReply::Done => Ok(()),
+            KeeperReply::Refused(why) => Err(Unknown::Refused(why)),
+            KeeperReply::Status(_) | KeeperReply::View(_) | KeeperReply::Follow(_) => {
+                Err(wrong_reply())
+            }
         }
     }
 

@@ -218,6 +218,13 @@ pub const METRICS: &[Metric] = &[
         "service",
         "1 for a service with 3 such restarts in the last 15 minutes",
     ),
+    gauge(
+        "clusterd_database_copy",
+        "service node role",
+        "1 for each copy of a database; its role is primary, partner or spare",
+    ),
+    gauge("clusterd_database_can_take_over", "service node", "1 for a standby with every commit"),
+    gauge("clusterd_database_lag_bytes", "service node", "WAL that a standby has not replayed"),
     gauge("clusterd_service_check_failed", "service", "1 for a service whose health check fails"),
     gauge(
         "clusterd_service_ready",

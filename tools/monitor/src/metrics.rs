@@ -163,6 +163,17 @@ fn fence_values(values: &mut Values, view: &View) {
     }
 }
 
+fn database_values(values: &mut Values, view: &ServiceView, name: &str) {
+    for (id, copy) in view.services.database(name).into_iter().flat_map(|it| &it.copies) {
+        let (node, role) = (view.services.policies().name(*id), copy.role.to_string());
+        values.add("clusterd_database_copy", &[name, &node, &role], 1.0);
+        values.flag("clusterd_database_can_take_over", &[name, &node], copy.can_take_over);
+        if let Some(lag) = copy.lag {
+            values.add("clusterd_database_lag_bytes", &[name, &node], float(lag));
+        }
+    }
+}
+
 fn service_values(values: &mut Values, view: &ServiceView) {
     values.flag("clusterd_maintenance", &[], view.services.policies().maintenance);
     let now = jiff::Timestamp::now().as_second();
@@ -184,6 +195,7 @@ fn service_values(values: &mut Values, view: &ServiceView) {
         for (node, it) in view.readiness(name) {
             values.flag("clusterd_service_ready", &[name, &node], it == Readiness::Ready);
         }
+        database_values(values, view, name);
         let since = float(service.since);
         values.add("clusterd_service_since_timestamp_seconds", &[name], since);
     }

@@ -261,11 +261,12 @@ pub(super) fn stopped_services(cluster: &dyn Backend) -> Vec<Finding> {
 fn impairments(view: &ServiceView, name: &str) -> Vec<Finding> {
     let found = check_problem(view, name).into_iter().chain(standby_problems(view, name));
     let found = found.chain(control::provider_problem(view, name));
+    let found = found.chain(control::database_problems(view, name));
     let finding = |it: health::Problem| {
         let finding = Finding::new(format!("{}: {}", it.what, it.why), it.remedy);
         if it.code.severity() == Severity::Critical { finding } else { finding.into_warning() }
     };
-    found.map(finding).collect()
+    found.map(finding).chain(service::database::differences(view, name)).collect()
 }
 
 /// Leaves out nodes that ignore the packets of the others for a known reason, such as another key.

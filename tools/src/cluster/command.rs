@@ -68,6 +68,8 @@ pub(super) enum Step {
     WaitOn(String, Vec<String>),
     /// Waits for the state with this description. The function returns what is still missing.
     Until(String, Box<dyn FnMut() -> Option<String>>),
+    /// Like `Until`, for long work. It prints the progress, and times out only if there is none.
+    Track(String, Box<dyn FnMut() -> Option<Progress>>),
     /// Prints a line.
     Note(String),
     /// Prints a warning, unless the plan has the same one.
@@ -76,6 +78,19 @@ pub(super) enum Step {
     /// Makes the change with this description, whose parts depend on each other's output. It
     /// returns further steps. A dry run only prints the description.
     Call(String, Box<dyn FnOnce() -> Checked<Vec<Step>>>),
+}
+
+/// The state of unfinished work.
+pub(super) struct Progress {
+    pub(super) line: String,
+    /// The amount so far, if it is known.
+    pub(super) done: Option<u64>,
+}
+
+impl Progress {
+    pub(super) fn waiting(line: impl Into<String>) -> Self {
+        Self { line: line.into(), done: None }
+    }
 }
 
 impl Step {
@@ -137,7 +152,7 @@ pub(super) struct Plan {
 impl Plan {
     /// Sets the closing line, unless the plan only waits.
     pub(super) fn with_result(self, result: String) -> Self {
-        let waits = |step: &Step| matches!(step, Step::Wait(_) | Step::Later(_));
+        let waits = |step: &Step| matches!(step, Step::Wait(_) | Step::Track(..) | Step::Later(_));
         if self.steps.iter().all(waits) { self } else { Self { result, ..self } }
     }
 }

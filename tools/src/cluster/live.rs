@@ -199,7 +199,10 @@ pub(super) fn location(facts: &Facts, name: &str) -> String {
     let owners = running.filter_map(|(_, it)| it.owner);
     let owners: Vec<String> = owners.map(|id| view.services.policies().name(id)).collect();
     if !owners.is_empty() {
-        return format!("{name} runs on {}", list(&owners));
+        let successor = view.services.database(name).and_then(|it| it.successor());
+        let node = successor.map(|id| view.services.policies().name(id));
+        let partner = node.map(|it| format!("; {it} has every commit")).unwrap_or_default();
+        return format!("{name} runs on {}{partner}", list(&owners));
     }
     let state = view.condition(first).state;
     match view.services.remedy(first, &view.members) {
@@ -210,8 +213,9 @@ pub(super) fn location(facts: &Facts, name: &str) -> String {
     }
 }
 
-/// Whether the cluster is known to have a promotable clone.
+/// Whether the cluster is known to have a promotable clone or a database.
 pub(super) fn has_primary(facts: &Facts) -> bool {
     let mut clones = facts.services.iter().flat_map(|it| it.services.policies().clones.values());
     clones.any(|it| it.primary.is_some())
+        || facts.services.as_ref().is_ok_and(|it| it.services.has_database())
 }

@@ -3,9 +3,10 @@
 //!
 //! The command finds the [`Loss`], and prints it. With `--force`, it then restores the quorum
 //! ([`votes`]), keeps the configuration ([`version`], [`rival`]), begins a new era of the register,
-//! and releases the groups of files and the clones. Each part fails if the side is no longer the
-//! one that was shown, and none stays pending. A failure reports the [`progress`].
+//! and releases the groups of files, the clones and the databases. Each part fails if the side is
+//! no longer the one that was shown, and none stays pending. A failure reports the [`progress`].
 
+mod databases;
 mod progress;
 mod rival;
 mod version;
@@ -25,6 +26,7 @@ use control::{KeptFiles, Managers, Unknown};
 use health::picture::{Picture, is_there};
 use text::{printable, quote};
 
+use self::databases::DatabaseLoss;
 use self::progress::{Part, Progress};
 use self::rival::Kept;
 use self::votes::Override;
@@ -84,6 +86,9 @@ struct Loss {
     clones: Vec<CloneLoss>,
     /// The promotable clones that the register does not know.
     unrecorded: Vec<String>,
+    databases: Vec<DatabaseLoss>,
+    /// The other services with a database. An old register may name an outdated copy of each.
+    other_databases: Vec<String>,
 }
 
 impl Session<'_, '_, '_> {
@@ -216,6 +221,9 @@ impl Loss {
         let clones = view.as_ref().map(clones::losses).unwrap_or_default();
         unrecorded.retain(|name| clones.iter().all(|it| it.name != *name));
         let waits = |it: Why| it != Why::OldRelease && (it != Why::Unused || is_needed);
+        let databases = DatabaseLoss::all();
+        let mut other_databases = super::service::database::services(&conf.tree);
+        other_databases.retain(|name| databases.iter().all(|it| it.name() != name));
         Ok(Self {
             side: Side { here: here.to_owned(), absent: absent(&picture) },
             votes: Override::of(&picture, conf)?,
@@ -225,6 +233,8 @@ impl Loss {
             is_current: view.as_ref().is_some_and(View::is_current),
             clones,
             unrecorded,
+            databases,
+            other_databases,
             register: view.filter(|_| why.is_some_and(waits)),
             files,
             are_files_unknown,
@@ -234,6 +244,7 @@ impl Loss {
     fn waits(&self) -> bool {
         self.votes.is_some()
             || self.register.is_some()
+            || !self.databases.is_empty()
             || self.files.iter().any(|it| it.needs_consent)
             || self.clones.iter().any(|it| it.needs_consent && it.keeps.is_some())
     }
@@ -346,6 +357,12 @@ impl Loss {
             let copy = it.keeps.map(|id| format!("the copy on {}", self.name(id)));
             (format!("service {}", it.name), copy.unwrap_or_else(|| "no known copy".to_owned()))
         }));
+        kept.extend(self.databases.iter().map(|it| {
+            (format!("service {}", it.name()), format!("the copy on {}", self.name(it.keeps())))
+        }));
+        let named =
+            |name| (format!("service {name}"), "the last copy that this side knows".to_owned());
+        kept.extend(self.other_databases.iter().filter(|_| self.register.is_some()).map(named));
         let any = |name| (format!("service {name}"), "no known copy".to_owned());
         kept.extend(self.unrecorded.iter().map(any));
         let width = kept.iter().map(|(name, _)| name.len()).max().unwrap_or(0);
@@ -401,11 +418,20 @@ impl Loss {
         Finding::problem([here], what, remedy)
     }
 
-    /// The parts for the register, the clones and the files.
+    /// The parts for the register, the clones, the databases and the files.
     fn into_parts(self) -> Vec<Part> {
         let (is_repair, mut parts) = (self.is_repair(), Vec::new());
         let may_lack_clones = !is_repair && self.unrecorded.is_empty();
-        let Self { side, register, is_current, files, are_files_unknown, mut clones, .. } = self;
+        let Self {
+            side,
+            register,
+            is_current,
+            files,
+            are_files_unknown,
+            mut clones,
+            databases,
+            ..
+        } = self;
         let is_used = is_current || register.is_some();
         let part = |subject: &str, work: Work| {
             (subject.to_owned(), vec![side.call(format!("let {subject} continue"), work)])
@@ -428,6 +454,10 @@ impl Loss {
         for clone in clones {
             let subject = format!("service {}", clone.name);
             parts.push(part(&subject, Box::new(move |daemon| accept_clone(daemon, &clone))));
+        }
+        for database in databases {
+            let subject = format!("service {}", database.name());
+            parts.push((subject.clone(), vec![database.accept(&side, &subject)]));
         }
         // A missing cluster-files fails this part, and must not keep the clones waiting.
         if !files.is_empty() || are_files_unknown {

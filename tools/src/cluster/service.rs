@@ -3,6 +3,7 @@
 //! Before a change, the nodes check whether they could start the service. After it, the command
 //! waits until the service runs. A service is stopped before it is removed.
 
+pub(super) mod database;
 pub(super) mod hosts;
 mod lease;
 pub(super) mod options;
@@ -37,6 +38,8 @@ impl Session<'_, '_, '_> {
                 return self.edit(*options, |draft| {
                     let added = if *clone || *promotable {
                         plan::add_clone(&mut draft.editor, name, parts, *promotable)
+                    } else if let Some(service) = database::added_before(draft, name, parts) {
+                        Ok(service)
                     } else {
                         plan::add(&mut draft.editor, name, parts)
                     };
@@ -96,6 +99,7 @@ impl Session<'_, '_, '_> {
 /// Activates a new or changed service, and waits until it runs.
 fn activate(draft: &Draft, service: &Service) -> Checked<Plan> {
     let mut plan = gate::config::check(draft, Words::New)?;
+    database::convert(draft, service, &mut plan)?;
     if let Err(why) = &draft.facts.services {
         let remedy = "systemctl start rgmanager; the service starts with it";
         plan.findings.push(Finding::warning(
@@ -109,11 +113,14 @@ fn activate(draft: &Draft, service: &Service) -> Checked<Plan> {
         let runs = Condition::Running(vec![service.id()]);
         let is_down = draft.facts.services.is_ok() && runs.check(&draft.facts).is_err();
         plan.steps.extend(is_down.then_some(Step::Wait(runs)));
+        database::await_copies(draft, service, &mut plan);
         return Ok(plan);
     }
     let primary = service.primary(draft.editor.tree());
     plan.shown = std::iter::once(service).chain(&primary).map(Service::id).collect();
     lease::complete(draft, service, &mut plan)?;
+    database::await_copies(draft, service, &mut plan);
+    database::release(draft, &mut plan);
     Ok(plan.with_result(String::new()))
 }
 
@@ -143,6 +150,7 @@ fn remove(draft: &mut Draft, name: &str) -> Checked<Plan> {
     }
     plan.steps.splice(0..0, stops);
     plan.recovery = format!("{} explains its state", gate::show_command(&id));
+    database::release(draft, &mut plan);
     Ok(plan.with_result(format!("{id} is stopped and removed")))
 }
 

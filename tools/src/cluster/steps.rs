@@ -15,7 +15,7 @@ use serde_json::json;
 use text::printable_lines;
 
 use super::backend::{Backend, Source};
-use super::command::{Checked, Detail, Plan, Step};
+use super::command::{Checked, Detail, Plan, Progress, Step};
 use super::condition::{Condition, Unmet};
 use super::edit::Editor;
 use super::execute::{FailedStep, write_command};
@@ -185,6 +185,7 @@ impl<'a> Steps<'a> {
             }
             Step::WaitOn(host, services) => self.wait_on(&host, &services),
             Step::Until(what, missing) => self.wait(&what, missing),
+            Step::Track(what, progress) => self.track(&what, progress),
             Step::Note(line) => {
                 if !self.dry_run {
                     self.print(line);
@@ -458,6 +459,23 @@ impl<'a> Steps<'a> {
         mut missing: impl FnMut() -> Option<String>,
     ) -> StepResult {
         self.poll(what, || missing().map_or(Ok(()), |why| Err(Unmet::Pending(why))))
+    }
+
+    fn track(&mut self, what: &str, mut progress: impl FnMut() -> Option<Progress>) -> StepResult {
+        let (recorded, mut last) = (self.outcome.steps.len() + 1, Progress::waiting(""));
+        loop {
+            let mut next = None;
+            self.wait(what, || {
+                next = progress();
+                next.take_if(|it| it.done.is_none() || it.done == last.done).map(|it| it.line)
+            })?;
+            self.outcome.steps.truncate(recorded);
+            let Some(next) = next else { return Ok(()) };
+            if next.line != last.line {
+                self.print(&next.line);
+            }
+            last = next;
+        }
     }
 
     fn wait_on(&mut self, host: &str, services: &[String]) -> StepResult {

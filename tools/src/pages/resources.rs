@@ -36,6 +36,7 @@ fn backend(kind: &ResourceType) -> String {
         Backend::Agent(agent, _) => short(agent),
         Backend::Script => "the program itself".to_owned(),
         Backend::Unit => "`systemctl`".to_owned(),
+        Backend::Keeper => "`cluster-postgresql`".to_owned(),
         Backend::Server(_, Some((agent, _))) => format!("its unit, or {}", short(agent)),
         Backend::Server(_, None) => "its unit or init script".to_owned(),
     }

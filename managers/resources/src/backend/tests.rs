@@ -13,6 +13,7 @@ fn means(kind: &str, name: &str, given: &[(&str, &str)]) -> String {
             agent + &pairs.collect::<String>()
         }
         ResourceBackend::Unit(name) => name,
+        ResourceBackend::Database(it) => it.to_string(),
         ResourceBackend::Missing(why) => why,
         ResourceBackend::Script(file) => file.display().to_string(),
         ResourceBackend::Nothing | ResourceBackend::Own(_) => String::new(),
@@ -25,7 +26,8 @@ fn every_type_has_a_backend_that_supports_its_parameters() {
     for kind in Types::new().all() {
         let given = kind.attributes.iter().map(|it| (it.name.clone(), "1".to_owned()));
         let given = Attributes(given.collect());
-        match find(kind, "x", &given) {
+        let name = if kind.name == "postgresql" { "15/main" } else { "x" };
+        match find(kind, name, &given) {
             ResourceBackend::Missing(why) => assert_eq!(kind.name, "oradg", "{why}"),
             ResourceBackend::Ocf { agent, parameters } => {
                 let program = ocf::program("/usr/lib/ocf".as_ref(), &agent);
@@ -38,6 +40,7 @@ fn every_type_has_a_backend_that_supports_its_parameters() {
                 }
             }
             ResourceBackend::Nothing
+            | ResourceBackend::Database(_)
             | ResourceBackend::Script(_)
             | ResourceBackend::Unit(_)
             | ResourceBackend::Own(_) => {}

@@ -4,6 +4,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use lease::resource::PRIMARY;
+
 use super::{Resource, Service};
 use crate::backend::Attributes;
 
@@ -28,10 +30,11 @@ impl Attributes {
 impl Resource {
     /// Gives leases to the addresses and units in this tree.
     pub(super) fn add_leases(&mut self) {
+        let primary = self.database().map(|it| format!("{PRIMARY}postgresql@{}", it.stem()));
         let name = match self.kind.as_str() {
             "ip" => self.name.split('/').next(),
             "systemd" => Some(self.name.strip_suffix(".service").unwrap_or(&self.name)),
-            _ => None,
+            _ => primary.as_deref(),
         };
         self.attributes.0.extend(name.map(|it| (MARK.to_owned(), it.to_owned())));
         let checks = self.actions.iter_mut().filter(|it| it.name == "status" && it.depth == 0);

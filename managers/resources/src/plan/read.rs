@@ -74,6 +74,7 @@ impl<'t> Builder<'t> {
                 continue;
             }
             let mut root = self.resource(*element, &mut Vec::new());
+            root.refuse_further_databases(&mut false);
             if confdb::cluster::lease::is_leased(self.tree, *element) {
                 root.add_leases();
             }

@@ -86,6 +86,7 @@ fn agent(means: &ResourceBackend) -> Option<String> {
             Some(file.display().to_string())
         }
         ResourceBackend::Unit(name) => Some(name.clone()),
+        ResourceBackend::Database(instance) => Some(instance.keeper_unit()),
         ResourceBackend::Missing(why) => Some(format!("none: {why}")),
     }
 }

@@ -82,7 +82,9 @@ impl Runner {
     fn watched_unit(&self, resource: &Resource) -> Option<String> {
         let is_checked =
             resource.actions.iter().any(|it| it.name == "status" && !it.interval.is_zero());
-        let unit = unit_of(resource, &self.host).filter(|it| it.ends_with(".service"))?;
+        let unit = resource.database().map(postgresql::Instance::server_unit);
+        let unit = unit.or_else(|| unit_of(resource, &self.host));
+        let unit = unit.filter(|it| it.ends_with(".service"))?;
         let runs_directly = script::behind(&unit, &self.host).is_some();
         (is_checked && resource.patience.most == 0 && !runs_directly).then_some(unit)
     }

@@ -4,6 +4,7 @@
 //! does not prove that the service has failed, and a needless failover would interrupt it.
 
 mod claim;
+mod database;
 mod leased;
 
 use std::os::unix::fs::PermissionsExt;
@@ -132,6 +133,7 @@ impl Job {
         let answer = match &self.means {
             ResourceBackend::Nothing => Answer::Done,
             ResourceBackend::Missing(why) => Answer::Absent(why.clone()),
+            ResourceBackend::Database(instance) => self.database(instance).await,
             _ if self.attributes.is_leased() => self.leased().await,
             ResourceBackend::Ocf { agent, parameters } => self.agent(agent, parameters).await,
             ResourceBackend::Own(program) => self.own(program).await,

@@ -83,6 +83,7 @@ impl Runner {
             ResourceBackend::Unit(name) => is_dangling(&self.host.units.join(name)),
             ResourceBackend::Nothing
             | ResourceBackend::Ocf { .. }
+            | ResourceBackend::Database(_)
             | ResourceBackend::Own(_)
             | ResourceBackend::Missing(_) => false,
         }

@@ -72,7 +72,8 @@ impl Services {
             why.push_str("it may already be running");
         }
         if is_waiting && self.waits_for_consent(name).is_some() {
-            "no instance may be promoted".clone_into(&mut why);
+            let part = if self.database(name).is_some() { "copy" } else { "instance" };
+            why = format!("no {part} may be promoted");
         }
         let error = service.tried.values().find(|error| !error.is_empty());
         if let Some(error) =

@@ -256,6 +256,9 @@ impl Services {
 
     /// The wait of a primary that only an operator's consent can start now, and the command for it.
     pub(super) fn waits_for_consent(&self, name: &str) -> Option<(Wait, String)> {
+        if self.database(name).is_some() {
+            return self.waits_for_copy(name);
+        }
         let evidence = self.evidence.get(name).filter(|_| !self.is_held(name))?;
         let is_due = |it: &&Service| matches!(it.goal, Goal::Run | Goal::Pause);
         self.services.get(name).filter(is_due).filter(|it| it.phase == Phase::Idle)?;
@@ -302,6 +305,7 @@ impl Services {
         let is_pending =
             |name: &str, id| self.promotion_obstacle(name, id) == Some(Obstacle::Pending);
         self.primaries().any(|(_, name)| self.present().any(|id| is_pending(name, id)))
+            || self.awaits_keeper()
     }
 
     /// The services that have to settle before the next instance or node may stop without a risk
@@ -323,6 +327,7 @@ impl Services {
                 unsettled.extend(self.instance_for(name, id).map(|(it, _)| it.clone()));
             }
         }
+        unsettled.extend(self.pairing_databases().cloned());
         Vec::from_iter(unsettled)
     }
 

@@ -9,6 +9,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use postgresql::view::Fitness;
 use serde::{Deserialize, Serialize};
 
 use super::provider::ProviderReport;
@@ -63,6 +64,8 @@ pub enum HealthReport {
     Restarted(String),
     /// `None` if the node does not keep the address of a provider any more.
     Provider(Option<ProviderReport>),
+    /// Whether the copy of its database could become the primary.
+    Database(Fitness),
 }
 
 /// Replicated health of one service.
@@ -81,6 +84,8 @@ pub(crate) struct Health {
     failed_starts: BTreeMap<u32, String>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) provider: BTreeMap<u32, ProviderReport>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) fitness: BTreeMap<u32, Fitness>,
 }
 
 impl Health {
@@ -88,6 +93,7 @@ impl Health {
     pub(super) fn drop_new_fields(&mut self) {
         self.failed_starts.clear();
         self.provider.clear();
+        self.fitness.clear();
         self.checks.values_mut().for_each(|status| status.in_grace = None);
     }
 }
@@ -110,7 +116,7 @@ impl Services {
         let has_claims = self.has_claims();
         // An older manager cannot read this report, and its replica has to stay equal to this one.
         let is_unreadable =
-            matches!(report, HealthReport::Restarted(_) | HealthReport::Provider(_)) && !has_claims;
+            !matches!(report, HealthReport::Checks(_) | HealthReport::Repaired(_)) && !has_claims;
         if is_unreadable || !self.services.contains_key(name) {
             return;
         }
@@ -128,6 +134,7 @@ impl Services {
                 health.provider.remove(&from);
                 health.provider.extend(report.filter(|_| has_claims).map(|it| (from, it)));
             }
+            HealthReport::Database(fitness) => self.on_fitness(from, name, fitness),
             HealthReport::Repaired(words) => {
                 let words = shorten(words);
                 self.count_restart(name, &words);
@@ -177,6 +184,7 @@ impl Services {
         for health in self.health.values_mut() {
             health.checks.retain(|id, _| stays(*id));
             health.provider.retain(|id, _| stays(*id));
+            health.fitness.retain(|id, _| stays(*id));
             health.tried.retain(|id| stays(*id));
         }
     }
@@ -196,8 +204,8 @@ impl Services {
     /// Forgets the restarts of a service, which an operator has restarted or enabled.
     pub(super) fn forget_failures(&mut self, name: &str) {
         if let Some(health) = self.health.get_mut(name) {
-            let Health { checks, failed_starts, provider, .. } = std::mem::take(health);
-            *health = Health { checks, failed_starts, provider, ..Health::default() };
+            let Health { checks, failed_starts, provider, fitness, .. } = std::mem::take(health);
+            *health = Health { checks, failed_starts, provider, fitness, ..Health::default() };
         }
     }
 

@@ -89,7 +89,7 @@ impl Services {
             Some(Err(Refusal::Away | Refusal::Leaving | Refusal::Condemned)) | None => {
                 Some(Code::Node)
             }
-            Some(Err(Refusal::Locked | Refusal::Standby)) => Some(Code::Again),
+            Some(Err(Refusal::Locked | Refusal::Standby | Refusal::Unfit(_))) => Some(Code::Again),
             Some(Err(Refusal::Outside | Refusal::Apart(_))) => Some(Code::Domain),
             Some(Err(Refusal::Elsewhere(_) | Refusal::NoInstance(_))) => Some(Code::Depend),
             Some(Err(Refusal::Exclusive)) => Some(Code::Exclusive),
@@ -250,7 +250,9 @@ impl Services {
             return Err(Code::Fence);
         }
         // A primary that has stopped can no longer confirm that the target has run beside it.
-        if self.is_primary(name) && self.instance_refusal(name, goal) == Some(Refusal::Looking) {
+        if self.is_primary(name) && self.instance_refusal(name, goal) == Some(Refusal::Looking)
+            || self.database_refusal(name, goal).is_some()
+        {
             return Err(Code::Again);
         }
         self.cancel_failback(name, target);

@@ -149,7 +149,8 @@ impl Services {
         }
         let ranked = judged.iter().filter_map(|(id, verdict)| Some((verdict.as_ref().ok()?, *id)));
         let best = ranked.min().map(|(_, id)| id);
-        let Some(node) = service.target.filter(|id| may(*id)).or(best) else {
+        let target = service.target.filter(|id| may(*id) && !self.is_failing(name, *id));
+        let Some(node) = target.or(best) else {
             let refusals = || judged.iter().filter_map(|(_, verdict)| verdict.as_ref().err());
             let looking = refusals().any(|refusal| *refusal == Refusal::Looking);
             let tried = refusals().any(|refusal| matches!(refusal, Refusal::Tried(_)));
@@ -310,7 +311,12 @@ impl Services {
         let domain =
             self.policies.services.get(name).and_then(|policy| self.policies.domain_of(policy));
         let judged = self.judge(name);
-        if judged.iter().any(|(_, verdict)| verdict == &Err(Refusal::Looking)) {
+        let is_pending = |(id, verdict): &(u32, Result<Rank, Refusal>)| {
+            *verdict == Err(Refusal::Looking)
+                || matches!(verdict, Err(Refusal::Unfit(_)))
+                    && placement::goes_back(domain, owner, *id)
+        };
+        if judged.iter().any(is_pending) {
             return false;
         }
         let ranked = judged.iter().filter_map(|(id, verdict)| Some((verdict.as_ref().ok()?, *id)));
@@ -407,7 +413,9 @@ impl Services {
                 services: self.load(name, id),
                 conflict: rivals.iter().find(is_there).map(|(_, _, refusal)| refusal.clone()),
                 excluded: self.index().constraints.excluded(&self.policies, name, id),
-                avoided: service.avoid == Some(id) || self.lost_gateway(name, id).is_some(),
+                avoided: service.avoid == Some(id)
+                    || self.lost_gateway(name, id).is_some()
+                    || self.is_second_choice(name, id),
             }
         };
         let hosts: Vec<Host> = self.policies.nodes.keys().map(host).collect();
@@ -446,7 +454,8 @@ impl Services {
         } else if !service.looked.contains(&id) && !planted!(LookSkipped) {
             Some(Refusal::Looking)
         } else {
-            service.tried.get(&id).map(|words| Refusal::Tried(words.clone()))
+            let tried = || service.tried.get(&id).map(|words| Refusal::Tried(words.clone()));
+            self.database_refusal(name, id).or_else(tried)
         }
     }
 

@@ -18,6 +18,7 @@ impl Manager {
         let mut services = (*self.state.shared).clone();
         services.addresses = self.jobs.addresses();
         services.providers = self.providers.services();
+        services.databases = self.databases.views();
         services.lease_status = self.leases.status(&services, self.me);
         ServiceView { me: self.me, members, acting, services }
     }

@@ -114,7 +114,6 @@ pub fn cluster_policy(tree: &Tree, plan: &Plan, nodes: &[(u32, String)]) -> Clus
         let resources::Domain { ordered, restricted, nofailback, .. } = *domain;
         (domain.name.to_lowercase(), Domain { ordered, restricted, nofailback, members })
     };
-    let is_plain = |service: &&Service| !service.is_clone() && service.promotes().is_none();
     ClusterPolicy {
         maintenance: modes.maintenance,
         leases_suffice: confdb::cluster::lease::replaces_fencing(tree),
@@ -124,6 +123,10 @@ pub fn cluster_policy(tree: &Tree, plan: &Plan, nodes: &[(u32, String)]) -> Clus
         clones: clones(plan),
         ..ClusterPolicy::default()
     }
+}
+
+fn is_plain(service: &&Service) -> bool {
+    !service.is_clone() && service.promotes().is_none()
 }
 
 fn clones(plan: &Plan) -> BTreeMap<String, ClonePolicy> {
@@ -171,6 +174,7 @@ fn policy(service: &Service) -> Policy {
         fences: policy.fence_on_failed_stop,
         claims: service.claims(),
         leases: service.leases(),
+        database: service.database().filter(|_| is_plain(&service)).map(ToString::to_string),
     }
 }
 

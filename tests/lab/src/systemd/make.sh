@@ -18,12 +18,14 @@ else
     chroot "$root" apt-get -q update
     chroot "$root" apt-get -qy install --no-install-recommends $packages
     chroot "$root" apt-get clean
-    # A test installs them again without a network.
-    mkdir -p "$root/root/corosync"
-    chroot "$root" sh -c 'cd /root/corosync &&
-        apt-get -q download corosync libcfg7 libcmap4 libcpg4 libquorum5 libvotequorum8'
+    if [ -e "$root/usr/sbin/pacemakerd" ]; then
+        # A test installs them again without a network.
+        mkdir -p "$root/root/corosync"
+        chroot "$root" sh -c 'cd /root/corosync &&
+            apt-get -q download corosync libcfg7 libcmap4 libcpg4 libquorum5 libvotequorum8'
+        # No service is enabled. Tests enable those that they need.
+        chroot "$root" systemctl disable pacemaker corosync corosync-qdevice corosync-notifyd dlm ssh
+    fi
     rm "$root/etc/resolv.conf"
-    # No service is enabled. Tests enable those that they need.
-    chroot "$root" systemctl disable pacemaker corosync corosync-qdevice corosync-notifyd dlm ssh
 fi
 sync --file-system "$layer/own"

@@ -32,6 +32,10 @@ const TUTORIAL: &str = "corosync-qnetd fence-agents ipmitool iputils-arping ngin
 /// Packages of the section about PostgreSQL in `docs/pacemaker.md`.
 const POSTGRESQL: &str = "crmsh postgresql resource-agents-paf";
 
+/// Packages of `docs/postgresql.md`, and the tools that make faults.
+const DATABASE: &str =
+    "postgresql openssh-server iputils-arping iputils-ping nftables xfsprogs curl";
+
 /// Packages that distribute a configuration.
 const PROVISIONING: &str = "slapd ldap-utils ansible-core";
 
@@ -90,6 +94,8 @@ impl Trees {
             (tutorial, "tutorial", TUTORIAL),
             (tutorial && image.postgresql, "postgresql", POSTGRESQL),
             (tutorial && image.provisioning, "provisioning", PROVISIONING),
+            (image.database, "database", DATABASE),
+            (image.database && image.patroni, "patroni", "patroni python3-etcd etcd-server"),
             (tutorial && image.keepalived, "keepalived", "keepalived nftables"),
         ];
         for (_, name, packages) in more.into_iter().filter(|(is_wanted, ..)| *is_wanted) {

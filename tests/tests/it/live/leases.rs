@@ -2,7 +2,7 @@
 //! the address or the unit of the service: see [`site`].
 
 mod campaign;
-mod site;
+pub(super) mod site;
 mod speed;
 
 use std::time::Duration;

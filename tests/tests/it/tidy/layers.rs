@@ -107,12 +107,13 @@ fn pure_crates_dispatch_statically() {
 }
 
 #[test]
-fn only_capi_and_the_watchdog_ioctls_contain_unsafe_code() {
+fn only_interfaces_to_c_and_the_watchdog_ioctls_contain_unsafe_code() {
     let sources = sources();
     let word = ["unsafe {", "unsafe fn", "unsafe impl", "unsafe extern"];
     let found: Vec<String> = sources
         .iter()
         .filter(|source| !source.path.starts_with("client/capi/src"))
+        .filter(|source| !source.path.starts_with("managers/postgresql/module/"))
         // No maintained crate offers these three ioctls for a descriptor of the caller.
         .filter(|source| source.path != "managers/fence/src/watchdog/device/ioctl.rs")
         .filter(|source| !source.path.starts_with("tests/tests/it/tidy"))

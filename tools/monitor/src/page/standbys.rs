@@ -1,4 +1,4 @@
-//! The readiness of the standby nodes of a service.
+//! The readiness of the standby nodes of a service, and the copies of its database.
 
 use control::{Readiness, ServiceView};
 use health::Severity;
@@ -29,9 +29,11 @@ pub(super) fn lines(
     let (ready, others): (Vec<_>, Vec<_>) = all.iter().partition(|it| it.1 == Readiness::Ready);
     let fails = others.iter().any(|it| it.1 != Readiness::Unknown);
     let ready = Vec::from_iter(ready.iter().map(|(node, _)| node.as_str()));
+    let is_impaired = !control::database_problems(view, service).is_empty();
     let lines = html! {
+        @for line in control::copy_lines(view, service) { p.why { "Copy on " bdi { (line) } } }
         @if !ready.is_empty() { p.why { "Standby " bdi { (ready.join(", ")) } ": ready" } }
         @for (node, readiness) in others { p.why { "Standby " bdi { (node) } ": " (readiness) } }
     };
-    (if fails { Severity::Warning } else { Severity::Good }, lines)
+    (if fails || is_impaired { Severity::Warning } else { Severity::Good }, lines)
 }

@@ -50,7 +50,7 @@ pub(in crate::cluster) struct Definition {
 }
 
 impl Definition {
-    fn allows(&self, node: &String) -> bool {
+    pub(super) fn allows(&self, node: &String) -> bool {
         self.only.as_ref().is_none_or(|only| only.contains(node))
     }
 

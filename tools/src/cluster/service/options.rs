@@ -116,6 +116,9 @@ pub(in crate::cluster) struct Parts {
     /// systemd unit.
     #[arg(long, value_name = "UNIT")]
     pub(super) systemd: Vec<String>,
+    /// PostgreSQL server of this node, such as 15/main. Each other node gets a copy.
+    #[arg(long, value_name = "VERSION/NAME[,min_copies=2]")]
+    pub(super) postgresql: Option<String>,
     /// Program with the actions start, stop and status.
     #[arg(long, value_name = "FILE")]
     pub(super) script: Vec<String>,

@@ -43,6 +43,9 @@ pub(super) fn read(parts: &Parts) -> Result<Vec<Resource>, Finding> {
     for text in &parts.fs {
         all.push(file_system(text)?);
     }
+    if let Some(text) = &parts.postgresql {
+        all.push(any(&format!("postgresql:name={text}"))?);
+    }
     for text in &parts.ip {
         all.push(address(text)?);
     }

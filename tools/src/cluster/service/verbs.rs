@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use control::forecast::Change;
 use control::{
     Facts, Goal, Operation, Phase, Readiness, ServiceRecord, ServiceView, action_text, checks_text,
-    resource_lists, restarts_text,
+    copy_lines, resource_lists, restarts_text,
 };
 use health::duration;
 use jiff::Timestamp;
@@ -53,6 +53,29 @@ impl Verb<'_> {
 }
 
 pub(in crate::cluster) fn plan(
+    cluster: &dyn Inspect,
+    facts: &Facts,
+    name: &str,
+    verb: Verb<'_>,
+    force: bool,
+) -> Checked<Plan> {
+    if let Verb::Move(Some(node)) = verb
+        && let (name, node) = (live::service_name(facts, name)?, live::node(facts, Some(node))?)
+        && let Some(mut steps) = super::database::prefer(facts, &name, node.id)
+    {
+        let (service, node) = (name.clone(), node.name.clone());
+        steps.push(Step::call(format!("move {name}"), move || {
+            Ok(vec![Step::later(move |cluster| {
+                let verb = Verb::Move(Some(&node));
+                Ok(plan_request(cluster, &cluster.facts()?, &service, verb, force)?.steps)
+            })])
+        }));
+        return Ok(with_closing(Plan { steps, ..Plan::default() }, name, verb));
+    }
+    plan_request(cluster, facts, name, verb, force)
+}
+
+fn plan_request(
     cluster: &dyn Inspect,
     facts: &Facts,
     name: &str,
@@ -288,6 +311,7 @@ impl Session<'_, '_, '_> {
             object["standbys"] =
                 readiness.iter().map(|(node, it)| standby_object(node, it)).collect();
             object["action"] = json!(action);
+            object["copies"] = copy_objects(view, &service.name);
             objects.push(object);
             let standbys = readiness.iter().map(|(node, it)| format!("{node}: {it}"));
             let standbys = Some(Vec::from_iter(standbys).join("; "));
@@ -307,10 +331,17 @@ impl Session<'_, '_, '_> {
                 ]
                 .map(Option::unwrap_or_default),
             ));
+            lines.extend(copy_lines(view, &service.name).iter().map(|it| row("copy on", it)));
         }
         lines.extend(services.is_empty().then(|| "no service is configured".to_owned()));
         self.show(&json!({ "services": objects }), lines)
     }
+}
+
+/// The copies of the database of a service, by the name of the node.
+fn copy_objects(view: &ServiceView, name: &str) -> serde_json::Value {
+    let copies = view.services.database(name).into_iter().flat_map(|it| &it.copies);
+    copies.map(|(id, it)| (view.services.policies().name(*id), json!(it))).collect()
 }
 
 /// `ready` is null without a result.
@@ -362,7 +393,9 @@ fn describe(
     rows.extend(unable.map(|(node, why)| ("not on", format!("{node}: {why}"))));
     rows.push(("to do", service.next.clone()));
     rows.retain(|(_, text)| !text.is_empty());
-    let rows =
-        rows.iter().map(|(title, text)| format!("  {title:<11} {}", text.replace('\n', "; ")));
-    std::iter::once(head).chain(rows).collect()
+    std::iter::once(head).chain(rows.iter().map(|(title, text)| row(title, text))).collect()
+}
+
+fn row(title: &str, text: &str) -> String {
+    format!("  {title:<11} {}", text.replace('\n', "; "))
 }

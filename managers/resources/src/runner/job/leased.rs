@@ -57,15 +57,8 @@ impl Job {
         let Some(resource) = self.attributes.lease() else {
             return Answer::Absent(format!("{} is not the name of a unit", self.name));
         };
-        if matches!(self.does, JobAction::Start | JobAction::Validate { .. })
-            && self.host.unit("cluster-lease@").is_none()
-        {
-            return Answer::Absent("a lease needs systemd, and the package fenced".to_owned());
-        }
-        if self.does == (JobAction::Validate { thorough: false })
-            && !lease::control::is_served(&self.host.run_dir).await
-        {
-            return Answer::Failed("fenced, which gets its lease, does not run".to_owned());
+        if let Some(answer) = self.lease_obstacle().await {
+            return answer;
         }
         match (&resource, &self.means) {
             (Resource::Address(ip), ResourceBackend::Ocf { parameters, .. }) => {
@@ -78,13 +71,28 @@ impl Job {
         }
     }
 
+    /// Why this host could get no lease, for a start or a validation.
+    pub(super) async fn lease_obstacle(&self) -> Option<Answer> {
+        if matches!(self.does, JobAction::Start | JobAction::Validate { .. })
+            && self.host.unit("cluster-lease@").is_none()
+        {
+            return Some(Answer::Absent(
+                "a lease needs systemd, and the package fenced".to_owned(),
+            ));
+        }
+        let lacks_fenced = self.does == (JobAction::Validate { thorough: false })
+            && !lease::control::is_served(&self.host.run_dir).await;
+        lacks_fenced
+            .then(|| Answer::Failed("fenced, which gets its lease, does not run".to_owned()))
+    }
+
     fn is_held(&self, resource: &Resource) -> bool {
         Files::new(&self.host.run_dir).is_held(&resource.name())
     }
 
     /// The status of a resource that does not run. A probe must not overlook its guard, which would
     /// keep other nodes from starting it.
-    fn stopped(&self, resource: &Resource) -> Answer {
+    pub(super) fn stopped(&self, resource: &Resource) -> Answer {
         let has_guard = Files::new(&self.host.run_dir).exists(&resource.name());
         if has_guard && !self.watches() {
             Answer::Failed("it has stopped, and still has its guard".to_owned())
@@ -93,7 +101,7 @@ impl Job {
         }
     }
 
-    fn running(&self, resource: &Resource) -> Answer {
+    pub(super) fn running(&self, resource: &Resource) -> Answer {
         if self.is_held(resource) {
             Answer::Done
         } else {
@@ -191,7 +199,11 @@ impl Job {
     }
 
     /// Waits for the lease. The guard of an address has added it then.
-    async fn start_guard(&self, resource: &Resource, placement: Option<&Placement>) -> Answer {
+    pub(super) async fn start_guard(
+        &self,
+        resource: &Resource,
+        placement: Option<&Placement>,
+    ) -> Answer {
         if !self.is_held(resource)
             && let Err(why) = Files::new(&self.host.run_dir).want(resource, placement)
         {
@@ -207,7 +219,7 @@ impl Job {
         )
     }
 
-    async fn stop_guard(&self, resource: &Resource) -> Answer {
+    pub(super) async fn stop_guard(&self, resource: &Resource) -> Answer {
         if self.host.systemd.is_dir() {
             let stop = ["stop", "--", &resource.guard_unit()];
             let outcome = systemctl(&self.host, &stop, self.limit).await;

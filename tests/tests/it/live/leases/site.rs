@@ -30,14 +30,14 @@ const RECOVERY_TIMEOUT: Duration = Duration::from_secs(180);
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(20);
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Layout {
+pub(in crate::live) enum Layout {
     /// The third host is the witness.
     Pair,
     Three,
 }
 
 impl Layout {
-    pub(super) const fn nodes(self) -> usize {
+    pub(in crate::live) const fn nodes(self) -> usize {
         match self {
             Self::Pair => 2,
             Self::Three => 3,
@@ -53,7 +53,7 @@ pub(super) struct Site {
     pub(super) is_on: [bool; 3],
 }
 
-fn image(layout: Layout, token: u32) -> Image {
+pub(in crate::live) fn image(layout: Layout, token: u32) -> Image {
     let node_of = |id| format!("<clusternode name=\"iscsi{id}\" nodeid=\"{id}\"/>");
     let nodes: String = (1..=layout.nodes()).map(node_of).collect();
     let witness = if layout == Layout::Pair { "<witness url=\"http://iscsi3/web\"/>" } else { "" };

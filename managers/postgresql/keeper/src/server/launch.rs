@@ -1,0 +1,115 @@
+//! `cluster-postgresql exec`: the command of the server's unit.
+//!
+//! It passes the settings on which commits depend as arguments, which no file can override. It also
+//! runs when an operator or a package upgrade restarts the unit.
+
+use std::fs;
+use std::os::unix::process::CommandExt;
+use std::process::Command;
+
+use super::{Place, Server, host, output};
+use crate::error::{Error, Result, optional};
+
+/// The argument that marks a server as started here.
+pub(super) const MARK: &str = "cluster.managed=on";
+
+/// The file with the reason why the last start was refused.
+pub(super) const REFUSAL: &str = "refusal";
+
+pub(crate) const MODULE: &str = "/usr/lib/cluster/cluster_commit.so";
+
+const FIXED: [&str; 15] = [
+    MARK,
+    "fsync=on",
+    "full_page_writes=on",
+    "wal_log_hints=on",
+    "hot_standby=on",
+    "restart_after_crash=off",
+    // A standby replays all WAL of its primary at once, and none from an archive.
+    "restore_command=",
+    "archive_cleanup_command=",
+    "recovery_min_apply_delay=0",
+    "recovery_target_timeline=latest",
+    "recovery_target=",
+    "recovery_target_lsn=",
+    "recovery_target_name=",
+    "recovery_target_time=",
+    "recovery_target_xid=",
+];
+
+/// Settings that a standby may not have lower than its primary, and their names in `pg_control`.
+pub(crate) const LIMITS: [(&str, &str); 5] = [
+    ("max_connections", "max_connections"),
+    ("max_worker_processes", "max_worker_processes"),
+    ("max_wal_senders", "max_wal_senders"),
+    ("max_prepared_transactions", "max_prepared_xacts"),
+    ("max_locks_per_transaction", "max_locks_per_xact"),
+];
+
+/// By default, the slot of an absent copy keeps WAL up to this part of the file system.
+const SLOT_SHARE: u64 = 8;
+
+/// Returns only after a failure.
+pub(crate) async fn exec(place: &Place) -> Result {
+    let refusal = place.volatile(REFUSAL);
+    optional(&refusal, fs::remove_file(&refusal))?;
+    let settings =
+        settings(place).await.inspect_err(|why| drop(fs::write(refusal, why.to_string())))?;
+    let mut command = Command::new("/usr/bin/pg_ctlcluster");
+    command.args(["--skip-systemctl-redirect", "--foreground", "--stdlog"]);
+    for setting in settings {
+        command.arg(format!("--options=-c {}", text::quote_for_script(&setting)));
+    }
+    Err(command.args([&place.instance.stem(), "start"]).exec().into())
+}
+
+async fn settings(place: &Place) -> Result<Vec<String>> {
+    host::refuse(&host::programs(place).await)?;
+    let server = place.require_server().await?;
+    let data = server.read_data().await?;
+    let data = data.ok_or_else(|| Error::Obstacle("there is no data directory".to_owned()))?;
+    // The keeper compares the histories before each connection.
+    place.disconnect(data.is_standby)?;
+    server.remove_overrides().await?;
+    server.disable(false).await?;
+    let (awaited, commits, libraries, level, slots) = tokio::try_join!(
+        server.setting("synchronous_standby_names"),
+        server.setting("synchronous_commit"),
+        server.setting("shared_preload_libraries"),
+        server.setting("log_min_messages"),
+        server.setting("max_slot_wal_keep_size"),
+    )?;
+    if awaited != place.commits().to_string() {
+        let etc = place.etc();
+        let what = format!("a file in {} overrides synchronous_standby_names", etc.display());
+        return Err(Error::Obstacle(what));
+    }
+    let mut settings = Vec::from_iter(FIXED.map(str::to_owned));
+    let separator = if libraries.is_empty() { "" } else { "," };
+    settings.push(format!("shared_preload_libraries={libraries}{separator}{MODULE}"));
+    // The module only sees messages that are logged.
+    let is_quiet = ["error", "log", "fatal", "panic"].contains(&level.as_str());
+    settings.push(format!("log_min_messages={}", if is_quiet { "warning" } else { &level }));
+    let commits = if commits == "remote_apply" { &commits } else { "on" };
+    settings.push(format!("synchronous_commit={commits}"));
+    if slots == "-1" {
+        let megabytes = (data.space.size / SLOT_SHARE) >> 20;
+        settings.push(format!("max_slot_wal_keep_size={megabytes}MB"));
+    }
+    if data.is_standby {
+        settings.extend(raised_limits(&server).await?);
+    }
+    Ok(settings)
+}
+
+async fn raised_limits(server: &Server) -> Result<Vec<String>> {
+    let control = output(&server.call("pg_controldata", [&server.data])).await?;
+    let mut raised = Vec::new();
+    for (name, label) in LIMITS {
+        let line = control.lines().find_map(|it| it.strip_prefix(label)?.strip_prefix(" setting:"));
+        let needed: u32 = line.and_then(|it| it.trim().parse().ok()).unwrap_or_default();
+        let is_lower = server.setting(name).await?.parse().is_ok_and(|it: u32| it < needed);
+        raised.extend(is_lower.then(|| format!("{name}={needed}")));
+    }
+    Ok(raised)
+}

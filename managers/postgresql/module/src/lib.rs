@@ -1,0 +1,108 @@
+//! A module for PostgreSQL 15 to 17 that closes the connection if the wait of a commit for its
+//! standby is cancelled.
+//!
+//! The server would report success with a warning, although a failover can lose that commit. There
+//! is no hook in the wait, so this module reacts to the warning. It then does what the server does
+//! for a terminated wait. The client gets an error, and has to treat the result as unknown.
+//!
+//! The declarations are those of `fmgr.h`, `utils/elog.h`, `miscadmin.h` and `tcop/tcopprot.h`.
+//! They are equal in these versions, and the server refuses the module in any other one.
+
+#![expect(unsafe_code, reason = "the interface of a module is C")]
+
+use std::ffi::{CStr, c_char, c_int};
+use std::sync::OnceLock;
+
+/// The function that waits. All its messages are warnings that the wait has ended early.
+const WAIT: &CStr = c"SyncRepWaitForLSN";
+
+/// `DestNone` of `enum CommandDest`.
+const NOWHERE: c_int = 0;
+
+/// `Pg_magic_struct`: the properties of the build that the server requires.
+#[repr(C)]
+pub struct Magic {
+    len: c_int,
+    version: c_int,
+    max_function_arguments: c_int,
+    max_index_keys: c_int,
+    name_len: c_int,
+    float8_by_value: c_int,
+    vendor: [u8; 32],
+}
+
+/// The first fields of `ErrorData`.
+#[repr(C)]
+struct Message {
+    level: c_int,
+    flags: [bool; 4],
+    file: *const c_char,
+    line: c_int,
+    function: *const c_char,
+}
+
+type Hook = Option<unsafe extern "C" fn(*mut Message)>;
+
+/// `WARNING` in these versions.
+const WARNING: c_int = 19;
+
+unsafe extern "C" {
+    static mut emit_log_hook: Hook;
+    static mut whereToSendOutput: c_int;
+    static mut ProcDiePending: c_int;
+    static mut InterruptPending: c_int;
+
+    fn GetConfigOption(name: *const c_char, missing_ok: bool, restrict: bool) -> *const c_char;
+}
+
+static PREVIOUS_HOOK: OnceLock<Hook> = OnceLock::new();
+
+/// # Safety
+/// Only the server may call this.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn Pg_magic_func() -> *const Magic {
+    static MAGIC: OnceLock<Magic> = OnceLock::new();
+    // SAFETY: the setting always exists, and its value is a string in a static buffer.
+    let number =
+        unsafe { CStr::from_ptr(GetConfigOption(c"server_version_num".as_ptr(), false, false)) };
+    let number: c_int = number.to_str().ok().and_then(|it| it.parse().ok()).unwrap_or_default();
+    let mut vendor = [0; 32];
+    vendor[..10].copy_from_slice(b"PostgreSQL");
+    MAGIC.get_or_init(|| Magic {
+        len: c_int::try_from(size_of::<Magic>()).unwrap_or_default(),
+        version: (number / 10_000).clamp(15, 17) * 100,
+        max_function_arguments: 100,
+        max_index_keys: 32,
+        name_len: 64,
+        float8_by_value: c_int::from(size_of::<usize>() == 8),
+        vendor,
+    })
+}
+
+/// # Safety
+/// Only the server may call this.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn _PG_init() {
+    // SAFETY: a process of the server has one thread.
+    unsafe {
+        if PREVIOUS_HOOK.set(emit_log_hook).is_ok() {
+            emit_log_hook = Some(on_message);
+        }
+    }
+}
+
+unsafe extern "C" fn on_message(message: *mut Message) {
+    // SAFETY: the server passes a valid message, whose function is null or a static string. Signal
+    // handlers also write the two flags, so the writes are volatile.
+    unsafe {
+        let (level, function) = ((*message).level, (*message).function);
+        if level == WARNING && !function.is_null() && CStr::from_ptr(function) == WAIT {
+            whereToSendOutput = NOWHERE;
+            (&raw mut ProcDiePending).write_volatile(1);
+            (&raw mut InterruptPending).write_volatile(1);
+        }
+        if let Some(Some(previous)) = PREVIOUS_HOOK.get() {
+            previous(message);
+        }
+    }
+}

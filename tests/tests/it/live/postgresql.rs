@@ -1,0 +1,281 @@
+//! A service with PostgreSQL, on Debian's servers. Clients write during each test, and
+//! [`Site::verify`] looks for every commit at its end.
+
+mod campaign;
+mod clients;
+mod site;
+mod speed;
+
+use self::site::{ADD, ADDRESS, Layout, Site, image, psql};
+
+const SIGNAL_SERVER: &str = "systemctl kill postgresql@15-main --signal";
+const CUT_PORT: &str = "nft 'add table ip cut; \
+    add chain ip cut in { type filter hook input priority 0; }; \
+    add rule ip cut in ip saddr 192.168.10.11-192.168.10.13 tcp dport 5432 drop'";
+const HEAL_PORT: &str = "nft flush ruleset";
+const LOG: &str = "/var/log/cluster/postgresql.log";
+
+#[test]
+#[ignore = "root"]
+fn a_plain_server_fails_over_moves_and_becomes_plain_again() {
+    let mut site = Site::plain(Layout::Pair, &image(Layout::Pair, 2000), 1024);
+    site.sql(0, "CREATE TABLE ballast AS SELECT generate_series(1, 1000000)");
+    site.expect(0, &format!("{ADD} --dry-run"), 0, "cluster-postgresql convert 15/main");
+    // The command is interrupted after its first step.
+    site.ok(0, "cluster-postgresql convert 15/main");
+    site.expect(0, ADD, 0, "service:db runs on iscsi1; iscsi2 has every commit");
+    site.expect(1, ADD, 0, "service:db runs on iscsi1; iscsi2 has every commit");
+    site.expect(1, "cluster status", 0, "OK");
+    site.expect(1, "ls /var/lib/postgresql/15/main.kept-*", 0, "PG_VERSION");
+    let clients = site.clients();
+    assert!(clients.commit(50));
+
+    site.power_off(0);
+    site.shows(1, "started on iscsi2");
+    assert!(clients.commit(50));
+    site.expect(1, "cluster status", 1, "cannot fail over; new commits may be only on iscsi2");
+    site.expect(1, "cluster service move db iscsi1", 3, "iscsi1");
+    site.power_on(0);
+    assert_eq!(site.settle(), 1);
+    site.expect(0, &format!("grep -c copying {LOG}"), 1, "0");
+
+    site.expect(1, "cluster service move db iscsi1", 0, "runs on iscsi1");
+    assert_eq!(site.settle(), 0);
+    site.ok(0, "cluster standby iscsi1");
+    assert_eq!(site.hosts.run(1, &format!("ip address | grep {ADDRESS}")).code, Some(0));
+    site.ok(0, "cluster unstandby iscsi1");
+    site.verify(clients);
+
+    let count = site.sql(1, "SELECT count(*) FROM numbers");
+    site.expect(0, "cluster service remove db", 0, "15/main is a plain server on iscsi2");
+    site.sql(1, "INSERT INTO numbers VALUES (-1)");
+    assert_eq!(site.sql(1, "SELECT count(*) - 1 FROM numbers"), count);
+    assert_eq!(site.sql(1, "SELECT count(*) FROM pg_replication_slots"), "0");
+    site.expect(0, "systemctl start postgresql@15-main; pg_lsclusters", 0, "down");
+    site.expect(1, ADD, 0, "service:db runs on iscsi2; iscsi1 has every commit");
+}
+
+#[test]
+#[ignore = "root"]
+fn add_refuses_a_server_that_it_cannot_keep_safe() {
+    let site = Site::plain(Layout::Pair, &image(Layout::Pair, 2000), 1024);
+    for (setting, text) in [
+        ("fsync = off", "fsync is off"),
+        ("synchronous_commit = local", "synchronous_commit lets commits return"),
+        ("synchronous_standby_names = 'mine'", "synchronous_standby_names is set"),
+        ("ssl = off", "in the clear"),
+    ] {
+        site.sql(0, &format!("ALTER SYSTEM SET {setting}"));
+        site.ok(0, "systemctl reload postgresql@15-main");
+        site.expect(0, ADD, 3, text);
+        site.sql(0, "ALTER SYSTEM RESET ALL");
+    }
+    site.ok(0, "systemctl restart postgresql@15-main");
+    site.expect(0, &ADD.replace("/main", "/other"), 3, "there is no server");
+    site.expect(0, &ADD.replace("15/main", "main"), 2, "such as");
+    site.expect(0, &ADD.replace("/main", "/main,min_copies=3"), 2, "1 or 2");
+    site.sql(1, "CREATE TABLE precious AS SELECT 7");
+    site.expect(0, ADD, 3, "iscsi2: its own server 15/main has data");
+    assert_eq!(site.sql(1, "TABLE precious"), "7");
+    site.ok(
+        1,
+        "systemctl stop postgresql@15-main && mv /var/lib/postgresql/15/main \
+        /var/lib/postgresql/mine",
+    );
+    site.expect(0, ADD, 0, "iscsi2 has every commit");
+}
+
+#[test]
+#[ignore = "root"]
+fn a_failed_primary_restarts_once_and_a_failed_disk_causes_a_takeover() {
+    let site = Site::new(Layout::Pair);
+    let clients = site.clients();
+    site.ok(0, &format!("{SIGNAL_SERVER} KILL --kill-who=main"));
+    site.shows(0, "restarts +1 in 24 h");
+    assert!(site.settle() == 0 && clients.commit(20));
+    site.ok(0, &format!("{SIGNAL_SERVER} STOP"));
+    site.shows(0, "started on iscsi2");
+    assert!(site.settle() == 1 && clients.commit(20));
+
+    site.ok(1, "fsfreeze --freeze /var/lib/postgresql");
+    site.shows(0, "started on iscsi1");
+    assert!(clients.commit(20));
+    site.thaw(1);
+    assert_eq!(site.settle(), 0);
+
+    site.expect(0, "cat /dev/zero >/var/lib/postgresql/filler", 1, "No space left");
+    site.shows(1, "started on iscsi2");
+    assert!(clients.commit(20));
+    site.ok(0, "rm /var/lib/postgresql/filler");
+    assert_eq!(site.settle(), 1);
+
+    // Neither a restart of the unit nor one of the keeper is a failure.
+    site.ok(
+        1,
+        "systemctl restart postgresql@15-main && systemctl reload cluster-postgresql@15-main",
+    );
+    assert!(clients.commit(20) && site.settle() == 1);
+    site.ok(
+        0,
+        "systemctl stop cluster-postgresql@15-main postgresql@15-main; rm -r \
+        /var/lib/postgresql/15",
+    );
+    site.until(0, &format!("grep -q copying {LOG}"));
+    site.verify(clients);
+}
+
+#[test]
+#[ignore = "root"]
+fn only_a_consent_starts_a_copy_that_may_lack_commits() {
+    let mut site = Site::new(Layout::Pair);
+    site.ok(0, CUT_PORT);
+    site.sql(0, "INSERT INTO numbers VALUES (-2)");
+    site.power_off(0);
+    site.until(1, "cluster status | grep 'iscsi2 may lack commits'");
+    site.expect(1, "cluster status", 1, "cluster accept-loss");
+    site.expect(1, "cluster accept-loss", 3, "the copy on iscsi2");
+    site.expect(1, "cluster accept-loss --force", 0, "the loss is accepted");
+    site.shows(1, "started on iscsi2");
+    assert_eq!(site.sql(1, "SELECT count(*) FROM numbers WHERE n = -2"), "0");
+    let clients = site.clients();
+    assert!(clients.commit(20));
+    site.power_on(0);
+    site.verify(clients);
+    site.expect(0, "ls /var/lib/postgresql/15/main.kept-*", 0, "PG_VERSION");
+}
+
+#[test]
+#[ignore = "root"]
+fn no_operator_or_client_gets_a_commit_past_the_partner() {
+    let site = Site::new(Layout::Pair);
+    site.ok(0, "cluster service change db --postgresql 15/main,min_copies=2");
+    site.sql(0, "ALTER SYSTEM SET log_min_messages = error");
+    site.sql(0, "ALTER SYSTEM SET synchronous_commit = off");
+    site.ok(0, "systemctl reload postgresql@15-main");
+    site.ok(0, CUT_PORT);
+    let cancel =
+        psql("SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'");
+    let insert = psql("INSERT INTO numbers VALUES (-1)");
+    let cancelled = format!("(until {cancel} | grep t; do sleep 0.1; done) & {insert}");
+    site.expect(0, &cancelled, 2, "server closed the connection unexpectedly");
+    site.ok(0, HEAL_PORT);
+    let clients = site.clients();
+    assert!(clients.commit(20));
+
+    site.sql(0, "ALTER SYSTEM SET synchronous_standby_names = ''");
+    site.ok(0, "systemctl reload postgresql@15-main");
+    site.until(0, &format!("grep 'dropping the partner' {LOG}"));
+    site.until(0, &format!("{} | grep copy_", psql("SHOW synchronous_standby_names")));
+    assert_eq!(site.settle(), 0);
+
+    site.ok(
+        1,
+        "systemctl kill -s STOP --kill-who=main cluster-postgresql@15-main; \
+        pg_ctlcluster 15 main promote",
+    );
+    site.expect(1, &format!("timeout 2 {}", psql("INSERT INTO numbers VALUES (-2)")), 124, "");
+    site.until(1, "test $(ls -d /var/lib/postgresql/15/main.kept-* | wc -l) = 2");
+    assert_eq!(site.settle(), 0);
+
+    site.sql(0, "ALTER SYSTEM RESET ALL");
+    site.sql(1, "ALTER SYSTEM RESET ALL");
+    site.sql(0, "ALTER SYSTEM SET max_connections = 120");
+    site.until(0, "cluster check --here | grep 'differs from the primary in max_connections'");
+    site.ok(0, "cluster service restart db");
+    site.ok(0, "systemd-run cluster-monitor --listen 127.0.0.1:9999");
+    site.until(0, "curl -s 127.0.0.1:9999/metrics | grep 'can_take_over.*iscsi2.* 1$'");
+    site.until(0, "curl -s 127.0.0.1:9999 | grep 'iscsi2: partner, streaming, lag'");
+    site.verify(clients);
+}
+
+#[test]
+#[ignore = "root"]
+fn a_restored_primary_yields_to_its_partner_and_a_blocked_one_goes_on() {
+    let mut site = Site::new(Layout::Pair);
+    let (data, backup) = ("/var/lib/postgresql/15/main", "/var/lib/postgresql/backup");
+    site.ok(0, &format!("cp -a {data} {backup} && rm {backup}/postmaster.pid"));
+    site.sql(0, "INSERT INTO numbers VALUES (-1)");
+    site.ok(0, "cluster service freeze db && systemctl stop postgresql@15-main");
+    site.ok(0, &format!("cp -a {backup}/. {data} && cluster service unfreeze db"));
+    site.shows(0, "iscsi2: primary, serving");
+    assert_eq!(site.settle(), 1);
+    assert_eq!(site.sql(1, "DELETE FROM numbers RETURNING n"), "-1");
+    site.ok(0, "cluster service move db iscsi1");
+
+    let clients = site.clients();
+    let server = site.ok(0, &format!("head -1 {data}/postmaster.pid"));
+    site.until(0, &format!("! kill -TERM {}", server.trim()));
+    assert!(clients.commit(20) && site.settle() == 0);
+    site.ok(0, "chmod 0 /etc/postgresql/15/main/pg_hba.conf");
+    site.shows(0, "iscsi1: primary, serving: .*pg_hba.conf");
+    site.power_off(1);
+    site.sql(0, "BEGIN; LOCK pg_authid, pg_shdescription; INSERT INTO numbers VALUES (-1); COMMIT");
+    site.sql(0, "DELETE FROM numbers WHERE n < 0");
+    site.ok(0, "chmod 640 /etc/postgresql/15/main/pg_hba.conf");
+    site.power_on(1);
+    site.verify(clients);
+}
+
+#[test]
+#[ignore = "root"]
+fn another_data_directory_is_copied_once_and_an_old_key_is_refused() {
+    let site = Site::plain(Layout::Pair, &image(Layout::Pair, 2000), 1024);
+    let moved = "/var/lib/postgresql/15/moved";
+    site.ok(
+        0,
+        &format!("systemctl stop postgresql@15-main; mv /var/lib/postgresql/15/main {moved}"),
+    );
+    site.ok(0, &format!("pg_conftool 15 main set data_directory {moved}"));
+    site.ok(
+        0,
+        &format!("systemctl start postgresql@15-main; mount -t tmpfs none {moved}/pg_serial"),
+    );
+    site.expect(0, ADD, 3, "is a mount point or a link");
+    site.ok(0, &format!("umount {moved}/pg_serial"));
+    site.ok(1, "cluster-postgresql convert 15/main");
+    site.expect(0, ADD, 3, "cluster-postgresql forget 15/main");
+    site.ok(0, "cluster-postgresql forget 15/main");
+    site.expect(0, ADD, 0, "service:db runs on iscsi1; iscsi2 has every commit");
+    site.expect(1, &format!("grep -c copying {LOG}"), 0, "1");
+    site.expect(1, "cluster-postgresql forget 15/main", 1, "a service has this database");
+
+    let typo = "/etc/postgresql/15/main/conf.d/typo.conf";
+    site.ok(1, &format!("echo 'work_mme = 8MB' >{typo}"));
+    site.shows(0, "cannot take over: .*typo.conf, line 1 has an error");
+    site.expect(0, "cluster service move db iscsi2", 3, "typo.conf");
+    site.expect(0, "cluster status", 1, "service:db");
+    site.ok(1, "systemctl restart postgresql@15-main");
+    site.until(1, &format!("test $(grep -c 'starting the server' {LOG}) -gt 5"));
+    site.ok(1, &format!("rm {typo}"));
+    assert_eq!(site.settle(), 0);
+    site.expect(1, &format!("grep -c copying {LOG}"), 0, "1");
+}
+
+#[test]
+#[ignore = "root"]
+fn a_spare_replaces_a_lost_partner_and_can_be_the_target_of_a_move() {
+    let mut site = Site::new(Layout::Three);
+    let clients = site.clients();
+    let role = |site: &Site, role: &str| {
+        let line = format!("cluster service show db | sed -n 's/.*iscsi\\(.\\): {role},.*/\\1/p'");
+        site.ok(0, &line).trim().parse::<usize>().unwrap() - 1
+    };
+    assert_eq!(site.settle(), 0);
+    let (partner, spare) = (role(&site, "partner"), role(&site, "spare"));
+    site.expect(0, &format!("clusvcadm -r db -m iscsi{}; clustat", spare + 1), 0, "iscsi1 ");
+    site.ok(0, &format!("cluster service move db iscsi{}", spare + 1));
+    assert_eq!(site.settle(), spare);
+    let lost = role(&site, "partner");
+    site.power_off(lost);
+    let other = if lost == 0 { partner } else { 0 };
+    site.shows(spare, &format!("iscsi{}: partner, streaming", other + 1));
+    site.power_on(lost);
+    assert!(site.settle() == spare && clients.commit(20));
+
+    site.nodes().for_each(|host| site.power_off(host));
+    [lost, other].into_iter().for_each(|host| site.power_on(host));
+    site.shows(lost, &format!("started on iscsi{}", other + 1));
+    assert!(clients.commit(20));
+    site.power_on(spare);
+    site.verify(clients);
+}
