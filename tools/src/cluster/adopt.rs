@@ -7,6 +7,7 @@
 
 mod attributes;
 mod differences;
+mod forecast;
 mod hosts;
 mod journal;
 mod lock;
@@ -32,6 +33,7 @@ use self::lock::{Conflict, lock, require_alone};
 pub(super) use self::restarts::Restarts;
 use self::step::Step;
 use self::transaction::Outcome;
+pub(super) use self::transaction::restart::Abandoned;
 use super::engine::{COROSYNC_CONF, Engine};
 use super::finding::{Finding, News, any_problem, print};
 use super::host_report::{Host, ReportRequest};

@@ -10,9 +10,11 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use control::Facts;
+use control::forecast::Change;
+use nix::sys::signal::{SigSet, Signal};
 
 use self::packages::{Manager, QUERY_FORMAT};
-use super::adopt::{self, Restarts};
+use super::adopt::{self, Abandoned, Restarts};
 use super::backend::{Inspect, RealCluster};
 use super::command::{Checked, Detail, Status, Step};
 use super::condition::Condition;
@@ -24,7 +26,7 @@ use super::plan::HostTask;
 use super::remote::{RemoteError, hostname};
 use super::source::uses_corosync_conf;
 use super::steps::{StepResult, Steps};
-use super::{NAME, Session, live};
+use super::{NAME, Session, gate, live};
 use crate::loader::Environment;
 
 /// Packages of the cluster. Those that a node does not have are not installed.
@@ -51,43 +53,64 @@ const DAEMON_PROGRAM: &str = "readlink /proc/$(systemctl show clusterd.service -
                               readlink /proc/$(systemctl show corosync.service -P MainPID)/exe";
 const REPLACED: &str = "(deleted)";
 
+/// Restarts a daemon as its package would, unless Pacemaker has started in the meantime.
+const PLAIN_RESTART: &str =
+    "! systemctl --quiet is-active pacemaker.service && systemctl restart clusterd.service";
+
+const RECOVERY: &str =
+    "the upgrade is incomplete; fix the problem, then run the command again, which continues here";
+
+/// Addition for a cluster with Pacemaker. An interrupt prints nothing else.
+const RECOVERY_OF_RESTART: &str = "and ends a maintenance mode that it has left on";
+
 impl Session<'_, '_, '_> {
     pub(super) fn upgrade(&mut self, files: &[PathBuf], options: &AbsenceOptions) -> Status {
         let ((cluster, facts), packages) = (self.connect_for_upgrade()?, read(files)?);
         let mut members = live::members(&facts);
-        require_upgradable(&cluster, &members)?;
-        let changes = changes::pending(&facts)?;
         // This host is the last one: by then the others have shown that the upgrade works.
         members.sort_by_key(|name| name == facts.here());
         let restarts = has_pacemaker(&facts).then(|| Restarts::new(&cluster.remote, &members));
         let mut restarts = restarts.transpose()?;
-        let unfinished = restarts.as_mut().map(Restarts::unfinished).transpose()?.flatten();
-        let stopped = unfinished.as_ref().map(|it| it.node.clone());
+        let earlier = restarts.as_mut().map(Restarts::abandoned).transpose()?.unwrap_or_default();
+        let stopped = earlier.unfinished.as_ref().map(|it| it.node.clone());
+        // No obstacle may delay the end of a maintenance. The stopped node can even be its cause.
+        let changes = stopped.is_none().then(|| check(&cluster, &facts, &members)).transpose()?;
         members.splice(..0, stopped.filter(|it| !members.contains(it)));
         let absent = facts.picture.nodes.iter().map(|node| &node.name);
         let absent: Vec<&String> = absent.filter(|it| !members.contains(it)).collect();
         let (what, remedy) = ("it is not a member, and is left out", "run this again later");
         let warning = (!absent.is_empty()).then(|| Finding::warning(&absent, what, remedy));
-        let recovery = "this node and those after it were not upgraded; fix the problem, then run \
-                        the command again, which continues here";
+        let mut recovery = RECOVERY.to_owned();
+        if restarts.is_some() {
+            recovery = format!("{RECOVERY} {RECOVERY_OF_RESTART}");
+            // A closed terminal must not leave Pacemaker in maintenance mode.
+            let _ = SigSet::from(Signal::SIGHUP).thread_block();
+        }
         let run = Run {
             files: packages.iter().map(|(name, _)| name.clone()).collect(),
             force: options.force,
             has_other_units: uses_corosync_conf(&Environment::from_env()),
+            has_journals: earlier.unfinished.is_some() || !earlier.outdated.is_empty(),
             restarts,
         };
-        Ok(self.in_steps(&cluster, options.steps, recovery, |steps| {
+        Ok(self.in_steps(&cluster, options.steps, &recovery, |steps| {
+            run.finish_earlier(earlier, steps)?;
+            let changes = match changes {
+                Some(changes) => changes,
+                None => check(&cluster, &steps.facts()?, &members).map_err(|why| {
+                    let host = why.first().and_then(|it| it.nodes.first());
+                    FailedStep::refused(host.map_or("", String::as_str), "upgrading", &why)
+                })?,
+            };
             steps.all(changes.into_iter().chain(warning).map(Step::Warn))?;
-            if let Some((restarts, earlier)) = run.restarts.as_ref().zip(unfinished) {
-                let node = earlier.node.clone();
-                let what = format!("{node}: finishing the restart of an earlier run");
-                run_restart(steps, &what, || restarts.resume(earlier))?;
-                run.start_managers(&node, false, steps)?;
-            }
             for (name, content) in &packages {
                 steps.write(&members, &format!("{FOLDER}/{name}"), content)?;
             }
             members.iter().try_for_each(|it| run.one(it, steps))?;
+            if !absent.is_empty() && !steps.dry_run {
+                let why = format!("absent nodes were not upgraded: {}", list(&absent));
+                return Err(FailedStep::because(facts.here(), &why));
+            }
             // A dry run does not refresh the lists of the repositories.
             let limit = if steps.dry_run { ", as far as their package lists know" } else { "" };
             Ok(format!("the packages of {} are the newest ones{limit}", list(&members)))
@@ -123,6 +146,12 @@ impl Session<'_, '_, '_> {
 /// Whether Pacemaker runs on a member, or an earlier run has stopped it.
 fn has_pacemaker(facts: &Facts) -> bool {
     !facts.pacemaker.is_empty() || control::upgrade_journal().exists()
+}
+
+/// Fails if the cluster cannot be upgraded. Returns the settings whose meaning changes.
+fn check(cluster: &dyn Inspect, facts: &Facts, members: &[String]) -> Checked<Vec<Finding>> {
+    require_upgradable(cluster, members)?;
+    Ok(changes::pending(facts)?)
 }
 
 /// Fails unless all members have found that the running cluster would survive the upgrade.
@@ -171,11 +200,33 @@ pub(super) struct Run<'a> {
     force: bool,
     /// The cluster has a `corosync.conf`, and does not use `cman.target`.
     has_other_units: bool,
+    /// Earlier runs have left journals, which a dry run does not remove.
+    has_journals: bool,
     /// Present if the cluster has Pacemaker.
     restarts: Option<Restarts<'a>>,
 }
 
 impl Run<'_> {
+    /// Finishes the restart of an earlier run, and removes outdated journals.
+    fn finish_earlier(&self, earlier: Abandoned, steps: &mut Steps<'_>) -> StepResult {
+        let (Some(restarts), Abandoned { unfinished, outdated }) = (&self.restarts, earlier) else {
+            return Ok(());
+        };
+        if let Some(earlier) = unfinished {
+            let node = earlier.node.clone();
+            let what = format!("{node}: finishing the restart of an earlier run");
+            run_restart(steps, &what, || restarts.resume(earlier))?;
+            self.start_managers(&node, false, steps)?;
+        }
+        if outdated.is_empty() {
+            return Ok(());
+        }
+        let (what, managed) = ("removing an outdated journal", steps.facts()?.pacemaker);
+        steps.call(&format!("{}: {what}", outdated.join(" ")), || {
+            Ok(Vec::from_iter(restarts.discard(&outdated, &managed)?.map(Step::Warn)))
+        })
+    }
+
     /// Upgrades one node, unless it has the newest packages and runs their daemon.
     pub(super) fn one(&self, name: &str, steps: &mut Steps<'_>) -> StepResult {
         let manager = Manager::of(&steps.query(name, QUERY_FORMAT)?);
@@ -192,10 +243,9 @@ impl Run<'_> {
         }
         let facts = steps.facts()?;
         let node = live::node(&facts, Some(name)).map_err(|why| refused(&[why]))?;
-        // In a dry run, the journal of an earlier run is still there.
-        let is_resumable = steps.dry_run && control::upgrade_journal().exists();
+        let is_resumable = steps.dry_run && self.has_journals;
         if let Some(restarts) = self.restarts.as_ref().filter(|_| !is_resumable) {
-            restarts.check(node).map_err(|why| refused(&why))?;
+            restarts.check(node, &facts.pacemaker).map_err(|why| refused(&why))?;
         }
         let (plan, manages) =
             vacate(steps.cluster, &facts, node, self.force).map_err(|why| refused(&why))?;
@@ -207,14 +257,36 @@ impl Run<'_> {
         if clean.is_some() {
             steps.run(&host, CLEAN)?;
         }
-        if let Some(restarts) = &self.restarts
-            && (steps.dry_run || self.needs_restart(name, steps)?)
-        {
-            let what = format!("{name}: restarting its daemon, with Pacemaker in maintenance mode");
-            run_restart(steps, &what, || restarts.restart(name))?;
+        // Without Pacemaker, new packages restart the daemon.
+        let is_planned = steps.dry_run && (self.restarts.is_some() || !is_pending);
+        if is_planned || !steps.dry_run && self.needs_restart(name, steps)? {
+            self.restart(name, steps)?;
         }
         self.start_managers(name, manages, steps)?;
         steps.all(await_return(&facts, name, manages))
+    }
+
+    /// Restarts a daemon that has outlived its package.
+    fn restart(&self, name: &str, steps: &mut Steps<'_>) -> StepResult {
+        if !steps.dry_run {
+            // The installation can take minutes, in which a node may have left.
+            let facts = steps.facts()?;
+            let checked = live::node(&facts, Some(name)).map_err(Vec::from).and_then(|node| {
+                gate::check(steps.cluster, &facts, &[Change::Leave(node.id)], self.force)?;
+                self.restarts.as_ref().map_or(Ok(()), |it| it.check(node, &facts.pacemaker))
+            });
+            checked.map_err(|why| FailedStep::refused(name, "restarting its daemon", &why))?;
+        }
+        if let Some(restarts) = &self.restarts {
+            let what = format!("{name}: restarting its daemon, with Pacemaker in maintenance mode");
+            run_restart(steps, &what, || restarts.restart(name))?;
+        } else {
+            steps.run(&[name.to_owned()], PLAIN_RESTART)?;
+        }
+        if !steps.dry_run && self.needs_restart(name, steps)? {
+            return Err(FailedStep::because(name, &format!("{name} still runs the old daemon")));
+        }
+        Ok(())
     }
 
     /// Prints the packages that an upgrade would install. Returns whether there may be any.
@@ -235,9 +307,10 @@ impl Run<'_> {
         Ok(!new.trim().is_empty())
     }
 
-    /// Whether a daemon has outlived its package. Without Pacemaker, the packages restart it.
+    /// Whether a daemon has outlived its package. Without Pacemaker, it need not belong to a unit.
     fn needs_restart(&self, name: &str, steps: &Steps<'_>) -> StepResult<bool> {
-        Ok(self.restarts.is_some() && steps.query(name, DAEMON_PROGRAM)?.trim().ends_with(REPLACED))
+        let otherwise = if self.restarts.is_some() { "" } else { " || true" };
+        Ok(steps.query(name, &format!("{DAEMON_PROGRAM}{otherwise}"))?.trim().ends_with(REPLACED))
     }
 
     fn start_managers(&self, name: &str, manages: bool, steps: &mut Steps<'_>) -> StepResult {

@@ -1,9 +1,13 @@
 //! Maintenance mode of Pacemaker, in which it stops and starts without touching its resources, and
 //! fences nobody.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
+use confdb::boolean::parse_bool;
+
 use super::hosts::{Failure, Hosts};
+use super::prediction::attribute;
 use super::standby;
 use super::step::{Step, UNSET};
 use crate::cluster::engine::PACEMAKER;
@@ -14,6 +18,14 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// Time for all nodes to be online. An election alone takes 20 s.
 const ONLINE_TIMEOUT: Duration = Duration::from_secs(180);
+
+/// The command that ends the maintenance mode.
+pub(super) const END_MAINTENANCE: &str = "crm_attribute -n maintenance-mode -v false";
+
+/// Whether a value of `maintenance-mode` turns it on.
+pub(super) fn is_on(value: &str) -> bool {
+    parse_bool(value) == Some(true)
+}
 
 /// The value of `maintenance-mode`, once no action is pending; `None` if it is not set.
 pub(super) fn maintenance(hosts: &mut dyn Hosts, node: &str) -> Result<Option<String>, Failure> {
@@ -29,11 +41,17 @@ pub(super) fn begin_maintenance(
     hosts: &mut dyn Hosts,
     restarting: &[String],
 ) -> Result<(), Failure> {
+    // A later attempt finds the mode on, but actions from before may still be running.
+    let mut unsettled = BTreeSet::new();
     hosts.retry(ANSWER_TIMEOUT, &mut |hosts| {
         for (node, _) in hosts.inspect_all()?.into_iter().filter(|(_, it)| is_working(it)) {
             if hosts.on(&node, Step::QueryMaintenance)? != "true" {
+                unsettled.insert(node.clone());
                 hosts.on(&node, Step::SetMaintenance(Some("true".to_owned())))?;
+            }
+            if unsettled.contains(&node) {
                 hosts.on(&node, Step::Settle)?;
+                unsettled.remove(&node);
             }
             if restarting.contains(&node) {
                 hosts.on(&node, Step::SaveStandby)?;
@@ -81,19 +99,50 @@ pub(super) fn end_maintenance(
 pub(super) fn await_online(hosts: &mut dyn Hosts, nodes: &[&String]) -> Result<(), Failure> {
     let Some(first) = nodes.first() else { return Ok(()) };
     hosts.retry(ONLINE_TIMEOUT, &mut |hosts| {
-        let (online, all) = (online(&hosts.on(first, Step::QueryPacemaker)?), nodes.len());
-        if online < all {
-            return Err(format!("Pacemaker is online on {online} of {all} nodes"));
-        }
-        Ok(())
+        let state = hosts.on(first, Step::QueryPacemaker)?;
+        require_online(hosts, nodes, &state)
     })?;
     hosts.on(first, Step::Settle).map(drop)
 }
 
-/// Number of nodes that are online, in the XML output of `crm_mon`.
-fn online(state: &str) -> usize {
+/// Fails unless Pacemaker is online on exactly these nodes. A missing one would keep the
+/// maintenance from ending, and nobody would wait for a further one.
+pub(super) fn require_exactly(hosts: &mut dyn Hosts, nodes: &[&String]) -> Result<(), Failure> {
+    let Some(first) = nodes.first() else { return Ok(()) };
+    let state = hosts.on(first, Step::QueryPacemaker)?;
+    require_online(hosts, nodes, &state)?;
+    let (online, units) = (online(&state).len(), nodes.len());
+    if online > units {
+        return Err(format!("Pacemaker is online on {online} nodes, but its unit runs on {units}"));
+    }
+    Ok(())
+}
+
+/// Fails unless the maintenance mode is in force. A rule can disable its set of properties.
+pub(super) fn require_maintenance(hosts: &mut dyn Hosts, node: &str) -> Result<(), Failure> {
+    let state = hosts.on(node, Step::QueryPacemaker)?;
+    if state.lines().any(|line| attribute(line, "maintenance-mode") == Some("true")) {
+        return Ok(());
+    }
+    Err(format!("{node}: maintenance-mode was set, but is not in force; it may be under a rule"))
+}
+
+/// Compares ids, because the names in Pacemaker may differ from those of the engine.
+fn require_online(hosts: &mut dyn Hosts, nodes: &[&String], state: &str) -> Result<(), Failure> {
+    let online = online(state);
+    for node in nodes {
+        if !online.contains(&hosts.on(node, Step::QueryNodeId)?.as_str()) {
+            return Err(format!("{node}: its Pacemaker is not online"));
+        }
+    }
+    Ok(())
+}
+
+/// Ids of the nodes that are online, in the XML output of `crm_mon`.
+fn online(state: &str) -> Vec<&str> {
     let signs = ["<node name=", "online=\"true\"", "pending=\"false\"", "type=\"member\""];
-    state.lines().filter(|line| signs.iter().all(|sign| line.contains(sign))).count()
+    let lines = state.lines().filter(|line| signs.iter().all(|sign| line.contains(sign)));
+    lines.filter_map(|line| attribute(line, "id")).collect()
 }
 
 #[cfg(test)]

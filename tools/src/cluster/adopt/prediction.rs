@@ -4,6 +4,7 @@
 //! CIB. Probes restore the state of the resources, and the attributes that their agents set. Fail
 //! counts, modes with the lifetime `reboot`, and the clean shutdown of absent nodes are lost.
 
+use confdb::boolean::parse_bool;
 use confdb::load::Configuration;
 use text::{printable, quote};
 
@@ -12,10 +13,16 @@ use crate::cluster::finding::Finding;
 use crate::cluster::host_report::Host;
 use crate::cluster::remote::{Remote, RemoteError};
 
-const SIMULATE: &str = "crm_simulate --xml-pipe --run";
+pub(super) const QUERY_CIB: &str = "cibadmin --query";
+pub(super) const SIMULATE: &str = "crm_simulate --xml-pipe --run";
 
 /// Heading of the actions in the output of [`SIMULATE`].
 const SUMMARY: &str = "Transition Summary:";
+
+/// The obstacle of a CIB that fails [`has_probes`], and its remedy.
+pub(super) const NO_PROBES: &str =
+    "Pacemaker does not probe its resources, and would start them a second time";
+pub(super) const ENABLE_PROBES: &str = "crm_attribute -n enable-startup-probes -v true";
 
 /// Beginnings of the names of transient node attributes that no probe restores.
 const LOST_ATTRIBUTES: [&str; 4] = ["fail-count-", "last-failure-", "standby", "maintenance"];
@@ -57,10 +64,12 @@ pub(super) fn findings(
 /// Compares the actions with the status of now and with that after a restart. `ids` are the nodes
 /// in `corosync.conf`.
 fn predict(run: Run<'_>, ids: &[String]) -> Result<Vec<Finding>, RemoteError> {
+    let cib = run(QUERY_CIB, "")?;
+    if !has_probes(&cib) {
+        return Ok(vec![Finding::new(NO_PROBES, ENABLE_PROBES)]);
+    }
     // A maintenance of the administrator only delays the actions.
-    let cib = run("cibadmin --query", "")?;
-    let cib: Vec<&str> =
-        cib.lines().filter(|line| attribute(line, "name") != Some("maintenance-mode")).collect();
+    let cib = without_maintenance(&cib);
     let due = actions(run, &cib)?;
     let finding = |action: &String| {
         let what = format!("after the switch, Pacemaker would do this: {}", printable(action));
@@ -85,10 +94,23 @@ fn predict(run: Run<'_>, ids: &[String]) -> Result<Vec<Finding>, RemoteError> {
 
 /// The actions that the scheduler plans for a CIB, such as `Move web ( a -> b )`.
 fn actions(run: Run<'_>, cib: &[&str]) -> Result<Vec<String>, RemoteError> {
-    let output = run(SIMULATE, &cib.join("\n"))?;
-    let (_, summary) = output
-        .split_once(SUMMARY)
-        .ok_or_else(|| RemoteError::other("crm_simulate has printed no summary"))?;
+    summary(&run(SIMULATE, &cib.join("\n"))?).map_err(RemoteError::other)
+}
+
+/// Whether a Pacemaker that has restarted finds out which resources are running.
+pub(super) fn has_probes(cib: &str) -> bool {
+    let lines = cib.lines().filter(|line| attribute(line, "name") == Some("enable-startup-probes"));
+    !lines.filter_map(|line| attribute(line, "value")).any(|it| parse_bool(it) == Some(false))
+}
+
+/// The lines of a CIB as it is after the maintenance.
+pub(super) fn without_maintenance(cib: &str) -> Vec<&str> {
+    cib.lines().filter(|line| attribute(line, "name") != Some("maintenance-mode")).collect()
+}
+
+/// The actions in the output of [`SIMULATE`].
+pub(super) fn summary(output: &str) -> Result<Vec<String>, &'static str> {
+    let (_, summary) = output.split_once(SUMMARY).ok_or("crm_simulate has printed no summary")?;
     let actions = summary.lines().filter_map(|line| line.trim().strip_prefix("* "));
     Ok(actions.map(|action| action.split_whitespace().collect::<Vec<_>>().join(" ")).collect())
 }
@@ -113,7 +135,7 @@ fn after_restart<'c>(cib: &[&'c str], ids: &[String]) -> Vec<&'c str> {
     kept
 }
 
-fn attribute<'t>(tag: &'t str, name: &str) -> Option<&'t str> {
+pub(super) fn attribute<'t>(tag: &'t str, name: &str) -> Option<&'t str> {
     tag.split_once(&format!(" {name}=\""))?.1.split('"').next()
 }
 

@@ -5,15 +5,18 @@ use std::fs::File;
 use std::time::Instant;
 
 use client::Node;
-use text::quote;
+use confdb::load::configuration;
+use text::{printable, quote};
 
 use super::Ssh;
 use super::hosts::{Failure, Hosts};
 use super::lock::lock;
+use super::pacemaker::{END_MAINTENANCE, is_on};
 use super::step::Step;
-use super::transaction::restart::{self, Unfinished};
-use crate::cluster::engine::PACEMAKER;
+use super::transaction::restart::{self, Abandoned, Unfinished};
+use crate::cluster::engine::{COROSYNC_CONF, PACEMAKER};
 use crate::cluster::finding::{Checked, Finding};
+use crate::cluster::host_report::EngineReport;
 use crate::cluster::pacemaker::is_vacated;
 use crate::cluster::remote::Remote;
 
@@ -35,9 +38,9 @@ impl<'a> Restarts<'a> {
         result.map_err(|why| Finding::new(why, "correct that, and run this again").into())
     }
 
-    /// Looks for the journal of an earlier run. Its nodes count as members from now on. Fails while
-    /// another node has a live run.
-    pub(in crate::cluster) fn unfinished(&mut self) -> Checked<Option<Unfinished>> {
+    /// Looks for the journals of earlier runs. The nodes of an unfinished one count as members from
+    /// now on. Fails while another node has a live run.
+    pub(in crate::cluster) fn abandoned(&mut self) -> Checked<Abandoned> {
         let (remote, start) = (self.remote, Instant::now());
         let mut ssh = Ssh { remote, nodes: &[], start, out: None };
         Ok(restart::find_abandoned(&mut ssh, &mut self.members, &|it| remote.is_own(it))?)
@@ -47,8 +50,26 @@ impl<'a> Restarts<'a> {
         self.on_hosts(|hosts| restart::resume(hosts, earlier))
     }
 
+    /// Removes the outdated journals of `nodes`. Warns if the first of the `managed` nodes, which
+    /// run Pacemaker, is in maintenance mode.
+    pub(in crate::cluster) fn discard(
+        &self,
+        nodes: &[String],
+        managed: &[String],
+    ) -> Checked<Option<Finding>> {
+        self.on_hosts(|hosts| {
+            let mode =
+                managed.first().map(|it| hosts.on(it, Step::QueryMaintenance)).transpose()?;
+            hosts.on_each(nodes, &|_| Some(Step::RemoveUpgradeJournal))?;
+            let what = "Pacemaker stays in maintenance mode, because no upgrade has begun that";
+            let warning = Finding::warning(managed, what, format!("to end it: {END_MAINTENANCE}"));
+            Ok(mode.is_some_and(|it| is_on(&it)).then_some(warning))
+        })
+    }
+
     /// Fails if the resources or programs of a node would not survive the restart of its daemon.
-    pub(in crate::cluster) fn check(&self, node: &Node) -> Checked<()> {
+    /// `managed` are the nodes whose Pacemaker is connected to the daemon.
+    pub(in crate::cluster) fn check(&self, node: &Node, managed: &[String]) -> Checked<()> {
         let (name, reports) = (&node.name, self.on_hosts(|hosts| hosts.inspect_all())?);
         let mut found = Vec::new();
         let mut problem =
@@ -62,6 +83,14 @@ impl<'a> Restarts<'a> {
         }
         for (_, report) in reports.iter().filter(|(host, _)| host == name) {
             report.obstacles.iter().for_each(|(what, remedy)| problem(what, remedy));
+            if let Some(why) = unusable_configuration(report) {
+                let what = format!("its daemon would not start again: {why}");
+                problem(&what, &format!("correct {COROSYNC_CONF} there"));
+            }
+            if managed.contains(name) && !report.users.contains(PACEMAKER) {
+                let what = "its Pacemaker runs, but systemd does not report the unit as active";
+                problem(what, "start it by its unit, or run this again when systemd answers");
+            }
             if report.dlm {
                 problem("its DLM has lock spaces, which do not survive a restart", &standby);
             }
@@ -78,6 +107,13 @@ impl<'a> Restarts<'a> {
     pub(in crate::cluster) fn restart(&self, node: &str) -> Checked<()> {
         self.on_hosts(|hosts| restart::restart(hosts, node))
     }
+}
+
+/// Why the daemon would refuse the `corosync.conf` of a node. It may have changed since the start.
+fn unusable_configuration(report: &EngineReport) -> Option<String> {
+    let text = report.conf.as_ref().filter(|_| !report.has_cluster_conf)?;
+    let problems = configuration(COROSYNC_CONF, text.as_bytes()).err()?;
+    Some(printable(&problems.first()?.to_string()).to_string())
 }
 
 /// Whether the XML output of `crm_mon` lists a remote node, a guest node or that of a bundle.

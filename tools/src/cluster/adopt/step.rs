@@ -4,6 +4,7 @@ use text::quote_for_script as quote;
 
 use super::journal::Journal;
 use super::lock::RUN_LOCK;
+use super::prediction::{QUERY_CIB, SIMULATE};
 use crate::cluster::access::inventory::{LAST_QUORUM, STATE_DIR};
 use crate::cluster::engine::{Engine, stop_line};
 use crate::cluster::key::agreed;
@@ -50,8 +51,9 @@ pub(super) enum Step {
     QueryRunLock,
     WriteJournal(Journal),
     RemoveJournal,
-    /// Prints the journal of an upgrade, if there is one.
+    /// Prints the journal of an upgrade, if there is one. An empty file prints a word.
     QueryUpgradeJournal,
+    RemoveUpgradeJournal,
     /// Erases the last quorum and the agreed key of an earlier run of `clusterd`.
     EraseState,
     QueryMaintenance,
@@ -61,6 +63,11 @@ pub(super) enum Step {
     Settle,
     /// Prints the state of Pacemaker as XML.
     QueryPacemaker,
+    /// Prints the id that the node has there.
+    QueryNodeId,
+    QueryCib,
+    /// Prints the actions that the scheduler plans for this CIB.
+    Simulate(String),
     /// Prints the transient attributes that the node has in Pacemaker, as XML.
     QueryAttributes,
     /// Keeps these until the journal is removed, or the host reboots.
@@ -72,6 +79,8 @@ pub(super) enum Step {
     /// Prints that copy if the start of Pacemaker has overwritten the attribute.
     QueryOverwrittenStandby,
     SetStandby(Option<String>),
+    /// Removes both copies, so that a later run does not undo changes of the administrator.
+    RemoveCopies,
     QueryProxmox,
     DisarmProxmox,
     ArmProxmox,
@@ -85,10 +94,7 @@ pub(super) enum Step {
 impl Step {
     /// The shell command.
     pub(super) fn line(&self) -> String {
-        let words =
-            |units: &[String]| units.iter().map(|unit| quote(unit)).collect::<Vec<_>>().join(" ");
         let [adoption, upgrade] = journal_files();
-        let print = |file: &str| format!("test ! -e {file} || cat {file}");
         let line = match self {
             Self::AwaitIdle => "true".to_owned(),
             Self::QueryRunLock => return query_lock_line(RUN_LOCK),
@@ -96,7 +102,11 @@ impl Step {
             Self::RemoveJournal => format!(
                 "rm -f {SAVED_ATTRIBUTES} {SAVED_STANDBY} {adoption} {upgrade} && sync {STATE_DIR}"
             ),
-            Self::QueryUpgradeJournal => print(&upgrade),
+            Self::QueryUpgradeJournal => {
+                format!("test ! -e {upgrade} || grep -a '[^[:space:]]' {upgrade} || echo empty")
+            }
+            Self::RemoveUpgradeJournal => format!("rm -f {upgrade} && sync {STATE_DIR}"),
+            Self::RemoveCopies => format!("rm -f {SAVED_ATTRIBUTES} {SAVED_STANDBY}"),
             Self::EraseState => {
                 format!("rm -f {LAST_QUORUM} {} && sync {STATE_DIR}", agreed::FILES)
             }
@@ -105,9 +115,14 @@ impl Step {
             Self::SetMaintenance(None) => format!("{MAINTENANCE} --delete"),
             Self::Settle => format!("crm_resource --wait --timeout {SETTLE_TIMEOUT}"),
             Self::QueryPacemaker => "crm_mon --one-shot --output-as=xml".to_owned(),
+            Self::QueryNodeId => "crm_node --cluster-id".to_owned(),
+            Self::QueryCib => QUERY_CIB.to_owned(),
+            Self::Simulate(_) => SIMULATE.to_owned(),
             Self::QueryAttributes => ATTRIBUTES.to_owned(),
             Self::SaveAttributes => format!("umask 077 && {ATTRIBUTES} >{SAVED_ATTRIBUTES}"),
-            Self::QuerySavedAttributes => print(SAVED_ATTRIBUTES),
+            Self::QuerySavedAttributes => {
+                format!("test ! -e {SAVED_ATTRIBUTES} || cat {SAVED_ATTRIBUTES}")
+            }
             Self::SetAttribute(name, value) => {
                 format!("attrd_updater --name={} --update={}", quote(name), quote(value))
             }
@@ -126,11 +141,7 @@ impl Step {
             Self::DisarmProxmox => "ha-manager crm-command disarm-ha freeze".to_owned(),
             Self::ArmProxmox => "ha-manager crm-command arm-ha".to_owned(),
             Self::Stop(units) => stop_line(units),
-            Self::Start(units) => format!(
-                "systemctl start {0} || {{ journalctl -q -o cat -n 5 $(printf ' -u %s' {0}) >&2; \
-                 exit 1; }}",
-                words(units)
-            ),
+            Self::Start(units) => start_line(units),
             Self::Restart(unit) => format!("systemctl restart {}", quote(unit)),
             Self::Select(engine) => format!("cluster engine {}", engine.name()),
         };
@@ -140,6 +151,9 @@ impl Step {
 
     /// The input of the command.
     pub(super) fn input(&self) -> Vec<u8> {
+        if let Self::Simulate(cib) = self {
+            return cib.clone().into_bytes();
+        }
         let Self::WriteJournal(journal) = self else { return Vec::new() };
         serde_json::to_vec(journal).unwrap_or_default()
     }
@@ -150,6 +164,15 @@ impl Step {
             matches!(self, Self::AwaitIdle | Self::Stop(_) | Self::Start(_) | Self::Restart(_));
         if is_long { UNIT_TIMEOUT } else { QUERY_TIMEOUT }
     }
+}
+
+/// Starts units, and prints the end of their log if that fails.
+fn start_line(units: &[String]) -> String {
+    let units = units.iter().map(|unit| quote(unit)).collect::<Vec<_>>().join(" ");
+    format!(
+        "systemctl start {units} || \
+         {{ journalctl -q -o cat -n 5 $(printf ' -u %s' {units}) >&2; exit 1; }}"
+    )
 }
 
 /// The journals of a switch and of an upgrade.

@@ -72,7 +72,10 @@ pub(super) fn obstacles() -> Vec<(String, String)> {
     let foreign = DAEMONS.iter().filter(|(name, unit)| names.contains(*name) && !is_active(unit));
     let obstacle = |(name, unit): &(&str, &str)| {
         let what = format!("{name} was started without {unit}, so it cannot be restarted");
-        (what, "end it, or start it by its unit".to_owned())
+        // Pacemaker usually fences a node on which the resource `dlm_controld` fails.
+        let remedy = "stop it through Pacemaker if it is a resource; otherwise end it, or start it \
+                      by its unit";
+        (what, remedy.to_owned())
     };
     let mut obstacles: Vec<_> = foreign.map(obstacle).collect();
     match (is_active(SBD), is_enabled(SBD)) {

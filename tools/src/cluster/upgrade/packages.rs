@@ -36,7 +36,8 @@ impl Manager {
         match self {
             Self::Apt => format!(
                 "plan=$({APT} -s install --only-upgrade {what}) && \
-                 printf '%s\\n' \"$plan\" | sed -n 's/^Inst //p'"
+                 printf '%s\\n' \"$plan\" | sed -n 's/^Inst //p' && {} | sed '/^installed /d'",
+                present_packages()
             ),
             Self::Dnf if files.is_empty() => {
                 format!("{DNF} repoquery --upgrades --latest-limit 1 {what}")
@@ -63,11 +64,15 @@ impl Manager {
         let path = |name: &String| format!("{FOLDER}/{}", quote(name));
         match self {
             _ if !files.is_empty() => files.iter().map(path).collect::<Vec<_>>().join(" "),
-            Self::Apt => {
-                let installed = "dpkg-query -W -f '${db:Status-Status} ${Package}\\n'";
-                format!("$({installed} {PACKAGES} 2>/dev/null | sed -n 's/^installed //p')")
-            }
+            Self::Apt => format!("$({} | sed 's/.* //')", present_packages()),
             Self::Dnf => format!("$(rpm -qa --qf '%{{NAME}}\\n' {PACKAGES})"),
         }
     }
+}
+
+/// Prints the status and the name of our Debian packages on a node. An interrupted installation
+/// leaves a status such as `unpacked`, and `apt` lists no upgrade for it.
+fn present_packages() -> String {
+    let query = "dpkg-query -W -f '${db:Status-Status} ${Package}\\n'";
+    format!("{query} {PACKAGES} 2>/dev/null | sed '/^not-installed /d; /^config-files /d'")
 }

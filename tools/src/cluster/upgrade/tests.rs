@@ -6,9 +6,14 @@ use crate::scratch::Scratch;
 
 /// Runs the command with programs that stand in for those of Debian. Returns its output.
 fn run(files: &[String], simulate: bool) -> String {
+    run_with_status("installed", files, simulate)
+}
+
+fn run_with_status(status: &str, files: &[String], simulate: bool) -> String {
+    let query = format!("printf '{status} clusterd\\nnot-installed rgmanager\\n'; exit 1");
     let scratch = Scratch::new();
     for (name, text) in [
-        ("dpkg-query", "printf 'installed clusterd\\nnot-installed rgmanager\\n'; exit 1"),
+        ("dpkg-query", query.as_str()),
         ("apt-get", "test -n \"$NEEDRESTART_SUSPEND\" || echo Inst restarts; echo \"Inst $*\""),
     ] {
         let path = scratch.path().join(name);
@@ -31,4 +36,10 @@ fn only_installed_packages_are_upgraded_and_needrestart_is_suspended() {
     let files = ["a b.deb".to_owned()];
     let output = run(&files, true);
     assert!(output.ends_with("--only-upgrade /var/cache/cluster-upgrade/a b.deb\n"), "{output}");
+}
+
+#[test]
+fn a_package_whose_installation_was_interrupted_is_pending() {
+    let output = run_with_status("half-configured", &[], true);
+    assert!(output.ends_with("--only-upgrade clusterd\nhalf-configured clusterd\n"), "{output}");
 }

@@ -104,6 +104,30 @@ fn a_remote_node_needs_a_standby(hosts: &Machines) {
     hosts.until(0, "! crm_mon --output-as=xml | grep 'type=.remote'");
 }
 
+/// Finishes the restart of `iscsi2`, whose daemon is down.
+fn only_a_needless_stop_delays_the_end_of_the_maintenance(hosts: &Machines) {
+    let _ = hosts.run_ok(1, "sed -i /name=.ready/d /run/cluster-upgrade-attributes.xml");
+    let printed = run(hosts, UPGRADE, 1);
+    assert!(printed.contains("Pacemaker would do this: Stop web"), "{printed}");
+    assert_eq!(hosts.run_ok(0, MAINTENANCE), "true\n");
+    let _ = hosts.run_ok(1, "attrd_updater -n ready -U 1");
+    hosts.until(1, "crm_attribute -l reboot -n ready -G");
+
+    // The guard takes any output of this program for the name of an old member.
+    let _ = hosts.run_ok(2, "ln -s /bin/echo /usr/local/sbin/paste");
+    let printed = run(hosts, UPGRADE, 1);
+    assert!(printed.contains("iscsi2: finishing") && printed.contains("older than"), "{printed}");
+    assert_eq!(hosts.run_ok(0, MAINTENANCE), "unset\n");
+    let _ = hosts.run_ok(2, "rm /usr/local/sbin/paste");
+}
+
+fn a_daemon_that_would_not_start_again_is_not_stopped(hosts: &Machines) {
+    let conf = "/etc/corosync/corosync.conf";
+    let _ = hosts.run_ok(1, &format!("cp {conf} /root && echo '}}' >>{conf}"));
+    assert!(run(hosts, UPGRADE, 1).contains("its daemon would not start again"));
+    let _ = hosts.run_ok(1, &format!("cp /root/corosync.conf {conf}"));
+}
+
 #[test]
 #[ignore = "root"]
 fn an_upgrade_with_sbd_stops_no_resource_although_it_is_interrupted() {
@@ -120,6 +144,7 @@ fn an_upgrade_with_sbd_stops_no_resource_although_it_is_interrupted() {
     let (status, printed) = adopt(&hosts, "");
     assert_eq!(status, 0, "{printed}");
     a_remote_node_needs_a_standby(&hosts);
+    a_daemon_that_would_not_start_again_is_not_stopped(&hosts);
     run(&hosts, &format!("{PINNED} && {PROMOTABLE}"), 0);
     hosts.until(0, "crm_resource -W -r db | grep Promoted");
     let before = resources(&hosts, HOSTS);
@@ -127,11 +152,12 @@ fn an_upgrade_with_sbd_stops_no_resource_although_it_is_interrupted() {
 
     // The first node stays without a daemon, and then the host of the command does.
     (0..2).for_each(|host| drop(hosts.run_ok(host, "touch /run/trap")));
-    run(&hosts, UPGRADE, 1);
+    assert!(run(&hosts, UPGRADE, 1).contains("may still be in maintenance mode"));
     assert_eq!(hosts.run_ok(0, MAINTENANCE), "true\n");
     assert!(run(&hosts, "cluster status", 1).contains("finish it: cluster upgrade"));
     assert!(run(&hosts, "cluster adopt --back", 3).contains("finish it: cluster upgrade"));
-    assert!(run(&hosts, UPGRADE, 1).contains("iscsi2: finishing the restart"));
+    only_a_needless_stop_delays_the_end_of_the_maintenance(&hosts);
+    assert!(run(&hosts, UPGRADE, 1).contains("iscsi1: restarting"));
     // The host of the live run was a member at the first trap, and none at the second one.
     for host in 0..2 {
         let printed = hosts.run_ok(host, "cat /root/rivals");
@@ -174,9 +200,42 @@ fn an_upgrade_of_two_nodes_with_a_cluster_conf_stops_no_resource_of_pacemaker() 
     let advice = hosts.run_ok(0, &INSTALL.replace("/1/", "/2/"));
     assert!(advice.contains("cluster upgrade") && !advice.contains("restart corosync"), "{advice}");
     assert_eq!(hosts.run_ok(0, RESTARTED), "ssh.service");
-    assert_eq!(run(&hosts, UPGRADE, 0).matches("restarting its daemon").count(), 2);
+    run(&hosts, "crm_attribute -n enable-startup-probes -v false", 0);
+    let remedy = "crm_attribute -n enable-startup-probes -v true";
+    assert!(run(&hosts, UPGRADE, 1).contains(remedy));
+    run(&hosts, remedy, 0);
+    // The terminal is closed during the first maintenance.
+    let hangup = format!(
+        "env --default-signal=HUP {UPGRADE} & \
+         while kill -0 $! && test $({MAINTENANCE}) != true; do sleep 0.2; done; kill -HUP $!; wait $!"
+    );
+    assert_eq!(run(&hosts, &hangup, 0).matches("restarting its daemon").count(), 2);
     assert_upgraded(&hosts, &before, "false");
+    an_outdated_journal_keeps_the_maintenance_of_the_administrator(&hosts);
     unfencing_and_a_start_state_stop_no_resource(&hosts);
+    old_daemons_and_absent_nodes_are_not_up_to_date(&hosts);
+}
+
+fn an_outdated_journal_keeps_the_maintenance_of_the_administrator(hosts: &Machines) {
+    let journal = r#"{"to":"clusterd","maintenance":"false","proxmox":null,"restarts":"iscsi2",
+        "units":{"iscsi1":["pacemaker.service"],"iscsi2":["pacemaker.service"]}}"#;
+    let _ = hosts.run_ok(1, &format!("echo '{journal}' >/var/lib/cluster/upgrade.json"));
+    run(hosts, "crm_attribute -n maintenance-mode -v true", 0);
+    let remedy = "crm_attribute -n maintenance-mode -v false";
+    assert!(run(hosts, UPGRADE, 0).contains(remedy));
+    assert_eq!(hosts.run_ok(0, MAINTENANCE), "true\n");
+    let _ = hosts.run_ok(1, &format!("! test -e /var/lib/cluster/upgrade.json && {remedy}"));
+}
+
+/// Pacemaker stops after it has kept a package from restarting its daemon.
+fn old_daemons_and_absent_nodes_are_not_up_to_date(hosts: &Machines) {
+    let _ = hosts.run_ok(1, &INSTALL.replace("/1/", "/2/"));
+    run(hosts, "ssh iscsi2 systemctl stop pacemaker && systemctl stop pacemaker", 0);
+    run(hosts, UPGRADE, 0);
+    assert_eq!(hosts.run_ok(1, "readlink /proc/$(pidof clusterd)/exe"), "/usr/sbin/clusterd\n");
+    run(hosts, "ssh iscsi2 systemctl stop cman.target clusterd", 0);
+    hosts.until(0, "cluster engine | grep ' 1 member'");
+    assert!(run(hosts, UPGRADE, 1).contains("absent nodes were not upgraded: iscsi2"));
 }
 
 /// Restarts the host of the service once more. The first attempt fails before it stops anything.

@@ -446,6 +446,7 @@ pub(super) const NO_REMEDIES: &[Row] = &[
     ("stop.rs", "clusvcadm -"),
     ("stop.rs", "cman_tool -t 60"),
     ("stop.rs", "cman.target"),
+    ("upgrade.rs", "systemctl --quiet is-active"),
     ("upgrade.rs", "systemctl show"),
     ("upgrade.rs", "systemctl start {units}"),
 ];

@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn online_members_are_counted() {
+fn online_members_are_listed() {
     let node = |name: &str, online: bool, pending: bool, kind: &str| {
         format!(
             "    <node name=\"{name}\" id=\"1\" online=\"{online}\" standby=\"false\" \
@@ -19,5 +19,5 @@ fn online_members_are_counted() {
         "  </nodes>\n  <resources>\n      <node name=\"node1\" id=\"1\" cached=\"true\"/>\n"
             .to_owned(),
     ];
-    assert_eq!(online(&state.concat()), 1);
+    assert_eq!(online(&state.concat()), ["1"]);
 }

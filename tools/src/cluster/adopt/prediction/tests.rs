@@ -64,6 +64,13 @@ fn a_resource_would_move_to_a_node_that_loses_its_fail_count_or_standby() {
 }
 
 #[test]
+fn a_pacemaker_without_probes_refuses_the_switch() {
+    let cib = r#"<nvpair id="p" name="enable-startup-probes" value="false"/>"#;
+    let found = predict(&|_, _| Ok(cib.to_owned()), &[]).unwrap();
+    assert_eq!(found, [Finding::new(NO_PROBES, ENABLE_PROBES)]);
+}
+
+#[test]
 fn an_output_without_a_summary_is_no_prediction() {
     assert!(predict(&|_, _| Ok(String::new()), &[]).is_err());
 }

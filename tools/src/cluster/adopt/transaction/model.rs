@@ -26,6 +26,8 @@ pub(super) enum Fault {
     Disconnect(usize),
     /// These nodes lose their power: a bit for each. The command runs on the first one.
     Power(u8),
+    /// The step completes, and only its reply is lost.
+    LostReply,
 }
 
 #[derive(Clone, Debug)]
@@ -65,6 +67,15 @@ pub(super) struct Model {
     pub(super) locked: BTreeSet<usize>,
     /// A step that fails on all nodes.
     pub(super) broken_step: Option<Step>,
+    /// Ids that `crm_mon` lists as online, instead of the true ones.
+    pub(super) listed: Option<Vec<usize>>,
+    /// A rule disables the set of properties with `maintenance-mode`.
+    pub(super) ignores_maintenance: bool,
+    pub(super) configuration: &'static str,
+    /// An action that Pacemaker plans for the end of the maintenance.
+    pub(super) planned: Option<&'static str>,
+    /// Actions from before the maintenance are still running.
+    is_busy: bool,
     /// The value of `standby` that the administrator has set on all nodes.
     standby: Option<String>,
     /// The value that each start of Pacemaker sets.
@@ -103,6 +114,11 @@ impl Model {
             known: NODES,
             locked: BTreeSet::new(),
             broken_step: None,
+            listed: None,
+            ignores_maintenance: false,
+            configuration: "",
+            planned: None,
+            is_busy: false,
             standby: None,
             start_state: None,
         }
@@ -122,6 +138,39 @@ impl Model {
 
     pub(super) fn maintenance(&self, index: usize) -> Option<&str> {
         self.nodes[index].cib.1.as_deref()
+    }
+
+    /// Changes `maintenance-mode` as the administrator does. That value is expected from now on.
+    pub(super) fn set_maintenance(&mut self, value: Option<&'static str>) {
+        let version = self.nodes.iter().map(|node| node.cib.0).max().unwrap() + 1;
+        self.nodes.iter_mut().for_each(|node| node.cib = (version, value.map(str::to_owned)));
+        self.stack = Stack::Pacemaker(value);
+    }
+
+    /// Stops the engine of a node and its users. The host still answers.
+    pub(super) fn stop_node(&mut self, index: usize) {
+        (self.nodes[index].running, self.nodes[index].units) = (None, BTreeSet::new());
+    }
+
+    pub(super) fn upgrade_journal(&mut self, index: usize) -> &mut Option<String> {
+        &mut self.nodes[index].upgrade_journal
+    }
+
+    /// The output of `crm_mon` on a node.
+    fn status(&self, index: usize) -> String {
+        let is_on = self.maintenance(index) == Some("true") && !self.ignores_maintenance;
+        let signs = r#"online="true" pending="false" type="member""#;
+        let ids = self.listed.clone().unwrap_or_else(|| self.online(index));
+        let mut lines =
+            Vec::from_iter(ids.iter().map(|id| format!(r#"<node name="n" id="{id}" {signs}/>"#)));
+        lines.push(format!(r#"<cluster_options maintenance-mode="{is_on}"/>"#));
+        lines.join("\n")
+    }
+
+    /// The output of `crm_simulate` on a node.
+    fn simulation(&self, index: usize) -> String {
+        let planned = self.planned.filter(|_| self.maintenance(index) == Some("true"));
+        format!("Transition Summary:{}", planned.map(|it| format!("\n* {it}")).unwrap_or_default())
     }
 
     fn units(stack: Stack) -> BTreeSet<String> {
@@ -149,7 +198,7 @@ impl Model {
     pub(super) fn repair(&mut self, is_enabled: bool) {
         // Without a journal, starting the cluster is up to the administrator.
         let is_enabled = is_enabled || !self.has_journal();
-        (self.fault, self.unreachable) = (None, BTreeSet::new());
+        (self.fault, self.unreachable, self.is_busy) = (None, BTreeSet::new(), false);
         for node in self.nodes.iter_mut().filter(|node| !node.is_on) {
             node.is_on = true;
             if is_enabled || matches!(self.stack, Stack::Proxmox(_)) {
@@ -216,6 +265,8 @@ impl Model {
             | Step::SetMaintenance(_)
             | Step::Settle
             | Step::QueryPacemaker
+            | Step::QueryNodeId
+            | Step::QueryCib
             | Step::SaveStandby
             | Step::SetStandby(_)
                 if online.is_empty() =>
@@ -235,11 +286,13 @@ impl Model {
                 assert!(!ends || online.len() == powered, "Pacemaker recovers running services");
                 assert!(!ends || keeps_standby, "services move");
                 node.cib = (node.cib.0 + 1, value.clone());
+                self.is_busy = true;
             }
-            Step::QueryPacemaker => {
-                let line = "<node name=\"n\" online=\"true\" pending=\"false\" type=\"member\"/>\n";
-                return Ok(line.repeat(online.len()));
-            }
+            Step::Settle => self.is_busy = false,
+            Step::QueryPacemaker => return Ok(self.status(index)),
+            Step::QueryNodeId => return Ok(index.to_string()),
+            Step::QueryCib => return Ok(self.configuration.to_owned()),
+            Step::Simulate(_) => return Ok(self.simulation(index)),
             Step::QueryProxmox if self.stack == Stack::Proxmox(Disarm::ByStop) => {}
             Step::QueryProxmox if self.is_armed => return Ok("fencing armed".to_owned()),
             Step::QueryProxmox => return Ok("fencing disarmed".to_owned()),
@@ -271,6 +324,7 @@ impl Model {
         };
         self.fault = None;
         match fault {
+            Fault::LostReply => {}
             Fault::Kill => self.unreachable.extend(0..NODES),
             Fault::Disconnect(lost) => {
                 if lost == index {
@@ -295,6 +349,7 @@ impl Model {
     }
 
     fn step(&mut self, index: usize, step: &Step) -> Result<String, String> {
+        let loses_reply = self.fault == Some((0, Fault::LostReply));
         self.count(index, step);
         if !self.is_reachable(index) {
             return Err("ssh failed".to_owned());
@@ -302,6 +357,9 @@ impl Model {
         if self.broken_step.as_ref() == Some(step) {
             return Err("the step is broken".to_owned());
         }
+        let stops = matches!(step, Step::Stop(units) if units.iter().any(|it| it == PACEMAKER));
+        assert!(!stops || !self.is_busy, "Pacemaker stops in the middle of an action");
+        assert!(!stops || !self.ignores_maintenance, "services stop");
         let had_pacemaker = self.nodes[index].units.contains(PACEMAKER);
         let was_quorate: Vec<bool> = (0..NODES).map(|it| self.is_quorate(it)).collect();
         let result = self.apply(index, step);
@@ -317,7 +375,7 @@ impl Model {
             let is_reset = was_quorate && !self.is_quorate(index) && self.has_watchdog(index);
             assert!(!is_reset, "{step:?} resets node {index}");
         }
-        result
+        if loses_reply { Err("the connection was lost".to_owned()) } else { result }
     }
 }
 
@@ -333,6 +391,8 @@ fn access_files(node: &mut Node, step: &Step) -> String {
         Step::RemoveJournal => {
             (node.journal, node.upgrade_journal, node.saved_standby) = (None, None, None);
         }
+        Step::RemoveUpgradeJournal => node.upgrade_journal = None,
+        Step::RemoveCopies => node.saved_standby = None,
         Step::QueryUpgradeJournal => return node.upgrade_journal.clone().unwrap_or_default(),
         Step::SaveStandby => {
             node.saved_standby.get_or_insert(node.standby.clone().unwrap_or(UNSET.to_owned()));

@@ -3,18 +3,30 @@
 //!
 //! A failure before the first stop ends the maintenance at once. After a later one, or after an
 //! interruption, [`resume`] brings the node back and ends the maintenance.
+//!
+//! All nodes have the journal before the maintenance begins, and until it has ended. So a journal
+//! that one of its nodes lacks is outdated, and a maintenance mode is then the administrator's.
 
+use std::collections::BTreeMap;
+
+use super::super::forecast::Forecast;
 use super::super::hosts::{Failure, Hosts, Reports, none};
 use super::super::journal::Journal;
 use super::super::lock::{Conflict, require_alone};
+use super::super::pacemaker::{self, END_MAINTENANCE};
+use super::super::prediction::{ENABLE_PROBES, NO_PROBES, has_probes};
 use super::super::step::Step;
-use super::super::{attributes, pacemaker};
-use super::{Transaction, is_user, new_journal};
+use super::super::{attributes, standby};
+use super::{Transaction, is_user, new_journal, runs};
 use crate::cluster::engine::{COROSYNC, Engine, PACEMAKER};
 use crate::cluster::finding::Finding;
 
 /// The unit of the engine with a `cluster.conf`. Its stop would end the managers for good.
 const CLUSTERD: &str = "clusterd.service";
+
+const UNDISTURBED: &str = "nothing was stopped, and the maintenance mode is as before";
+const STILL_IN_MAINTENANCE: &str =
+    "Pacemaker may still be in maintenance mode, in which nothing fails over";
 
 /// A restart that an earlier run has begun.
 #[derive(Debug)]
@@ -23,22 +35,32 @@ pub(in crate::cluster) struct Unfinished {
     journal: Journal,
 }
 
-/// Looks for the journal of a run that has ended, and adds its nodes to `members`.
+/// The journals of runs that have ended.
+#[derive(Debug, Default)]
+pub(in crate::cluster) struct Abandoned {
+    pub(in crate::cluster) unfinished: Option<Unfinished>,
+    /// Nodes with an outdated journal.
+    pub(in crate::cluster) outdated: Vec<String>,
+}
+
+/// Looks for the journals of runs that have ended, and adds the nodes of an unfinished one to
+/// `members`.
 ///
 /// # Errors
-/// A node other than this host has a live run, or may have one.
+/// A node other than this host has a live run, or may have one. Or all journals are damaged.
 pub(in crate::cluster::adopt) fn find_abandoned(
     hosts: &mut dyn Hosts,
     members: &mut Vec<String>,
     is_own: &dyn Fn(&str) -> bool,
-) -> Result<Option<Unfinished>, Finding> {
+) -> Result<Abandoned, Finding> {
     loop {
         let others: Vec<String> = members.iter().filter(|it| !is_own(it)).cloned().collect();
         require_alone(hosts, &others).map_err(Conflict::finding)?;
-        let found = read_journal(hosts, members)
+        let journals = read_journals(hosts, members)
             .map_err(|why| Finding::new(why, "correct that, and run this again"))?;
+        let found = classify(&journals, members)?;
         // A live run may be restarting the daemon of its own host, which is no member then.
-        let nodes = found.iter().flat_map(|it| it.journal.units.keys());
+        let nodes = found.unfinished.iter().flat_map(|it| it.journal.units.keys());
         let absent: Vec<String> = nodes.filter(|it| !members.contains(it)).cloned().collect();
         if absent.is_empty() {
             return Ok(found);
@@ -47,63 +69,133 @@ pub(in crate::cluster::adopt) fn find_abandoned(
     }
 }
 
-/// The first journal of an upgrade that one of `nodes` has.
-fn read_journal(hosts: &mut dyn Hosts, nodes: &[String]) -> Result<Option<Unfinished>, Failure> {
+/// The nodes that have the journal of an upgrade; with `None` if it is damaged.
+type Journals = BTreeMap<String, Option<Journal>>;
+
+fn read_journals(hosts: &mut dyn Hosts, nodes: &[String]) -> Result<Journals, Failure> {
+    let mut journals = Journals::new();
     for node in nodes {
         let text = hosts.on(node, Step::QueryUpgradeJournal)?;
         if !text.is_empty() {
             let journal = serde_json::from_str::<Journal>(&text).ok();
-            let found = journal
-                .and_then(|journal| Some(Unfinished { node: journal.restarts.clone()?, journal }));
-            let damaged = || format!("{node}: {} is damaged", control::upgrade_journal().display());
-            return found.map(Some).ok_or_else(damaged);
+            journals.insert(node.clone(), journal.filter(|it| it.restarts.is_some()));
         }
     }
-    Ok(None)
+    Ok(journals)
 }
 
-/// Fails if the reports do not show the normal state of the whole cluster. The maintenance mode of
-/// another run would be recorded as that of the administrator, and never end.
-fn require_undisturbed(hosts: &mut dyn Hosts, reports: &Reports) -> Result<(), Failure> {
-    let nodes: Vec<String> = reports.iter().map(|(node, _)| node.clone()).collect();
-    if let Some(Unfinished { node, .. }) = read_journal(hosts, &nodes)? {
-        return Err(format!("{node}: another run has not finished its restart"));
+/// Separates the journal that all of its nodes may have from the outdated ones.
+fn classify(journals: &Journals, queried: &[String]) -> Result<Abandoned, Finding> {
+    if !journals.is_empty() && journals.values().all(Option::is_none) {
+        let what = format!("{} is damaged", control::upgrade_journal().display());
+        let remedy = "start the cluster on all nodes, and check the maintenance mode of Pacemaker; \
+                      then delete this file on all nodes";
+        return Err(Finding::problem(journals.keys(), what, remedy));
     }
+    let is_complete = |journal: &&Journal| {
+        let may_have = |copy: &Option<Journal>| copy.as_ref().is_none_or(|it| it == *journal);
+        let mut nodes = journal.units.keys().filter(|it| queried.contains(it));
+        nodes.all(|node| journals.get(node).is_some_and(may_have))
+    };
+    let journal = journals.values().flatten().find(is_complete);
+    let is_outdated = |node: &&String| journal.is_none_or(|it| !it.units.contains_key(*node));
+    let unfinished =
+        |it: &Journal| Some(Unfinished { node: it.restarts.clone()?, journal: it.clone() });
+    Ok(Abandoned {
+        unfinished: journal.and_then(unfinished),
+        outdated: journals.keys().filter(is_outdated).cloned().collect(),
+    })
+}
+
+/// Fails if the reports do not show the normal state of the whole cluster. With fewer members than
+/// the command has checked, the restart could cost the quorum, and sbd would reset the hosts.
+fn require_whole(reports: &Reports) -> Result<(), Failure> {
+    let count = reports.len();
     none(reports.iter().filter_map(|(node, report)| {
-        if report.journal.is_some() {
-            return Some(format!("{node}: {}", health::adopt::UNFINISHED));
-        }
-        let has_grown = usize::try_from(report.members).is_ok_and(|count| count > nodes.len());
-        has_grown.then(|| format!("{node}: it sees a member that has joined during this run"))
+        let members = usize::try_from(report.members).unwrap_or(usize::MAX);
+        let what = if report.journal.is_some() {
+            health::adopt::UNFINISHED.to_owned()
+        } else if !runs(report, Engine::Clusterd) {
+            "clusterd does not run, or the libraries of Corosync are selected".to_owned()
+        } else if members > count {
+            "it sees a member that has joined during this run".to_owned()
+        } else if members < count {
+            format!("only {members} of {count} nodes are still members")
+        } else if !report.quorate {
+            "it is not quorate".to_owned()
+        } else {
+            return None;
+        };
+        Some(format!("{node}: {what}"))
     }))
+}
+
+/// Records the state of the cluster, unless a restart would disturb it.
+fn plan(hosts: &mut dyn Hosts, reports: &Reports, node: &str) -> Result<Journal, Failure> {
+    // The maintenance mode of another run would count as that of the administrator, and never end.
+    let nodes: Vec<String> = reports.iter().map(|(node, _)| node.clone()).collect();
+    if let Some(host) = read_journals(hosts, &nodes)?.keys().next() {
+        return Err(format!("{host}: another run has not finished its restart"));
+    }
+    require_whole(reports)?;
+    let mut journal = new_journal(hosts, reports, Engine::Clusterd)?;
+    journal.restarts = Some(node.to_owned());
+    for (name, report) in reports {
+        let units = report.users.iter().filter(|unit| name == node || *unit == PACEMAKER);
+        journal.units.insert(name.clone(), units.cloned().collect());
+    }
+    let managed = journal.nodes_with(PACEMAKER);
+    pacemaker::require_exactly(hosts, &managed)?;
+    if let Some(first) = managed.first() {
+        if !has_probes(&hosts.on(first, Step::QueryCib)?) {
+            return Err(format!("{NO_PROBES}; turn the probes on: {ENABLE_PROBES}"));
+        }
+        // A forecast that fails only after the restart would leave the maintenance on.
+        if let Forecast::Recovery(actions) | Forecast::Disruption(actions) =
+            forecast(hosts, &journal, first)?
+        {
+            return Err(format!("Pacemaker has pending actions: {actions}"));
+        }
+    }
+    Ok(journal)
+}
+
+/// The effect of the end of the restart. It has none if the administrator's maintenance continues.
+fn forecast(hosts: &mut dyn Hosts, journal: &Journal, node: &str) -> Result<Forecast, Failure> {
+    if journal.maintenance.as_deref().is_some_and(pacemaker::is_on) {
+        return Ok(Forecast::Idle);
+    }
+    Forecast::query(hosts, node)
 }
 
 /// Restarts the engine of `node`. `hosts` are all members.
 pub(in crate::cluster::adopt) fn restart(hosts: &mut dyn Hosts, node: &str) -> Result<(), Failure> {
     let reports = hosts.inspect_all()?;
-    require_undisturbed(hosts, &reports)?;
-    let mut journal = new_journal(hosts, &reports, Engine::Clusterd)?;
-    journal.restarts = Some(node.to_owned());
-    for (name, report) in &reports {
-        let units = report.users.iter().filter(|unit| name == node || *unit == PACEMAKER);
-        journal.units.insert(name.clone(), units.cloned().collect());
-    }
+    let journal = plan(hosts, &reports, node)?;
     let votes: Vec<_> = reports.iter().map(|(name, it)| (name.clone(), it.votes)).collect();
-    let (nodes, own) = (Vec::from_iter(journal.units.keys().cloned()), [node.to_owned()]);
+    let nodes = Vec::from_iter(journal.units.keys().cloned());
+    if let Err(why) = hosts.on_each(&nodes, &|_| Some(Step::WriteJournal(journal.clone()))) {
+        // The next run removes the copies that are left.
+        let _ = hosts.on_each(&nodes, &|_| Some(Step::RemoveUpgradeJournal));
+        return Err(format!("{why}\n{UNDISTURBED}"));
+    }
     let mut transaction = Transaction { hosts, nodes, journal, is_quiet: false };
     if let Err(why) = transaction.prepare(node) {
         return Err(match transaction.cancel() {
-            Ok(()) => format!("{why}\nnothing was stopped, and the maintenance mode is as before"),
+            Ok(()) => format!("{why}\n{UNDISTURBED}"),
             Err(more) => format!("{why}\nthe maintenance mode may still be on: {more}"),
         });
     }
-    transaction.for_units(&own, is_user, Step::Stop)?;
-    if reports.iter().any(|(name, it)| name == node && it.has_cluster_conf) {
-        transaction.hosts.on(node, Step::Restart(CLUSTERD.to_owned()))?;
-    } else {
-        transaction.stop_engines(&own)?;
+    let has_cluster_conf = reports.iter().any(|(name, it)| name == node && it.has_cluster_conf);
+    let stopped = transaction.stop(node, has_cluster_conf);
+    // After a failed stop, too: nothing fails over until the node is back.
+    let back = transaction.conclude(node, &votes);
+    if let (Err(why), Ok(())) = (&stopped, &back) {
+        return Err(format!(
+            "{why}\nits programs run again, and the maintenance mode is as before"
+        ));
     }
-    transaction.bring_back(node, &votes)
+    none(stopped.err().into_iter().chain(back.err()))
 }
 
 /// Completes the restart that a journal describes, without stopping anything.
@@ -112,50 +204,96 @@ pub(in crate::cluster::adopt) fn resume(
     Unfinished { node, journal }: Unfinished,
 ) -> Result<(), Failure> {
     let nodes = journal.units.keys().cloned().collect();
-    Transaction { hosts, nodes, journal, is_quiet: false }.bring_back(&node, &[])
+    Transaction { hosts, nodes, journal, is_quiet: false }.conclude(&node, &[])
 }
 
 impl Transaction<'_> {
-    /// Runs the phases before the first stop.
+    /// Runs the phases before the first stop. They take a while, so the checks are repeated.
     fn prepare(&mut self, node: &str) -> Result<(), Failure> {
         let Self { hosts, nodes, journal, .. } = self;
-        hosts.on_each(nodes, &|_| Some(Step::WriteJournal(journal.clone())))?;
         journal.proxmox.map_or(Ok(()), |it| it.disarm(*hosts, nodes))?;
         pacemaker::begin_maintenance(*hosts, &[node.to_owned()])?;
         if journal.has_unit(node, PACEMAKER) {
             hosts.on(node, Step::SaveAttributes)?;
         }
-        Ok(())
+        let managed = journal.nodes_with(PACEMAKER);
+        pacemaker::require_exactly(*hosts, &managed)?;
+        managed.first().map_or(Ok(()), |it| pacemaker::require_maintenance(*hosts, it))?;
+        require_whole(&hosts.inspect_all()?)
     }
 
-    /// Undoes [`Self::prepare`] on all nodes that answer. The others keep their journal, because a
-    /// step that has lost its connection may still begin the maintenance there.
+    /// Undoes [`Self::prepare`] through all nodes that answer. The journal stays unless all do,
+    /// because a step that has lost its connection may still begin the maintenance.
     fn cancel(&mut self) -> Result<(), Failure> {
         let Self { hosts, nodes, journal, .. } = self;
-        let (mut restored, mut failures) = (nodes.clone(), Vec::new());
+        let mut failures = Vec::new();
         for node in journal.nodes_with(PACEMAKER) {
-            let result = pacemaker::cancel_maintenance(*hosts, node, journal.maintenance.as_ref());
-            if let Err(why) = result {
-                restored.retain(|it| it != node);
-                failures.push(why);
-            }
+            let before = journal.maintenance.as_ref();
+            failures.extend(pacemaker::cancel_maintenance(*hosts, node, before).err());
         }
-        journal.proxmox.map_or(Ok(()), |it| it.arm(*hosts, nodes))?;
-        failures.extend(hosts.on_each(&restored, &|_| Some(Step::RemoveJournal)).err());
-        none(failures)
+        failures.extend(journal.proxmox.and_then(|it| it.arm(*hosts, nodes).err()));
+        none(failures)?;
+        hosts.on_each(nodes, &|_| Some(Step::RemoveJournal))
     }
 
-    /// Starts the engine of a node and its users, and hands the cluster back to Pacemaker.
+    fn stop(&mut self, node: &str, has_cluster_conf: bool) -> Result<(), Failure> {
+        let own = [node.to_owned()];
+        self.for_units(&own, is_user, Step::Stop)?;
+        if has_cluster_conf {
+            return self.hosts.on(node, Step::Restart(CLUSTERD.to_owned())).map(drop);
+        }
+        self.stop_engines(&own)
+    }
+
+    /// Runs the phases after the stop. Fails unless Pacemaker leaves all resources alone.
+    fn conclude(&mut self, node: &str, votes: &[(String, u32)]) -> Result<(), Failure> {
+        let back = self.bring_back(node, votes).and_then(|()| self.hand_back(node));
+        let recovery = back.map_err(|why| format!("{why}\n{STILL_IN_MAINTENANCE}"))?;
+        let Self { hosts, nodes, journal, .. } = self;
+        journal.proxmox.map_or(Ok(()), |it| it.arm(*hosts, nodes))?;
+        hosts.on_each(nodes, &|_| Some(Step::RemoveJournal))?;
+        none(recovery.map(|it| format!("the maintenance has ended, and Pacemaker recovers: {it}")))
+    }
+
+    /// Starts the engine of a node and its users.
     fn bring_back(&mut self, node: &str, votes: &[(String, u32)]) -> Result<(), Failure> {
         let nodes = self.nodes.clone();
         self.hosts.on(node, Step::Start(vec![COROSYNC.to_owned()]))?;
         self.connect(&nodes, Engine::Clusterd, votes)?;
-        if self.journal.has_unit(node, PACEMAKER) {
-            self.for_units(&nodes, is_user, Step::Start)?;
-            pacemaker::await_online(self.hosts, &self.journal.nodes_with(PACEMAKER))?;
-            attributes::restore(self.hosts, node)?;
+        self.for_units(&nodes, is_user, Step::Start)?;
+        pacemaker::await_online(self.hosts, &self.journal.nodes_with(PACEMAKER))
+    }
+
+    /// Restores the state of a node in Pacemaker, and ends the maintenance unless that would
+    /// interrupt resources that work. Returns the actions with which Pacemaker recovers others.
+    fn hand_back(&mut self, node: &str) -> Result<Option<String>, Failure> {
+        let Self { hosts, journal, .. } = self;
+        let managed = journal.nodes_with(PACEMAKER);
+        let Some(&host) = managed.iter().find(|it| **it == node).or(managed.first()) else {
+            return Ok(None);
+        };
+        // The maintenance has not begun, or has ended. The saved state is outdated then.
+        if !pacemaker::is_on(&hosts.on(host, Step::QueryMaintenance)?) {
+            return Ok(None);
         }
-        self.finish()
+        if host == node {
+            attributes::restore(*hosts, node)?;
+            standby::restore(*hosts, node)?;
+            hosts.on(node, Step::RemoveCopies)?;
+            hosts.on(node, Step::Settle)?;
+        }
+        let recovery = match forecast(*hosts, journal, host)? {
+            Forecast::Idle => None,
+            Forecast::Recovery(actions) => Some(actions),
+            Forecast::Disruption(actions) => {
+                return Err(format!(
+                    "after the maintenance, Pacemaker would do this: {actions}\n\
+                     to accept that: {END_MAINTENANCE}"
+                ));
+            }
+        };
+        hosts.on(host, Step::SetMaintenance(journal.maintenance.clone()))?;
+        Ok(recovery)
     }
 }
 
