@@ -144,6 +144,9 @@ impl Cluster {
         parts.files = files.map(|files| files::read(&mut reader, files, &parts));
         fencing::watchdog::check(&mut reader, cluster, &parts);
         lease::check(&mut reader, &parts);
+        // Renewals are safe messages, and their margins do not cover the catch-up after a bypass.
+        let has_renewals = lease::is_used(tree) || fencing::watchdog::is_used(tree, cluster);
+        parts.ring.timers.bypass &= !has_renewals;
         if reader.has_errors() {
             return Err(reader.finish());
         }

@@ -33,9 +33,6 @@ pub(crate) struct Backlog {
     serial: u64,
     /// The messages up to this serial number have waited for the end of a bypass.
     released: u64,
-    /// Serial number of the newest safe message, and its value at [`Backlog::mark_overdue`].
-    last_safe: u64,
-    overdue: u64,
     /// Lane whose first message is partly sent, and the number of its bytes sent.
     begun: Option<(Lane, usize)>,
     /// Maximum of waiting bytes per lane, including [`ENTRY_COST`].
@@ -66,8 +63,6 @@ impl Backlog {
             deferred_sources: None,
             serial: 0,
             released: 0,
-            last_safe: 0,
-            overdue: 0,
             begun: None,
             limit: limits.backlog,
             max_message: limits.message,
@@ -100,9 +95,6 @@ impl Backlog {
             return Err(Refused::Full { waiting: self.lane_cost(lane), size });
         }
         self.serial += 1;
-        if guarantee == Guarantee::Safe {
-            self.last_safe = self.serial;
-        }
         let entry = Entry { serial: self.serial, source, guarantee, message };
         match lane {
             Lane::Sync => self.sync.push(entry),
@@ -147,18 +139,6 @@ impl Backlog {
         }
     }
 
-    /// Marks the waiting safe messages as delayed by a bypass.
-    pub(crate) const fn mark_overdue(&mut self) {
-        self.overdue = self.last_safe;
-    }
-
-    /// Whether a safe message is deferred, or marked and not sent yet.
-    pub(crate) fn has_overdue(&self) -> bool {
-        // A partly sent message may precede older ones.
-        let mut oldest = self.data.messages.iter().take(2).chain(self.sync.messages.front());
-        !self.deferred.messages.is_empty() || oldest.any(|entry| entry.serial <= self.overdue)
-    }
-
     fn lane_cost(&self, lane: Lane) -> usize {
         match lane {
             Lane::Sync => self.sync.cost(),
@@ -191,7 +171,7 @@ impl Backlog {
     /// [`Backlog::restart_partial`] is called.
     pub(crate) fn shut_data(&mut self) {
         self.defer_safe(false);
-        (self.data_open, self.overdue) = (false, 0);
+        self.data_open = false;
     }
 
     /// Whether the data lane may send.

@@ -4,7 +4,6 @@
 //! not handled. Leaving a phase consumes its value, so no outdated state can remain.
 
 mod bypass;
-mod catch_up;
 pub(crate) mod commit;
 pub(crate) mod gather;
 pub(crate) mod operational;

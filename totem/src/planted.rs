@@ -171,8 +171,6 @@ bugs! {
     BypassLateOfStrangers,
     /// A token is accepted although the window has later frames.
     BypassTokenBelowWindow,
-    /// Every token that has visited all members restarts the timeout, even during the catch-up.
-    BypassNoDeadline,
     /// In a large recovery, members send frames whose copies are still on their way.
     BypassCopiesNotAwaited,
     // -- storage, services, packets ---------------------------------------------------------

@@ -68,7 +68,8 @@ pub struct Timers {
     /// Time that a node without a response stays a member, because it may only be paused
     /// (`pause_grace`). Zero if it is not longer than `token`.
     pub grace: Duration,
-    /// Whether the token passes a silent member, so that the others continue (`bypass`).
+    /// Whether the token passes a silent member, so that the others continue (`bypass`). Never
+    /// with leases or watchdogs.
     pub bypass: bool,
     /// Interval of join messages while a membership forms.
     pub join: Duration,

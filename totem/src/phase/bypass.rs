@@ -2,8 +2,10 @@
 //!
 //! The token can pass one silent member, which stays in the ring and catches up when it returns.
 //! Timeouts do not change, because a token that has not visited all members is no sign of life.
-//! `ring_state/bypass.rs` has the rules for the token, `window/bypass.rs` those for delivery, and
-//! `catch_up.rs` the deadline of safe messages.
+//! `ring_state/bypass.rs` has the rules for the token, and `window/bypass.rs` those for delivery.
+//!
+//! Safe messages wait until the member has caught up, which may take a second timeout if another
+//! fault follows. So a ring that renews leases or watchdogs must not use the bypass.
 //!
 //! A bypass may pass over the last frames of the silent member. So on a ring that is ready for
 //! one, frames are *guarded*: their sender delivers them only after a receipt of its successor, a
@@ -48,6 +50,8 @@ pub(super) struct Watch {
     offers: u32,
     /// The aru of this member, and the number of rotations in which it has lacked the next frame.
     lacking: Option<(Seq, u32)>,
+    /// The last sequence number of the last bypass, until all members have received it.
+    catching_up: Option<Seq>,
     current: Option<Observed>,
 }
 
@@ -69,14 +73,20 @@ impl Operational {
         self.state.follow_bypass(local, token);
         local.backlog.defer_safe(token.bypass.absence().is_some());
         if !self.is_successor_absent() {
-            self.watch = Watch { current: self.watch.current, ..Watch::default() };
+            let Watch { catching_up, current, .. } = self.watch;
+            self.watch = Watch { catching_up, current, ..Watch::default() };
             local.timers.disarm(Timer::Bypass);
         }
+        self.watch.catching_up = token.bypass.absence().map(|_| token.seq).or(self.catching_up());
         let absence = token.bypass.absence().filter(|it| it.stage != Stage::Collecting);
         self.report_bypass(local, now, absence.map(|absence| absence.node));
         if let Some(ration) = self.ration(local, token) {
             self.state.limit_room(ration.frames(now, self.state.members.len()));
         }
+    }
+
+    fn catching_up(&self) -> Option<Seq> {
+        self.watch.catching_up.filter(|end| end.after(self.state.window.safe()))
     }
 
     /// The rate limit, while the others write without the absent member.
@@ -128,7 +138,6 @@ impl Operational {
 
     /// Sends the token to the successor, or past it while it is absent and does not answer.
     pub(super) fn forward(&mut self, local: &mut Local, now: Instant, mut token: Token) {
-        token.set_owing(local.me(), local.backlog.has_overdue());
         // The flag changes only between two visits, so the frames of a stay are all guarded or not.
         if self.is_representative(local) && token.bypass.absence().is_none() {
             token.bypass = if self.is_bypass_possible(local) { Bypass::Ready } else { Bypass::Off };
@@ -166,7 +175,7 @@ impl Operational {
         if self.watch.unanswered >= PROBES && self.may_withdraw(local, now) {
             // Safe messages wait until the last absent member has caught up. A member that runs in
             // bursts would never do so if it were bypassed after each of them.
-            if self.is_successor_absent() || self.catch_up.is_none() {
+            if self.is_successor_absent() || self.catching_up().is_none() {
                 self.bypass_successor(local, now);
             }
             if !self.is_successor_absent() {

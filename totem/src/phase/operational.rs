@@ -21,7 +21,6 @@ use crate::output::{Attempt, Destination};
 use crate::pacing::Pacing;
 use crate::packing;
 use crate::phase::bypass::Watch;
-use crate::phase::catch_up::CatchUp;
 use crate::phase::gather::Gather;
 use crate::phase::pause_grace::PauseGrace;
 use crate::phase::ring_state::RingState;
@@ -67,7 +66,6 @@ pub(crate) struct Operational {
     /// socket first.
     pub(crate) token_first: bool,
     pub(super) watch: Watch,
-    pub(super) catch_up: Option<CatchUp>,
 }
 
 /// The token while this node holds it.
@@ -134,7 +132,6 @@ impl Operational {
             pause_grace: None,
             token_first: true,
             watch: Watch::default(),
-            catch_up: None,
         };
         phase.deliver(local);
         phase
@@ -171,21 +168,17 @@ impl Operational {
             local.stats.tokens_dropped += 1;
             return Phase::Operational(self);
         }
-        let overdue = self.follow_catch_up(local, now, &token);
-        let has_visited_all = token.bypass.absent().is_none();
-        if has_visited_all {
+        if token.bypass.absent().is_none() {
             self.end_pause_grace(local, now);
             self.discount_absence(local, now);
+            self.probed_all = false;
         }
         self.state.arrive(local, now, &token);
-        if has_visited_all {
-            self.restart_token_timeout(local, now);
-        }
         // A held token has been replaced. Two tokens would assign the same sequence numbers.
         self.held = None;
         local.timers.disarm(Timer::Hold);
         (self.hold_cancel_sent, self.token_first) = (false, false);
-        let stalled = self.check_stall(local, now, &token).or(overdue);
+        let stalled = self.check_stall(local, now, &token);
         self.follow_bypass(local, now, &mut token);
         if let Some(cause) = stalled {
             // The other members may not receive joins of this node. With the token they detect the
@@ -227,12 +220,8 @@ impl Operational {
                 if local.backlog.is_empty_now() { Guard::WantsReceipt } else { Guard::On };
             Some(draft)
         });
-        // A member that has returned needs a few rotations to end its catch-up.
-        let is_urgent = self.catch_up.is_some() && token.bypass.absent().is_none();
-        let may_hold = keep == Keep::IfIdle
-            && self.state.sent_last(&token)
-            && self.state.may_hold()
-            && !is_urgent;
+        let may_hold =
+            keep == Keep::IfIdle && self.state.sent_last(&token) && self.state.may_hold();
         if self.state.is_alone() {
             self.pass_to_self(local, now, &token);
         } else if may_hold
@@ -520,10 +509,7 @@ impl Operational {
         tracing::debug!(ring = %self.state.ring, %cause, "ring ends");
         // On a stalled ring a member may be able to send only tokens, so they are no sign of life.
         let moved = self.stall.map_or(now, |stall| stall.since);
-        let last_alive = self.last_alive().unwrap_or(now).min(moved);
-        let lagging = self.lagging_member();
-        let mut heard = self.pause_grace.map(PauseGrace::heard).unwrap_or_default();
-        heard.retain(|node, _| Some(*node) != lagging);
+        let last_alive = self.state.arrived().unwrap_or(now).min(moved);
         let others = self.state.members.iter().filter(|&&node| node != local.me());
         let unresponsive = others.copied().filter(|&node| !local.peers.answers(node));
         OldRing {
@@ -533,7 +519,7 @@ impl Operational {
             window: self.state.window,
             obliged: NodeSet::new(),
             last_alive,
-            heard,
+            heard: self.pause_grace.map(PauseGrace::heard).unwrap_or_default(),
             paused: self.state.paused,
         }
     }

@@ -61,15 +61,8 @@ impl Local {
 impl Operational {
     /// When the token timeout will expire. `None` after it has expired.
     fn lost_at(&self, local: &Local) -> Option<Instant> {
-        self.token_deadline(local).filter(|_| self.pause_grace.is_none())
-    }
-
-    /// Called when a token has visited all members. They are probed shortly before the timeout.
-    pub(super) fn restart_token_timeout(&mut self, local: &mut Local, now: Instant) {
-        let Some(lost) = self.lost_at(local) else { return };
-        let probe_at = lost - local.config.timing.token / 4;
-        self.probed_all &= probe_at <= now;
-        local.timers.arm(Timer::TokenLoss, if self.probed_all { lost } else { probe_at.max(now) });
+        let arrived = self.state.arrived().filter(|_| self.pause_grace.is_none())?;
+        Some(arrived + local.config.timing.token)
     }
 
     /// Called while the token is missing: first shortly before the token timeout, then repeatedly.
@@ -89,8 +82,7 @@ impl Operational {
         let alive = self.state.arrived().unwrap_or(now);
         // The other members may have been active while this node was paused.
         let paused = local.paused.saturating_sub(self.state.paused);
-        let is_overdue = self.safe_deadline(local).is_some_and(|deadline| deadline <= now);
-        let grace = local.grace().filter(|grace| paused < *grace && !is_overdue);
+        let grace = local.grace().filter(|grace| paused < *grace);
         let Some(grace) = grace else { return self.gather(local, now, Cause::TokenLost) };
         let mut others = self.state.members.clone();
         others.remove(&local.me());

@@ -228,7 +228,9 @@ impl Recovery {
     /// visits without a name, the sequence number to wait for is fixed. The third one ends the
     /// phase if all members have received everything up to it.
     fn update_progress(&mut self, me: NodeId, token: &mut Token) -> bool {
-        token.set_owing(me, !self.owed.is_empty());
+        if token.owing.is_none_or(|debtor| debtor == me) {
+            token.owing = (!self.owed.is_empty()).then_some(me);
+        }
         if token.owing.is_some() {
             (self.idle_visits, self.install_seq) = (0, None);
             return false;

@@ -236,6 +236,9 @@ impl RingState {
         // A token that has not visited all members is no sign of life.
         if token.bypass.absent().is_none() {
             (self.arrived, self.paused) = (Some(now), local.paused);
+            // All members are probed shortly before the token timeout.
+            let probe_after = local.config.timing.token * 3 / 4;
+            local.timers.arm(Timer::TokenLoss, now + probe_after);
         }
     }
 

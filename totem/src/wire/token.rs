@@ -9,7 +9,7 @@
 //! | 4 | node that lowered the aru, or 0 |
 //! | 4 | flow control: frames sent by all members in the last rotation |
 //! | 4 | flow control: frames waiting at all members |
-//! | 4 | node that still has old frames or delayed safe messages to send, or 0 |
+//! | 4 | recovery: node that still has old frames to send, or 0 |
 //! | 2 + 8n | missing frames to retransmit, as ranges |
 //! | 0, 1 or 13 | [`Bypass`] |
 
@@ -39,8 +39,7 @@ pub struct Token {
     pub sent: u32,
     /// Frames waiting at all members.
     pub backlog: u32,
-    /// A member that still has old frames to send during recovery, or safe messages that a bypass
-    /// has delayed.
+    /// A member that still has old frames to send during recovery.
     pub owing: Option<NodeId>,
     /// Missing frames: sorted ranges with gaps between them, at most [`MAX_HOLES`].
     pub holes: Vec<Range>,
@@ -49,13 +48,6 @@ pub struct Token {
 }
 
 impl Token {
-    /// Names the member `me` in [`Token::owing`] if no other one is named, or clears its name.
-    pub(crate) fn set_owing(&mut self, me: NodeId, owes: bool) {
-        if self.owing.is_none_or(|debtor| debtor == me) {
-            self.owing = owes.then_some(me);
-        }
-    }
-
     pub(super) fn read(reader: &mut Reader<'_>) -> Result<Self, PacketError> {
         let (ring, hop, seq) = (reader.ring()?, read_hop(reader)?, reader.seq()?);
         Ok(Self {

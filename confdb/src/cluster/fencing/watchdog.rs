@@ -44,9 +44,7 @@ fn safe_timeout(token: Duration, grace: Duration) -> Duration {
 /// Refuses watchdogs that would reset no node or all nodes, and warns about short timeouts.
 pub(in crate::cluster) fn check(reader: &mut Reader<'_>, object: Handle, cluster: &Cluster) {
     let tree = reader.tree();
-    let path = ["clusternodes", "clusternode", "fence", "method", "device"];
-    let devices: Vec<Handle> =
-        descendants(tree, object, &path).filter(|it| is_watchdog(tree, object, *it)).collect();
+    let devices = devices(tree, object);
     let Some(&first) = devices.first() else { return };
     let voting = &cluster.voting;
     let third = cluster.quorum_disk.is_some() || voting.device_votes.is_some();
@@ -70,6 +68,16 @@ pub(in crate::cluster) fn check(reader: &mut Reader<'_>, object: Handle, cluster
             reader.warning(Some(device), Some("timeout"), fault);
         }
     }
+}
+
+/// Whether any node is fenced by its watchdog.
+pub(in crate::cluster) fn is_used(tree: &Tree, cluster: Handle) -> bool {
+    !devices(tree, cluster).is_empty()
+}
+
+fn devices(tree: &Tree, cluster: Handle) -> Vec<Handle> {
+    let path = ["clusternodes", "clusternode", "fence", "method", "device"];
+    descendants(tree, cluster, &path).filter(|it| is_watchdog(tree, cluster, *it)).collect()
 }
 
 fn is_agent(agent: &str) -> bool {

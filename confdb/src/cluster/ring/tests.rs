@@ -32,6 +32,23 @@ fn the_bypass_is_a_switch() {
 }
 
 #[test]
+fn leases_and_watchdogs_turn_the_bypass_off() {
+    let has_bypass = |fence: &str, takeover: &str| {
+        let node =
+            |id| format!("<clusternode name=\"n{id}\" nodeid=\"{id}\">{fence}</clusternode>");
+        let text = format!(
+            "<cluster name=\"c\" config_version=\"1\"><cman bypass=\"1\"/><clusternodes>{}\
+             </clusternodes><rm><service name=\"s\" takeover=\"{takeover}\">\
+             <ip address=\"10.0.0.1\"/></service></rm></cluster>",
+            [1, 2, 3].map(node).concat()
+        );
+        crate::load::configuration("f", text.as_bytes()).unwrap().cluster.ring.timers.bypass
+    };
+    let watchdog = "<fence><method name=\"m\"><device name=\"watchdog\"/></method></fence>";
+    assert!(has_bypass("", "fence") && !has_bypass("", "lease") && !has_bypass(watchdog, "fence"));
+}
+
+#[test]
 fn pause_grace_must_exceed_the_token_timeout() {
     let grace = |time: &str| good(&format!("<cman pause_grace=\"{time}\"/>")).ring.timers.grace;
     assert_eq!([grace("15"), grace("10")], [Duration::from_secs(15), Duration::ZERO]);

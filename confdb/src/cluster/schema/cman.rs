@@ -139,7 +139,8 @@ pub(in crate::cluster) const PAUSE_GRACE: Attribute = Attribute {
 pub(in crate::cluster) const BYPASS: Attribute = boolean(
     "bypass",
     true,
-    "with three or more nodes, the others continue to deliver messages while one is silent",
+    "with three or more nodes and without leases or watchdogs, the others continue to deliver \
+     messages while one is silent",
     Applies::Live("applies immediately"),
 );
 

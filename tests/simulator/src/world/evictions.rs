@@ -19,9 +19,6 @@ const NAME: &str = "evicted nodes were dead or unreachable";
 /// A pause is tolerated if it is shorter than the token timeout by this margin.
 const MARGIN: Duration = Duration::from_millis(100);
 
-/// A node that runs for less than this between two pauses cannot catch up after a bypass.
-const MAX_INSTANT: Duration = Duration::from_millis(10);
-
 /// Time after which all nodes should have the same routes.
 const SETTLED: Duration = Duration::from_secs(1);
 
@@ -34,8 +31,6 @@ const MIN_FLOODED: u64 = 80;
 pub(super) struct Absences {
     /// When each node was last down or paused for too long.
     absent: Vec<Option<Instant>>,
-    /// Start and end of the last pause of each node.
-    paused: Vec<Option<(Instant, Instant)>>,
     /// When packets could last not get from every node to every other one.
     disconnected: Option<Instant>,
     /// When a path, a daemon or a pause last changed.
@@ -53,7 +48,6 @@ impl Absences {
     pub(super) fn new(nodes: usize) -> Self {
         Self {
             absent: vec![None; nodes],
-            paused: vec![None; nodes],
             disconnected: None,
             changed: Instant::ORIGIN,
             path_failed: Instant::ORIGIN,
@@ -70,20 +64,12 @@ impl World {
         self.absences.absent[node] = Some(self.now);
     }
 
-    /// Records a pause that is longer than the ring waits. With the bypass, a return for an instant
-    /// does not end a pause, because safe messages continue to wait.
+    /// Records a pause that is longer than the ring waits.
     pub(super) fn note_pause(&mut self, fault: &Fault) {
-        let (Fault::Pause { node, length } | Fault::Freeze { node, length }) = *fault else {
-            return;
-        };
-        let is_continued = |(_, end): &(Instant, Instant)| {
-            self.plan.timing.bypass.is_some() && self.now.since(*end) < MAX_INSTANT
-        };
-        let began = self.absences.paused[node].filter(is_continued).map_or(self.now, |it| it.0);
-        let end = self.now + length;
-        self.absences.paused[node] = Some((began, end));
-        if end.since(began) + MARGIN >= self.plan.timing.silence_timeout() {
-            self.absences.absent[node] = Some(end);
+        if let Fault::Pause { node, length } | Fault::Freeze { node, length } = *fault
+            && length + MARGIN >= self.plan.timing.silence_timeout()
+        {
+            self.absences.absent[node] = Some(self.now + length);
         }
     }
 

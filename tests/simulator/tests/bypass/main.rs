@@ -117,9 +117,6 @@ fn every_planted_bug_of_the_bypass_is_found() {
                 play_late_skip_frame(plant)
             } else if bug == Planted::BypassCopiesNotAwaited {
                 recover_with_many_gaps(plant)
-            } else if bug == Planted::BypassNoDeadline {
-                waits::play(seed, plant);
-                Ok(())
             } else {
                 play(seed, plant).map(drop)
             }

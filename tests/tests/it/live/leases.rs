@@ -5,10 +5,7 @@ mod campaign;
 pub(super) mod site;
 mod speed;
 
-use std::time::Duration;
-
 use self::site::{ADDRESS, Layout, Site};
-use super::bypass::replicas::{Pace, Replicas};
 
 /// A unit that ignores its stop, so that only a kill ends it.
 const STUBBORN: &str = "mkdir -p /run/systemd/system/job.service.d && \
@@ -98,22 +95,19 @@ fn the_service_outlives_restarts_of_the_daemons_and_the_loss_of_its_standby_or_w
     }
 }
 
-/// A renewal that is ordered just before the loss stops all delivery, so one loss may stall.
+/// The bypass would delay renewals until the member has caught up.
 #[test]
 #[ignore = "root"]
-fn programs_beside_the_managers_continue_to_write_through_a_power_loss() {
-    let (mut site, mut stalls) = (Site::with_token(Layout::Three, 4000), Vec::new());
-    for (owner, next) in [(0, 1), (1, 0), (0, 1)] {
-        site.settle();
-        let mut replicas = Replicas::new(Pace { interval: Duration::from_millis(5), safe: 0 });
-        [next, 2].into_iter().for_each(|host| replicas.add(host, site.hosts.connect(host)));
-        site.power_off(owner);
-        site.await_owner(next);
-        stalls.extend(replicas.finish().iter().map(|replica| replica.stall).max());
-        site.power_on(owner);
-    }
-    stalls.sort_unstable();
-    assert!(stalls[1] < Duration::from_secs(1), "{stalls:?}");
+fn the_token_bypasses_no_member_while_a_service_has_a_lease() {
+    let site = Site::with_token(Layout::Three, 4000);
+    let pause_is_bypassed = || {
+        site.ok(2, "kill -STOP $(pidof clusterd); sleep 1.5; kill -CONT $(pidof clusterd)");
+        site.hosts.run(0, "journalctl -u clusterd | grep 'the token bypasses it'").code == Some(0)
+    };
+    site.settle();
+    assert!(!pause_is_bypassed());
+    site.ok(0, "cluster service remove www");
+    assert!((0..3).any(|_| pause_is_bypassed()));
 }
 
 #[test]
