@@ -224,6 +224,9 @@ impl Options {
     /// Settings that override the configuration, in the form that `settings` takes.
     #[must_use]
     pub fn overrides(&self) -> Overrides {
+        if self.is_embedded {
+            return Overrides::embedded();
+        }
         let Before {
             multicast,
             port,
@@ -243,7 +246,7 @@ impl Options {
             two_node,
             node_id,
             unlisted: self.no_config,
-            no_bypass: self.is_embedded,
+            no_bypass: false,
         }
     }
 }

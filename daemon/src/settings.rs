@@ -194,6 +194,14 @@ pub struct Overrides {
     pub no_bypass: bool,
 }
 
+impl Overrides {
+    /// Those of a node that runs inside a program.
+    #[must_use]
+    pub fn embedded() -> Self {
+        Self { no_bypass: true, ..Self::default() }
+    }
+}
+
 /// A configuration that this node cannot run with.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 pub enum SettingsError {

@@ -43,7 +43,7 @@ fn evaluate(id: u32, text: &[u8]) -> Result<Settings, String> {
     let node = node.ok_or_else(|| format!("node {id} is running, and is not in this version"))?;
     let address = IpAddr::V4(Ipv4Addr::from_bits(0x0a00_0000 + id));
     let me = LocalNode { id: node.id, name: node.name.clone(), address };
-    settings(&cluster, &me, &BTreeMap::new(), &Overrides::default()).map_err(|why| why.to_string())
+    settings(&cluster, &me, &BTreeMap::new(), &Overrides::embedded()).map_err(|why| why.to_string())
 }
 
 /// The settings of an embedded node, with the list of its program or a `stored` one.
