@@ -1,5 +1,5 @@
 //! Commands of `pcs` that somebody types after `cluster`, and what to use instead. The error of the
-//! command line names it. `docs/operations.md` has the same table with explanations.
+//! command line names it.
 
 /// The beginning of a command of `pcs`, and the replacement. The first match counts.
 const COMMANDS: [(&str, &str); 39] = [

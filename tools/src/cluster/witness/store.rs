@@ -123,7 +123,7 @@ impl Store {
         let credentials = (address.kind != Kind::Server).then(|| read_file(file)).transpose();
         let credentials = credentials.map_err(|why| {
             let what = format!("cannot read the credentials in {}: {why}", file.display());
-            Finding::new(what, "see \"The witness\" in /usr/share/doc/clusterd/docs/operations.md")
+            Finding::new(what, "see /usr/share/doc/clusterd/docs/witness-stores.md")
         })?;
         Ok(Self { address, credentials, file: file.to_path_buf() })
     }
