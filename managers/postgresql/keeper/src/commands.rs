@@ -125,6 +125,7 @@ pub(crate) async fn release(place: &Place) -> Result {
             place.guard_unit(false).await?;
         }
     }
+    crate::progress::remove(place)?;
     store.remove().await?;
     let directory = place.instance.directory(&place.paths.run_dir);
     optional(&directory, std::fs::remove_dir_all(&directory))?;

@@ -27,8 +27,10 @@ use crate::NAME;
 use crate::error::{Result, at};
 use crate::group::{self, Event};
 use crate::observer::{self, Handles};
+use crate::progress::{self, Tracker};
 use crate::record::Store;
 use crate::report::{Message, Report};
+use crate::server::needs::Needs;
 use crate::server::{Place, host};
 
 const TICK: Duration = Duration::from_millis(200);
@@ -46,6 +48,7 @@ const CONSENT_TIME: Duration = Duration::from_secs(10);
 struct Keeper {
     place: Place,
     store: Store,
+    progress: Tracker,
     link: Link,
     group: mpsc::Sender<Message>,
     observer: Handles,
@@ -71,6 +74,7 @@ pub(crate) async fn run(place: Place) -> Result {
     let (group, mut events) = group::join(place.clone());
     let mut keeper = Keeper {
         store: Store::open(&place)?,
+        progress: Tracker::start(&place)?,
         link: Link::start(&place.paths.socket, NAME, &place.instance.key()),
         group,
         observer: observer::start(place.clone()),
@@ -111,7 +115,7 @@ impl Keeper {
         state.now += self.stepped.duration_since(last).min(MAX_STEP);
         state.register =
             Register::read(&self.link.view(), &self.place.instance, state.cluster.node);
-        state.record = self.store.get();
+        (state.record, state.restored) = (self.store.get(), progress::restored(&self.place));
         (state.setting, state.source) = (self.place.commits(), self.place.source());
         state.is_fresh = state.seen.round == self.observer.orders.borrow().round;
         if state.duty == Duty::None && self.place.refusal().is_some() {
@@ -120,6 +124,9 @@ impl Keeper {
         }
         let is_frozen = state.seen.process.as_ref().is_some_and(|it| it.is_frozen());
         state.update_timers(*self.observer.writes.borrow_and_update(), is_frozen);
+        if let Some(progress) = state.progress(self.progress.get()) {
+            self.progress.set(progress);
+        }
         let slots = state.slot_positions();
         self.observer.orders.send_modify(|it| it.slots = slots);
         self.follow_duty();
@@ -173,21 +180,20 @@ impl Keeper {
             Event::Message(_, Message::AcceptLoss(loss)) => {
                 state.consent = Some((loss, now + CONSENT_TIME));
             }
-            Event::Message(_, Message::Files(files)) => {
-                state.files = Some(files).filter(|_| state.record.is_none());
+            Event::Message(_, Message::Files(files, needs)) => {
+                state.files = Some((files, needs)).filter(|_| state.record.is_none());
             }
             Event::Message(_, Message::NeedFiles) => self.send_files(),
         }
     }
 
     fn send_files(&self) {
-        let Some(server) = self.state.seen.server.clone().filter(|_| self.state.leads()) else {
-            return;
-        };
+        let running = self.state.seen.server.clone().zip(self.state.seen.process.clone());
+        let Some((server, process)) = running.filter(|_| self.state.leads()) else { return };
         let group = self.group.clone();
         tokio::spawn(async move {
-            match server.read_files().await {
-                Ok(files) => drop(group.try_send(Message::Files(files))),
+            match tokio::try_join!(server.read_files(), Needs::read(&server, &process)) {
+                Ok((files, needs)) => drop(group.try_send(Message::Files(files, needs))),
                 Err(why) => info!("{}: no files for a new copy: {why}", server.place.instance),
             }
         });
@@ -214,7 +220,8 @@ impl Keeper {
 
     /// Sends the report and the view, if they are due.
     fn publish(&mut self) {
-        let (report, now) = (self.state.report(self.work.repair()), self.state.now);
+        let report = self.state.report(self.work.repair(), self.progress.get());
+        let now = self.state.now;
         let last = self.reported.as_ref();
         let is_new = last.is_none_or(|it| it.0.outline() != report.outline());
         let is_due = is_new || last.is_some_and(|it| now >= it.1 + REPORT_INTERVAL);

@@ -18,6 +18,7 @@ mod error;
 mod group;
 mod keeper;
 mod observer;
+mod progress;
 mod record;
 mod report;
 mod server;

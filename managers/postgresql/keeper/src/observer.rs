@@ -172,7 +172,8 @@ impl Observer {
             |it: &(Instant, Vec<u32>)| it.0.elapsed() < UPKEEP_INTERVAL && it.1 == nodes;
         if !self.upkeep.as_ref().is_some_and(is_recent) {
             self.upkeep = Some((Instant::now(), nodes));
-            let result = upkeep::run(session, server, process, orders, &mut last.details).await;
+            let result =
+                upkeep::run(session, (server, process), orders, &sample, &mut last.details).await;
             last.trouble = result.err().map(|why| why.to_string());
         }
         last.position
@@ -201,7 +202,7 @@ impl Observer {
                 Ok(server) => last.server = server,
                 // The data is still there, and the next start reports the error.
                 Err(_) if last.server.is_some() => {}
-                Err(why) => return Err(why),
+                Err(why) => last.server = Some(self.place.last_started()?.ok_or(why)?),
             }
         }
         let Some(server) = &last.server else { return Ok(()) };

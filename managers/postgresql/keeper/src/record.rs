@@ -22,7 +22,8 @@ use crate::server::data::{Data, Identity};
 pub(crate) struct Record {
     pub(crate) id: CopyId,
     pub(crate) identity: Identity,
-    /// A checkpoint that the data has had. It shows a restore into the same files.
+    /// A checkpoint that the data has had. It shows the restore of an older backup into the same
+    /// files; `progress.rs` detects a newer one.
     pub(crate) checkpoint: Lsn,
     /// The id of this host's copy of the register.
     pub(crate) register: u64,
@@ -82,6 +83,10 @@ pub(crate) fn new_id() -> Result<CopyId> {
     Ok(CopyId(u64::from_ne_bytes(random()?)))
 }
 
+pub(crate) fn path(place: &Place) -> PathBuf {
+    place.paths.lib_dir.join("postgresql").join(format!("{}.json", place.instance.stem()))
+}
+
 /// The file, and its content.
 #[derive(Clone)]
 pub(crate) struct Store {
@@ -93,8 +98,7 @@ pub(crate) struct Store {
 impl Store {
     /// A damaged record counts as none, so that the copy gets a new id.
     pub(crate) fn open(place: &Place) -> Result<Self> {
-        let name = format!("{}.json", place.instance.stem());
-        let path = place.paths.lib_dir.join("postgresql").join(name);
+        let path = path(place);
         let record =
             optional(&path, fs::read(&path))?.and_then(|it| serde_json::from_slice(&it).ok());
         Ok(Self { path: Arc::new(Mutex::new(path)), record: Arc::new(watch::Sender::new(record)) })

@@ -10,7 +10,9 @@ use postgresql::view::{Activity, Loss};
 use serde::{Deserialize, Serialize};
 
 use crate::observer::sample::Sender;
+use crate::server::needs::Needs;
 use crate::server::settings::Files;
+use crate::server::wal::Flushed;
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -21,7 +23,7 @@ pub(crate) enum Message {
     AcceptLoss(Loss),
     /// A node without a copy asks the primary for its files in `/etc/postgresql`.
     NeedFiles,
-    Files(Files),
+    Files(Files, Needs),
 }
 
 /// The state of one copy. It is sent once a second, and when its [`Report::outline`] changes.
@@ -34,6 +36,7 @@ pub(crate) struct Report {
     /// The primary that the standby may connect to.
     pub(crate) source: Option<CopyId>,
     pub(crate) mark: Mark,
+    pub(crate) flushed: Option<Flushed>,
     /// The highest timeline number in its files.
     pub(crate) timeline: u32,
     pub(crate) is_alien: bool,
@@ -41,8 +44,6 @@ pub(crate) struct Report {
     pub(crate) needs_repair: bool,
     /// Whether its server cannot start, or needs WAL of a primary for that.
     pub(crate) is_broken: bool,
-    /// Whether it could not apply a new setting.
-    pub(crate) has_invalid_file: bool,
     /// Only copies with the same one can replace each other.
     pub(crate) platform: String,
     pub(crate) has_room: bool,

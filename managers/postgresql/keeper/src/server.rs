@@ -7,10 +7,13 @@ mod actions;
 pub(crate) mod data;
 pub(crate) mod host;
 pub(crate) mod launch;
+pub(crate) mod needs;
 pub(crate) mod psql;
+pub(crate) mod reloads;
 pub(crate) mod repair;
 pub(crate) mod settings;
 pub(crate) mod unit;
+pub(crate) mod wal;
 
 use std::ffi::OsString;
 use std::io;
@@ -24,10 +27,12 @@ use runtime::host_paths::HostPaths;
 use rustix::process::{Gid, Uid};
 use rustix::thread::{set_thread_groups, set_thread_res_gid, set_thread_res_uid};
 
-use crate::error::{Error, Result, at};
+use crate::error::{Error, Result, at, optional};
 
 /// The role with which standbys connect.
 pub(crate) const ROLE: &str = "cluster_replicator";
+
+const DATA_LINK: &str = "data";
 
 /// For programs whose work grows with the database.
 const NO_TIMEOUT: Duration = Duration::from_secs(365 * 86_400);
@@ -67,6 +72,18 @@ impl Place {
         if !self.etc().join("postgresql.conf").exists() {
             return Ok(None);
         }
+        let server = self.server_at(PathBuf::new())?;
+        let data = PathBuf::from(server.setting("data_directory").await?);
+        Ok(Some(Server { data, ..server }))
+    }
+
+    /// The server that was last started since the boot. Its files may have an error now.
+    pub(crate) fn last_started(&self) -> Result<Option<Server>> {
+        let link = self.volatile(DATA_LINK);
+        optional(&link, link.read_link())?.map(|data| self.server_at(data)).transpose()
+    }
+
+    fn server_at(&self, data: PathBuf) -> Result<Server> {
         // No link is followed, because the owner could point it to a file of another user.
         let directory = self.etc().symlink_metadata().map_err(at(&self.etc()))?;
         let user = nix::unistd::User::from_uid(directory.uid().into()).map_err(io::Error::from)?;
@@ -74,9 +91,7 @@ impl Place {
             user.filter(|it| !it.uid.is_root()).map_or_else(default_owner, |it| Ok(ids(&it)))?;
         let usual = format!("/var/log/postgresql/postgresql-{}.log", self.instance.stem());
         let log = self.etc().join("log").read_link().unwrap_or_else(|_| usual.into());
-        let server = Server { place: self.clone(), data: PathBuf::new(), owner, log };
-        let data = PathBuf::from(server.setting("data_directory").await?);
-        Ok(Some(Server { data, ..server }))
+        Ok(Server { place: self.clone(), data, owner, log })
     }
 
     pub(crate) async fn require_server(&self) -> Result<Server> {
@@ -86,6 +101,13 @@ impl Place {
 }
 
 impl Server {
+    /// Stores the data directory for [`Place::last_started`].
+    fn note_start(&self) -> Result {
+        let link = self.place.volatile(DATA_LINK);
+        optional(&link, std::fs::remove_file(&link))?;
+        std::os::unix::fs::symlink(&self.data, &link).map_err(at(&link))
+    }
+
     /// A call of one of its programs, as its owner and with messages in English.
     pub(crate) fn call<A: Into<OsString>>(
         &self,

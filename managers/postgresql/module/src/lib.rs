@@ -5,12 +5,15 @@
 //! is no hook in the wait, so this module reacts to the warning. It then does what the server does
 //! for a terminated wait. The client gets an error, and has to treat the result as unknown.
 //!
-//! The declarations are those of `fmgr.h`, `utils/elog.h`, `miscadmin.h` and `tcop/tcopprot.h`.
-//! They are equal in these versions, and the server refuses the module in any other one.
+//! The module also refuses new tablespaces, whose replay would end the standbys.
+//!
+//! The declarations are those of `fmgr.h`, `utils/elog.h`, `miscadmin.h`, `tcop/tcopprot.h` and
+//! `catalog/objectaccess.h`. They are equal in these versions, and the server refuses the module in
+//! any other one.
 
 #![expect(unsafe_code, reason = "the interface of a module is C")]
 
-use std::ffi::{CStr, c_char, c_int};
+use std::ffi::{CStr, c_char, c_int, c_void};
 use std::sync::OnceLock;
 
 /// The function that waits. All its messages are warnings that the wait has ended early.
@@ -43,19 +46,30 @@ struct Message {
 
 type Hook = Option<unsafe extern "C" fn(*mut Message)>;
 
-/// `WARNING` in these versions.
+type AccessHook = Option<unsafe extern "C" fn(c_int, u32, u32, c_int, *mut c_void)>;
+
+/// The levels of messages in these versions.
 const WARNING: c_int = 19;
+const ERROR: c_int = 21;
+
+/// `OAT_POST_CREATE`, and the object id of `pg_tablespace`.
+const NEW_TABLESPACE: (c_int, u32) = (0, 1213);
 
 unsafe extern "C" {
     static mut emit_log_hook: Hook;
+    static mut object_access_hook: AccessHook;
     static mut whereToSendOutput: c_int;
     static mut ProcDiePending: c_int;
     static mut InterruptPending: c_int;
 
     fn GetConfigOption(name: *const c_char, missing_ok: bool, restrict: bool) -> *const c_char;
+    fn errstart(level: c_int, domain: *const c_char) -> bool;
+    fn errmsg_internal(format: *const c_char, ...) -> c_int;
+    fn errfinish(file: *const c_char, line: c_int, function: *const c_char);
 }
 
 static PREVIOUS_HOOK: OnceLock<Hook> = OnceLock::new();
+static PREVIOUS_ACCESS_HOOK: OnceLock<AccessHook> = OnceLock::new();
 
 /// # Safety
 /// Only the server may call this.
@@ -88,6 +102,9 @@ pub unsafe extern "C" fn _PG_init() {
         if PREVIOUS_HOOK.set(emit_log_hook).is_ok() {
             emit_log_hook = Some(on_message);
         }
+        if PREVIOUS_ACCESS_HOOK.set(object_access_hook).is_ok() {
+            object_access_hook = Some(on_access);
+        }
     }
 }
 
@@ -103,6 +120,21 @@ unsafe extern "C" fn on_message(message: *mut Message) {
         }
         if let Some(Some(previous)) = PREVIOUS_HOOK.get() {
             previous(message);
+        }
+    }
+}
+
+/// The server calls this before it makes the directory of a tablespace, or writes that to its WAL.
+unsafe extern "C" fn on_access(kind: c_int, class: u32, id: u32, part: c_int, more: *mut c_void) {
+    let refusal = c"a database that fails over cannot have tablespaces";
+    // SAFETY: the strings are static. An error jumps out of this frame, which has nothing to drop.
+    unsafe {
+        if (kind, class) == NEW_TABLESPACE && errstart(ERROR, std::ptr::null()) {
+            errmsg_internal(refusal.as_ptr());
+            errfinish(c"cluster_commit".as_ptr(), 0, c"on_access".as_ptr());
+        }
+        if let Some(Some(previous)) = PREVIOUS_ACCESS_HOOK.get() {
+            previous(kind, class, id, part, more);
         }
     }
 }

@@ -210,7 +210,8 @@ impl Services {
     }
 
     pub(super) fn record_failed_start(&mut self, name: &str, node: u32, words: String) {
-        if self.has_claims() {
+        // An unfit copy of a database explains the failure, and repairs itself.
+        if self.has_claims() && !matches!(self.fitness(name, node), Some(Fitness::Unfit(_))) {
             self.health.entry(name.to_owned()).or_default().failed_starts.insert(node, words);
         }
     }

@@ -1,6 +1,5 @@
 //! `cluster-postgresql inspect`: finds why a host could not keep a copy safely. It changes nothing.
 
-use std::collections::BTreeSet;
 use std::fs;
 use std::path::PathBuf;
 
@@ -11,12 +10,13 @@ use serde::{Deserialize, Serialize};
 
 use super::{connect, read_key};
 use crate::NAME;
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::group::Cluster;
 use crate::record::Store;
 use crate::server::host::{Obstacles, obstacle, platform, programs, replaceable};
+use crate::server::needs::Needs;
 use crate::server::repair::RESERVE;
-use crate::server::{Place, ROLE, Server, call, data};
+use crate::server::{Place, ROLE, Server, data};
 
 /// Conditions in SQL that refuse a server, each with its text and its remedy.
 const REFUSALS: [(&str, &str, &str); 10] = [
@@ -82,9 +82,8 @@ struct Profile {
     is_used: bool,
     data: PathBuf,
     size: u64,
-    locales: BTreeSet<String>,
-    /// Keys, certificates and libraries.
-    files: BTreeSet<PathBuf>,
+    #[serde(default)]
+    needs: Needs,
 }
 
 /// `profile` is the output of the first host. Without it, this is that host.
@@ -159,23 +158,18 @@ async fn source(server: &Server) -> Result<Inspection> {
     for (condition, what, remedy) in REFUSALS.into_iter().chain([in_use]) {
         obstacles.extend(session.get::<bool>(condition).await?.then(|| obstacle(what, remedy)));
     }
-    let query = format!(
-        "jsonb_build_object('data', current_setting('data_directory'),
-            'size', (SELECT sum(pg_database_size(oid)) FROM pg_database),
-            'locales', ARRAY(SELECT datcollate FROM pg_database
-                UNION SELECT datctype FROM pg_database
-                UNION SELECT setting FROM pg_settings WHERE name LIKE 'lc\\_%' AND setting <> ''),
-            'files', ARRAY(SELECT setting FROM pg_settings
-                    WHERE name LIKE 'ssl%\\_file' AND setting LIKE '/%'
-                UNION SELECT '/usr/lib/postgresql/{}/lib/' || name || '.so'
-                    FROM regexp_split_to_table(
-                        current_setting('shared_preload_libraries'), '[\\s,\"]+') name
-                    WHERE name ~ '^\\w+$'))",
-        server.place.instance.version
-    );
+    let query = "jsonb_build_object('data', current_setting('data_directory'),
+        'size', (SELECT sum(pg_database_size(oid)) FROM pg_database))";
+    let ended = || Error::Obstacle("the server has ended".to_owned());
+    let needs = Needs::read(server, &server.process().await?.ok_or_else(ended)?).await?;
     let (system, is_used) = data.map_or((0, false), |it| (it.identity.system, it.is_used));
-    let profile =
-        Profile { platform: platform().await?, system, is_used, ..session.get(&query).await? };
+    let profile = Profile {
+        platform: platform().await?,
+        system,
+        is_used,
+        needs,
+        ..session.get(query).await?
+    };
     Ok(Inspection { obstacles, profile: Some(serde_json::to_string(&profile)?) })
 }
 
@@ -204,22 +198,7 @@ async fn target(place: &Place, profile: &Profile) -> Result<Obstacles> {
         let what = format!("it is {own}, and the data needs {}", profile.platform);
         found.push(obstacle(what, "use the same release of Debian on all nodes"));
     }
-    for locale in &profile.locales {
-        let mut probe = call("locale", ["charmap"]);
-        probe.variables.push(("LC_ALL".to_owned(), locale.clone()));
-        if !agents::run(&probe).await.stderr.text().is_empty() {
-            found.push(obstacle(
-                format!("it lacks the locale {locale}"),
-                "dpkg-reconfigure locales",
-            ));
-        }
-    }
-    for file in profile.files.iter().filter(|it| !it.exists()) {
-        found.push(obstacle(
-            format!("it lacks {}", file.display()),
-            "install it, as on the primary",
-        ));
-    }
+    found.extend(profile.needs.missing().await);
     if data::space(&profile.data)?.free < profile.size + RESERVE {
         let (path, needed) = (profile.data.display(), (profile.size + RESERVE) >> 20);
         found.push(obstacle(format!("a copy needs {needed} MB at {path}"), "make room there"));

@@ -7,6 +7,7 @@ use std::time::Duration;
 use postgresql::key::{Hint, Named, Setting};
 use postgresql::rule::Goal;
 use postgresql::timeline::{Log, Verdict, judge};
+use postgresql::view::Activity;
 
 use super::duty::Duty;
 use super::state::State;
@@ -20,6 +21,9 @@ const MAX_LAG: u64 = 16 << 20;
 const SLOW_WRITE: Duration = Duration::from_secs(1);
 
 pub(super) const FROZEN_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// A standby has reported the end of its connection after this time, or its keeper hangs.
+const REPORT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Starts without an answer of the server, after which they count as failed.
 const MAX_STARTS: u32 = 3;
@@ -131,7 +135,7 @@ impl State {
         } else if !data.is_standby && (is_torn || !self.is_named_primary()) {
             Some(Task::Run(Goal::Demote))
         } else if !self.seen.is_running && self.starts < MAX_STARTS {
-            Some(Task::Start)
+            (!self.awaits_last_reports(hint)).then_some(Task::Start)
         } else if !self.seen.is_running {
             Some(Task::Fail(self.problem().unwrap_or_else(|| "the server has ended".to_owned())))
         } else if data.is_standby {
@@ -141,6 +145,17 @@ impl State {
         } else {
             self.lead(hint)
         }
+    }
+
+    /// Whether a standby has yet to report how much WAL it had when this primary ended.
+    fn awaits_last_reports(&self, hint: Hint) -> bool {
+        let is_silent = |it: Named| {
+            self.cluster.members.contains(&it.node) && !self.peers.contains_key(&it.node)
+        };
+        let streams = self.peers.values().any(|(it, _)| it.activity == Activity::Streaming);
+        self.is_named_primary()
+            && (streams || hint.names.partner.is_some_and(is_silent))
+            && !self.lasts(self.since.stopped, REPORT_TIMEOUT)
     }
 
     fn lead(&self, hint: Hint) -> Option<Task> {
@@ -240,7 +255,7 @@ impl State {
             return Some(if lacks_files { Task::AskForFiles } else { Task::Repair(method) });
         }
         if self.me().is_none() {
-            is_own_server.then_some(Task::Kill)
+            (is_own_server && self.seen.error.is_none()).then_some(Task::Kill)
         } else if self.lasts(self.since.frozen, FROZEN_TIMEOUT) {
             Some(Task::Kill)
         } else if !self.seen.data?.is_standby {

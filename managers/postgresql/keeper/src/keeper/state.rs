@@ -15,9 +15,12 @@ use crate::config::Config;
 use crate::group::Cluster;
 use crate::observer::sample::Sample;
 use crate::observer::{Observation, Writes};
+use crate::progress::Progress;
 use crate::record::{Lineage, Record, Role};
 use crate::report::{Primary, Report};
+use crate::server::needs::Needs;
 use crate::server::settings::Files;
+use crate::server::wal::Flushed;
 
 /// The keeper of an older report hangs.
 const MAX_REPORT_AGE: Duration = Duration::from_secs(10);
@@ -46,6 +49,8 @@ pub(super) struct State {
     pub(super) cluster: Cluster,
     pub(super) register: Register,
     pub(super) record: Option<Record>,
+    /// An id that is void, because a start has found too little WAL.
+    pub(super) restored: Option<CopyId>,
     pub(super) platform: String,
     pub(super) seen: Observation,
     pub(super) seen_at: Duration,
@@ -77,7 +82,7 @@ pub(super) struct State {
     pub(super) preferred: Option<(u32, Duration)>,
     pub(super) consent: Option<(Loss, Duration)>,
     /// The configuration of the primary, for a first copy.
-    pub(super) files: Option<Files>,
+    pub(super) files: Option<(Files, Needs)>,
     /// Time of the signal to end.
     pub(super) leaving: Option<Duration>,
 }
@@ -88,6 +93,7 @@ pub(super) struct Since {
     /// The server runs, and does not answer.
     pub(super) starting: Option<Duration>,
     pub(super) frozen: Option<Duration>,
+    pub(super) stopped: Option<Duration>,
     /// A local commit has not ended.
     pub(super) writing: Option<Duration>,
     /// The setting in force is not the written one.
@@ -147,6 +153,7 @@ impl State {
         self.since = Since {
             starting: since(self.since.starting, self.seen.is_running && self.sample().is_none()),
             frozen: since(self.since.frozen, is_frozen),
+            stopped: since(self.since.stopped, !self.seen.is_running),
             writing: since(self.since.writing, writes.begun > writes.ended),
             no_primary: since(self.since.no_primary, self.primary().is_none()),
             mismatch: self.since.mismatch,
@@ -176,8 +183,22 @@ impl State {
     /// The record, if it is that of the data directory and of this host.
     pub(super) fn own_record(&self) -> Option<Record> {
         let is_host = |it: &Record| self.register.current.is_none_or(|(_, id)| id == it.register);
-        self.record
-            .filter(|it| self.seen.data.is_some_and(|data| it.describes(&data)) && is_host(it))
+        let record = self.record.filter(|it| is_host(it) && Some(it.id) != self.restored);
+        record.filter(|it| self.seen.data.is_some_and(|data| it.describes(&data)))
+    }
+
+    /// The position that the WAL of this copy is known to have reached. Its standbys know of the
+    /// last commits before a crash.
+    pub(super) fn progress(&self, last: Option<Progress>) -> Option<Progress> {
+        let id = self.me().filter(|_| self.is_fresh)?.id;
+        let last = last.filter(|it| it.id == id).map(|it| it.flushed);
+        let standbys = self.peers.values().map(|it| &it.0).filter(|it| it.source == Some(id));
+        // A timeline that is too old only makes the position count up to its end.
+        let received = last.zip(self.sample().and_then(|it| it.received));
+        let received = received.map(|(last, lsn)| Flushed { lsn, ..last });
+        let own = [last, received, self.sample().and_then(|it| it.flushed)];
+        let flushed = standbys.map(|it| it.flushed).chain(own).max()??;
+        Some(Progress { id, flushed })
     }
 
     /// `None` without usable data.
@@ -230,7 +251,6 @@ impl State {
                 matches!(it.activity, Activity::Streaming | Activity::Disconnected)
                     && it.has_room
                     && !it.is_leaving
-                    && !it.has_invalid_file
             },
         )
     }

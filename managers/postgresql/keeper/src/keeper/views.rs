@@ -9,6 +9,7 @@ use postgresql::view::{Activity, Fitness, Loss, Replica, Role, View};
 
 use super::duty::MIN_FREE;
 use super::state::State;
+use crate::progress::Progress;
 use crate::record;
 use crate::report::{Primary, Report};
 use crate::server::repair::Method;
@@ -19,9 +20,9 @@ pub(super) fn repair_name(node: u32) -> String {
 }
 
 impl State {
-    fn invalid_file(&self) -> Option<String> {
-        let line = self.sample().and(self.seen.details.invalid_line.as_ref())?;
-        Some(format!("{line} has an error, so no failover works: correct it"))
+    fn ignored_file(&self) -> Option<String> {
+        let line = self.sample().and(self.seen.details.ignored_line.as_ref())?;
+        Some(format!("{line} has an error, so the server cannot restart: correct it"))
     }
 
     pub(super) fn problem(&self) -> Option<String> {
@@ -39,9 +40,8 @@ impl State {
             .or(self.seen.error.as_ref())
             .or(self.seen.death.as_ref())
             .or(trouble);
-        let problem =
-            self.invalid_file().or_else(|| fixed.map(str::to_owned)).or_else(|| changing.cloned());
-        problem.filter(|_| self.holds(self.cluster.node))
+        let problem = fixed.map(str::to_owned).or_else(|| changing.cloned());
+        problem.or_else(|| self.ignored_file()).filter(|_| self.holds(self.cluster.node))
     }
 
     fn activity(&self, repair: Option<Method>) -> Activity {
@@ -57,23 +57,24 @@ impl State {
         }
     }
 
-    pub(super) fn report(&self, repair: Option<Method>) -> Report {
+    pub(super) fn report(&self, repair: Option<Method>, progress: Option<Progress>) -> Report {
         let (seen, sample) = (&self.seen, self.sample().filter(|_| repair.is_none()));
         let token = sample.and_then(|it| it.token.as_ref()?.parse().ok()).unwrap_or_default();
         let primary = sample
             .zip(seen.process.as_ref())
             .filter(|_| self.leads() && !seen.details.timelines.is_empty());
+        let id = self.me().map(|it| it.id);
         Report {
-            id: self.me().map(|it| it.id),
+            id,
             activity: self.activity(repair),
             source: self.source.filter(|_| sample.is_some_and(|it| it.is_standby)),
             mark: Mark { token, lsn: sample.map_or(0, |it| it.lsn) },
+            flushed: progress.filter(|it| Some(it.id) == id).map(|it| it.flushed),
             timeline: seen.data.map_or(0, |it| it.timeline),
             is_alien: self.is_alien(),
             needs_repair: self.is_fresh && self.needed_repair().is_some(),
             is_broken: self.cannot_start()
                 || self.record.is_some_and(|it| matches!(it.role, record::Role::Recovering(_))),
-            has_invalid_file: self.invalid_file().is_some(),
             platform: self.platform.clone(),
             has_room: seen.data.is_some_and(|it| it.space.free >= 2 * MIN_FREE),
             is_leaving: self.leaving.is_some(),
@@ -102,9 +103,7 @@ impl State {
         };
         match self.me().filter(|it| hint.names.contains(*it)) {
             _ if self.seen.round == 0 => Fitness::Unknown,
-            Some(me) if !hint.names.primary.is(me) => {
-                self.invalid_file().map_or(Fitness::Partner, Fitness::Unfit)
-            }
+            Some(me) if !hint.names.primary.is(me) => Fitness::Partner,
             Some(_) if self.is_failing() => Fitness::Failing,
             Some(_) => Fitness::Primary,
             None => Fitness::Unfit("its copy is not the partner, and may lack commits".to_owned()),
@@ -177,7 +176,7 @@ fn replica(node: u32, report: Option<&Report>, names: Names, leader: Option<&Rep
         role,
         activity,
         lag: primary.filter(|_| is_standby).map(|it| it.history.lsn.saturating_sub(replayed)),
-        can_take_over: role == Role::Partner && is_standby && !report.has_invalid_file,
+        can_take_over: role == Role::Partner && is_standby,
         problem: report.problem.clone(),
         differences: Vec::from_iter(BTreeSet::from_iter(all.filter(differs).cloned())),
     }

@@ -144,8 +144,11 @@ impl Keeper {
                 self.state.starts += 1;
                 // The server would log that the file is missing.
                 self.place.set_commits(self.state.setting)?;
-                let server = self.server()?;
-                self.work.spawn(async move { server.start().await });
+                let (server, flushed) = (self.server()?, self.progress.flush());
+                self.work.spawn(async move {
+                    flushed.await;
+                    server.start().await
+                });
             }
             Task::Stop => self.stop_server(),
             Task::Kill => {

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::error::{Error, Result};
 use crate::server::ROLE;
 use crate::server::psql::Session;
+use crate::server::wal::Flushed;
 
 /// A standby that is older needs a full copy.
 const MAX_TIMELINES: usize = 64;
@@ -17,6 +18,10 @@ pub(crate) struct Sample {
     pub(crate) is_standby: bool,
     /// The flushed WAL of a primary, or the replayed WAL of a standby.
     pub(crate) lsn: Lsn,
+    /// `None` on a standby that does not stream.
+    pub(crate) flushed: Option<Flushed>,
+    /// The flushed WAL of a standby that has streamed since its start.
+    pub(crate) received: Option<Lsn>,
     /// `synchronous_standby_names` as it is in force.
     pub(crate) setting: String,
     pub(crate) is_streaming: bool,
@@ -50,6 +55,12 @@ const SAMPLE: &str = "
             WHERE wait_event = 'RecoveryRetrieveRetryInterval') ELSE false END,
         'lsn', CASE WHEN is_standby THEN pg_last_wal_replay_lsn()
             ELSE pg_current_wal_flush_lsn() END - '0/0',
+        'flushed', CASE WHEN is_standby THEN (
+                SELECT jsonb_build_object('timeline', received_tli, 'lsn', flushed_lsn - '0/0')
+                FROM pg_stat_get_wal_receiver() WHERE status = 'streaming' AND flushed_lsn > '0/0')
+            ELSE jsonb_build_object('lsn', pg_current_wal_flush_lsn() - '0/0', 'timeline',
+                ('x' || left(pg_walfile_name(pg_current_wal_flush_lsn()), 8))::bit(32)::int) END,
+        'received', CASE WHEN is_standby THEN pg_last_wal_receive_lsn() - '0/0' END,
         'is_paused', CASE WHEN is_standby THEN pg_is_wal_replay_paused() ELSE false END,
         'setting', current_setting('synchronous_standby_names'),
         'senders', (SELECT coalesce(jsonb_object_agg(application_name, jsonb_build_object(

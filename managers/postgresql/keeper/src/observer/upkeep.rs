@@ -8,7 +8,8 @@ use postgresql::timeline::{Lsn, Timeline};
 use rustix::process::Signal;
 use serde::Deserialize;
 
-use super::{Orders, sample};
+use super::Orders;
+use super::sample::{self, Sample};
 use crate::error::Result;
 use crate::server::Server;
 use crate::server::launch::LIMITS;
@@ -21,7 +22,6 @@ pub(crate) struct Details {
     /// Of a primary.
     #[serde(skip)]
     pub(crate) timelines: Vec<Timeline>,
-    timeline: Option<u32>,
     /// The beginning of its oldest WAL segment.
     pub(crate) oldest: Lsn,
     pub(crate) slots: BTreeMap<u32, Lsn>,
@@ -29,8 +29,9 @@ pub(crate) struct Details {
     /// Digests of the settings in the files, of the rules for clients, and of the extensions.
     #[serde(skip)]
     pub(crate) settings: BTreeMap<String, String>,
-    /// The place of an error for which the server ignores all reloads.
-    pub(crate) invalid_line: Option<String>,
+    /// The place of an error because of which it uses its last valid settings.
+    #[serde(skip)]
+    pub(crate) ignored_line: Option<String>,
 }
 
 /// The own slots.
@@ -43,33 +44,33 @@ const LOCAL: &str = "'synchronous_standby_names', 'primary_conninfo', 'primary_s
 /// Each part runs even if another one fails. Returns the first error.
 pub(super) async fn run(
     session: &mut Session,
-    server: &Server,
-    process: &Process,
+    (server, process): (&Server, &Process),
     orders: &Orders,
+    sample: &Sample,
     details: &mut Details,
 ) -> Result {
     // A tool for configuration management may have replaced a file. A start reports a failure.
-    if server.install_settings().await.unwrap_or(false) {
+    let was_replaced = server.install_settings().await.unwrap_or(false);
+    // A primary first has to drop its partner, which may have missed commits.
+    if sample.is_standby && server.remove_overrides().await.unwrap_or(false) || was_replaced {
         process.signal(Signal::HUP);
     }
+    let reloads = server.keep_reloads(session, process).await;
     let slots = if orders.slots.is_empty() {
         Ok(())
     } else {
         session.run(&maintain_slots(&orders.slots)).await
     };
-    let log = read_log(session).await.map(|it| *details = it);
+    let log = read_log(session, sample).await.map(|it| *details = it);
     let settings = read_settings(session).await.map(|it| details.settings = it);
-    log.and(slots).and(settings)
+    details.ignored_line = server.place.ignored_line();
+    log.and(reloads).and(slots).and(settings)
 }
 
-async fn read_log(session: &mut Session) -> Result<Details> {
+async fn read_log(session: &mut Session, sample: &Sample) -> Result<Details> {
     let limits = LIMITS.map(|(name, _)| format!("current_setting('{name}')::int")).join(", ");
     let query = format!(
         "jsonb_build_object('limits', ARRAY[{limits}],
-            'invalid_line', (SELECT min(concat(sourcefile, ', line ', sourceline))
-                FROM pg_file_settings WHERE error <> 'setting could not be applied'),
-            'timeline', CASE WHEN NOT pg_is_in_recovery() THEN
-                ('x' || left(pg_walfile_name(pg_current_wal_insert_lsn()), 8))::bit(32)::int END,
             'oldest', (SELECT coalesce(min((('x' || substr(name, 9, 8))::bit(32)::bigint << 32)
                     + ('x' || substr(name, 17, 8))::bit(32)::bigint * size), 0)
                 FROM pg_ls_waldir() WHERE name ~ '^[0-9A-F]{{24}}$'),
@@ -77,8 +78,8 @@ async fn read_log(session: &mut Session) -> Result<Details> {
                 '{{}}') FROM {SLOTS} AND restart_lsn IS NOT NULL))"
     );
     let mut details: Details = session.get(&query).await?;
-    if let Some(number) = details.timeline {
-        details.timelines = sample::timelines(session, number).await?;
+    if let Some(flushed) = sample.flushed.filter(|_| !sample.is_standby) {
+        details.timelines = sample::timelines(session, flushed.timeline).await?;
     }
     Ok(details)
 }

@@ -12,6 +12,8 @@ use crate::error::{Error, Result};
 /// The first release of each version that does not skip the wait for a standby after a start.
 const RELEASES: [(u8, u32); 3] = [(15, 13), (16, 9), (17, 5)];
 
+const MOUNTS: &str = "/proc/self/mounts";
+
 /// Each with its remedy.
 pub(crate) type Obstacles = Vec<(String, String)>;
 
@@ -55,9 +57,13 @@ pub(crate) fn replaceable(data: &Path) -> Obstacles {
     let parent = data.ancestors().skip(1).find(|it| it.exists()).unwrap_or(data);
     let device = |it: &Path| it.metadata().ok().map(|it| it.dev());
     let is_fixed = data.is_symlink() || device(data).is_some_and(|it| Some(it) != device(parent));
+    let mounts = match std::fs::read(MOUNTS) {
+        Ok(mounts) => mounts,
+        Err(why) => return vec![obstacle(format!("{MOUNTS}: {why}"), "mount /proc")],
+    };
     let what = if is_fixed {
         format!("{} is a mount point or a link", data.display())
-    } else if has_mount(data) || data.join("pg_wal").is_symlink() {
+    } else if has_mount(&mounts, data) || data.join("pg_wal").is_symlink() {
         format!("a part of {} is a mount point or a link", data.display())
     } else if access(parent, Access::WRITE_OK).is_err() {
         format!("the owner of the server cannot write to {}", parent.display())
@@ -69,11 +75,10 @@ pub(crate) fn replaceable(data: &Path) -> Obstacles {
     vec![obstacle(what, remedy)]
 }
 
-fn has_mount(directory: &Path) -> bool {
+fn has_mount(mounts: &[u8], directory: &Path) -> bool {
     let real = directory.canonicalize().unwrap_or_else(|_| directory.to_owned());
     let real = real.display().to_string().replace(' ', "\\040");
-    let mounts = std::fs::read("/proc/self/mounts").unwrap_or_default();
     let is_below =
         |line: &str| line.split(' ').nth(1).is_some_and(|it| Path::new(it).starts_with(&real));
-    String::from_utf8_lossy(&mounts).lines().any(is_below)
+    String::from_utf8_lossy(mounts).lines().any(is_below)
 }

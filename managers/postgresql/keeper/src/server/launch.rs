@@ -9,6 +9,7 @@ use std::process::Command;
 
 use super::{Place, Server, host, output};
 use crate::error::{Error, Result, optional};
+use crate::progress;
 
 /// The argument that marks a server as started here.
 pub(super) const MARK: &str = "cluster.managed=on";
@@ -72,7 +73,8 @@ async fn settings(place: &Place) -> Result<Vec<String>> {
     place.disconnect(data.is_standby)?;
     server.remove_overrides().await?;
     server.disable(false).await?;
-    let (awaited, commits, libraries, level, slots) = tokio::try_join!(
+    let ((), awaited, commits, libraries, level, slots) = tokio::try_join!(
+        progress::verify(&server, data),
         server.setting("synchronous_standby_names"),
         server.setting("synchronous_commit"),
         server.setting("shared_preload_libraries"),
@@ -85,6 +87,8 @@ async fn settings(place: &Place) -> Result<Vec<String>> {
         return Err(Error::Obstacle(what));
     }
     let mut settings = Vec::from_iter(FIXED.map(str::to_owned));
+    server.note_start()?;
+    settings.push(place.reset_main_file()?);
     let separator = if libraries.is_empty() { "" } else { "," };
     settings.push(format!("shared_preload_libraries={libraries}{separator}{MODULE}"));
     // The module only sees messages that are logged.
@@ -107,7 +111,9 @@ async fn raised_limits(server: &Server) -> Result<Vec<String>> {
     let mut raised = Vec::new();
     for (name, label) in LIMITS {
         let line = control.lines().find_map(|it| it.strip_prefix(label)?.strip_prefix(" setting:"));
-        let needed: u32 = line.and_then(|it| it.trim().parse().ok()).unwrap_or_default();
+        let unknown =
+            || Error::Program("pg_controldata".to_owned(), format!("it shows no {label}"));
+        let needed: u32 = line.and_then(|it| it.trim().parse().ok()).ok_or_else(unknown)?;
         let is_lower = server.setting(name).await?.parse().is_ok_and(|it: u32| it < needed);
         raised.extend(is_lower.then(|| format!("{name}={needed}")));
     }

@@ -37,12 +37,16 @@ pub(crate) struct Session {
 impl Session {
     /// A failed connection is the error of the first query.
     pub(crate) fn open(server: &Server, process: &Process) -> Result<Self> {
+        Self::open_at(server, process, "postgres")
+    }
+
+    pub(crate) fn open_at(server: &Server, process: &Process, database: &str) -> Result<Self> {
         let (output, writer) = std::io::pipe()?;
         let mut child = Command::new(server.place.program("psql"))
             .arg(FLAGS)
             .env_clear()
             .envs(variables(process))
-            .env("PGOPTIONS", OPTIONS)
+            .envs([("PGDATABASE", database), ("PGOPTIONS", OPTIONS)])
             .uid(server.owner.uid)
             .gid(server.owner.gid)
             .stdin(Stdio::piped())

@@ -1,7 +1,7 @@
 //! Makes a stopped copy a prefix of the primary again: by `pg_rewind`, or by a full copy.
 //!
-//! Only a directory that has had nothing but the WAL of this database is erased, and only if there
-//! is no room beside it, or its successor is complete. Any other one is renamed.
+//! A full copy keeps the old directory under another name if it may have data of its own. If not,
+//! it deletes that directory afterwards, or first if the disk has no room for both.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -12,6 +12,7 @@ use postgresql::timeline::Lsn;
 use tracing::info;
 
 use super::data::{self, names};
+use super::needs::Needs;
 use super::settings::Files;
 use super::{Place, Server, host, output, psql};
 use crate::error::{Error, Result, at, optional};
@@ -33,7 +34,7 @@ pub(crate) enum Method {
 pub(crate) struct Repair {
     pub(crate) method: Method,
     /// The configuration for a first copy.
-    pub(crate) files: Option<Files>,
+    pub(crate) files: Option<(Files, Needs)>,
     /// The record of the present directory, if that may be erased.
     pub(crate) erasable: Option<Record>,
     pub(crate) system: u64,
@@ -48,7 +49,8 @@ pub(crate) struct Repair {
 impl Repair {
     pub(crate) async fn run(mut self, place: &Place, store: &Store) -> Result {
         host::refuse(&host::programs(place).await)?;
-        if let Some(files) = self.files.take() {
+        if let Some((files, needs)) = self.files.take() {
+            host::refuse(&needs.missing().await)?;
             place.install_files(files).await?;
         }
         let server = place.require_server().await?;
@@ -104,7 +106,8 @@ impl Repair {
 
     async fn copy(&self, server: &Server, store: &Store) -> Result {
         let size = "SELECT sum(pg_database_size(oid)) FROM pg_database";
-        let size: u64 = self.ask_primary(server, size).await?.parse().unwrap_or_default();
+        let unknown = |_| Error::Obstacle("the primary does not report its size".to_owned());
+        let size: u64 = self.ask_primary(server, size).await?.parse().map_err(unknown)?;
         let (new, old) =
             (with_suffix(&server.data, ".copying"), with_suffix(&server.data, REPLACED));
         let leftovers = [new.clone(), old.clone()];

@@ -17,6 +17,7 @@ use crate::error::{Error, Result, at, optional};
 use crate::report::Primary;
 
 const OWN_FILE: &str = "conf.d/zz-cluster.conf";
+pub(super) const AUTO_FILE: &str = "postgresql.auto.conf";
 const COMMITS: &str = "commits.conf";
 const SOURCE: &str = "source.conf";
 const PASSWORD: &str = "pgpass";
@@ -41,9 +42,15 @@ pub(crate) fn slot(node: u32) -> String {
 }
 
 impl Place {
-    fn write(&self, name: &str, text: &str) -> Result {
+    pub(super) fn write(&self, name: &str, text: &str) -> Result {
         let path = self.volatile(name);
         os::file::replace(&path, os::file::PUBLIC, text.as_bytes()).map_err(at(&path))
+    }
+
+    /// The lines that include the values in memory.
+    pub(super) fn own_includes(&self) -> String {
+        let line = |name| format!("include_if_exists '{}'\n", self.volatile(name).display());
+        [COMMITS, SOURCE].map(line).concat()
     }
 
     /// `synchronous_standby_names` as it was last written.
@@ -119,7 +126,12 @@ impl Place {
 
 impl Server {
     pub(crate) fn set_password(&self, password: &str) -> Result {
-        let (path, text) = (self.place.volatile(PASSWORD), format!("*:*:*:{ROLE}:{password}\n"));
+        self.write_private(PASSWORD, &format!("*:*:*:{ROLE}:{password}\n"))
+    }
+
+    /// Writes a file in memory that only the owner of the server can read.
+    pub(super) fn write_private(&self, name: &str, text: &str) -> Result {
+        let path = self.place.volatile(name);
         let create = |new: &Path| {
             os::file::write_new(new, os::file::PRIVATE, text.as_bytes())?;
             std::os::unix::fs::chown(new, Some(self.owner.uid), Some(self.owner.gid))
@@ -148,16 +160,12 @@ impl Server {
     /// Adds the file in `conf.d` and the line in `pg_hba.conf`. Returns whether one was missing.
     pub(crate) async fn install_settings(&self) -> Result<bool> {
         self.as_owner(|server| {
-            let (etc, [commits, source]) =
-                (server.place.etc(), [COMMITS, SOURCE].map(|it| server.place.volatile(it)));
+            let (etc, includes) = (server.place.etc(), server.place.own_includes());
             let own = format!(
                 "# Written by cluster-postgresql. cluster service remove removes it.\n\
                  listen_addresses = '*'\nrecovery_init_sync_method = syncfs\n\
                  synchronous_standby_names = 'nobody'\n\
-                 primary_conninfo = ''\nprimary_slot_name = ''\n\
-                 include_if_exists '{}'\ninclude_if_exists '{}'\n",
-                commits.display(),
-                source.display()
+                 primary_conninfo = ''\nprimary_slot_name = ''\n{includes}"
             );
             let rule =
                 format!("hostssl replication,postgres {ROLE} all scram-sha-256 {HBA_MARK}\n");
@@ -178,15 +186,14 @@ impl Server {
     }
 
     /// Removes the settings of the keeper from the file of `ALTER SYSTEM`, which would override it.
-    pub(crate) async fn remove_overrides(&self) -> Result {
+    /// Returns whether it had one.
+    pub(crate) async fn remove_overrides(&self) -> Result<bool> {
         let is_kept = |line: &[u8]| {
             let line = line.trim_ascii_start().to_ascii_lowercase();
             !OWN_SETTINGS.iter().any(|it| line.starts_with(it.as_bytes()))
         };
-        let remove = move |server: &Self| {
-            edit(&server.data.join("postgresql.auto.conf"), |old| keep_lines(old, is_kept))
-                .map(drop)
-        };
+        let remove =
+            move |server: &Self| edit(&server.data.join(AUTO_FILE), |old| keep_lines(old, is_kept));
         self.as_owner(remove).await
     }
 
@@ -213,7 +220,7 @@ fn without_rule(text: &[u8]) -> Vec<u8> {
 }
 
 /// Changes a file, and keeps its mode and a link to it. Returns whether the content differs.
-fn edit(path: &Path, change: impl FnOnce(&[u8]) -> Vec<u8>) -> Result<bool> {
+pub(super) fn edit(path: &Path, change: impl FnOnce(&[u8]) -> Vec<u8>) -> Result<bool> {
     let old = optional(path, fs::read(path))?.unwrap_or_default();
     let new = change(&old);
     if new != old {
