@@ -207,7 +207,8 @@ fn an_upgrade_of_two_nodes_with_a_cluster_conf_stops_no_resource_of_pacemaker() 
     // The terminal is closed during the first maintenance.
     let hangup = format!(
         "env --default-signal=HUP {UPGRADE} & \
-         while kill -0 $! && test $({MAINTENANCE}) != true; do sleep 0.2; done; kill -HUP $!; wait $!"
+         while kill -0 $! && test $({MAINTENANCE}) != true; do sleep 1; done; \
+         kill -HUP $!; wait $!"
     );
     assert_eq!(run(&hosts, &hangup, 0).matches("restarting its daemon").count(), 2);
     assert_upgraded(&hosts, &before, "false");
