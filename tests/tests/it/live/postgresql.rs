@@ -3,6 +3,8 @@
 
 mod campaign;
 mod clients;
+mod fencing;
+mod hosts;
 mod site;
 mod speed;
 

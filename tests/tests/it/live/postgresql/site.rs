@@ -138,10 +138,27 @@ impl Site {
     }
 
     pub(super) fn power_on(&mut self, host: usize) {
+        self.boot(host, host < self.layout.nodes());
+    }
+
+    /// Replaces a host that is off by a machine with empty disks, and boots it. Before that, the
+    /// machine runs this command without the cluster.
+    pub(super) fn install_machine(&mut self, host: usize, line: &str) {
+        self.hosts.replace(host);
+        let scratch = tempfile::tempdir_in(self.hosts.scratch()).expect("the test owns it").keep();
+        self.disks[host] =
+            [("data", 1024), ("state", 64)].map(|it| Disk::new(&scratch.join(it.0), it.1));
+        self.boot(host, false);
+        self.ok(host, line);
+        self.hosts.power_off(host);
+        self.power_on(host);
+    }
+
+    fn boot(&mut self, host: usize, is_node: bool) {
         let disks = self.disks[host].iter().enumerate();
         let mut words =
             Vec::from_iter(disks.map(|(at, it)| format!("--bind={}:/dev/disk{at}", it.0)));
-        words.extend((host >= self.layout.nodes()).then(|| "nocluster".to_owned()));
+        words.extend((!is_node).then(|| "nocluster".to_owned()));
         self.hosts.heal(host);
         self.hosts.boot(host, &Vec::from_iter(words.iter().map(String::as_str)));
         self.is_on[host] = true;
