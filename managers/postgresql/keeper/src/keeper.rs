@@ -17,6 +17,7 @@ use runtime::event_loop::{self, STOP};
 use runtime::log::{self, LogFile};
 use runtime::register::{Link, Update};
 use tokio::sync::{mpsc, watch};
+use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval};
 use tracing::info;
 
@@ -55,6 +56,7 @@ struct Keeper {
     state: State,
     work: Work,
     requests: Requests,
+    reading: JoinSet<()>,
     views: watch::Sender<View>,
     /// The last report that was sent, and its time.
     reported: Option<(Report, Duration)>,
@@ -85,6 +87,7 @@ pub(crate) async fn run(place: Place) -> Result {
         },
         work: Work::default(),
         requests: Requests::default(),
+        reading: JoinSet::new(),
         views: watch::Sender::default(),
         reported: None,
         stepped: Instant::now(),
@@ -187,11 +190,17 @@ impl Keeper {
         }
     }
 
-    fn send_files(&self) {
+    /// One reading at a time serves all new copies, which repeat their requests.
+    fn send_files(&mut self) {
+        while self.reading.try_join_next().is_some() {}
         let running = self.state.seen.server.clone().zip(self.state.seen.process.clone());
-        let Some((server, process)) = running.filter(|_| self.state.leads()) else { return };
+        let Some((server, process)) =
+            running.filter(|_| self.state.leads() && self.reading.is_empty())
+        else {
+            return;
+        };
         let group = self.group.clone();
-        tokio::spawn(async move {
+        self.reading.spawn(async move {
             match tokio::try_join!(server.read_files(), Needs::read(&server, &process)) {
                 Ok((files, needs)) => drop(group.try_send(Message::Files(files, needs))),
                 Err(why) => info!("{}: no files for a new copy: {why}", server.place.instance),

@@ -36,7 +36,8 @@ pub(crate) struct Report {
     /// The primary that the standby may connect to.
     pub(crate) source: Option<CopyId>,
     pub(crate) mark: Mark,
-    pub(crate) flushed: Option<Flushed>,
+    /// The last primary that the standby has followed, and how much of its WAL it has.
+    pub(crate) flushed: Option<(CopyId, Flushed)>,
     /// The highest timeline number in its files.
     pub(crate) timeline: u32,
     pub(crate) is_alien: bool,

@@ -13,7 +13,9 @@ use self::site::{ADD, ADDRESS, Layout, Site, image, psql};
 const SIGNAL_SERVER: &str = "systemctl kill postgresql@15-main --signal";
 const CUT_PORT: &str = "nft 'add table ip cut; \
     add chain ip cut in { type filter hook input priority 0; }; \
-    add rule ip cut in ip saddr 192.168.10.11-192.168.10.13 tcp dport 5432 drop'";
+    add chain ip cut out { type filter hook output priority 0; }; \
+    add rule ip cut in ip saddr 192.168.10.11-192.168.10.13 tcp dport 5432 drop; \
+    add rule ip cut out ip daddr 192.168.10.11-192.168.10.13 tcp sport 5432 drop'";
 const HEAL_PORT: &str = "nft flush ruleset";
 const LOG: &str = "/var/log/cluster/postgresql.log";
 
@@ -164,6 +166,12 @@ fn no_operator_or_client_gets_a_commit_past_the_partner() {
     let clients = site.clients();
     assert!(clients.commit(20));
 
+    site.ok(0, "install -d -o postgres /var/lib/postgresql/space");
+    let create = psql("CREATE TABLESPACE space LOCATION '/var/lib/postgresql/space'");
+    site.expect(0, &create, 1, "cannot have tablespaces");
+    site.sql(1, "ALTER SYSTEM SET primary_slot_name = mine");
+    site.until(1, "! grep mine /var/lib/postgresql/15/main/postgresql.auto.conf");
+
     site.sql(0, "ALTER SYSTEM SET synchronous_standby_names = ''");
     site.ok(0, "systemctl reload postgresql@15-main");
     site.until(0, &format!("grep 'dropping the partner' {LOG}"));
@@ -240,17 +248,138 @@ fn another_data_directory_is_copied_once_and_an_old_key_is_refused() {
     site.expect(0, ADD, 0, "service:db runs on iscsi1; iscsi2 has every commit");
     site.expect(1, &format!("grep -c copying {LOG}"), 0, "1");
     site.expect(1, "cluster-postgresql forget 15/main", 1, "a service has this database");
+}
 
-    let typo = "/etc/postgresql/15/main/conf.d/typo.conf";
-    site.ok(1, &format!("echo 'work_mme = 8MB' >{typo}"));
-    site.shows(0, "cannot take over: .*typo.conf, line 1 has an error");
-    site.expect(0, "cluster service move db iscsi2", 3, "typo.conf");
+#[test]
+#[ignore = "root"]
+fn a_typo_in_the_files_of_both_servers_stops_no_failover() {
+    let mut site = Site::new(Layout::Pair);
+    let (clients, typo) = (site.clients(), "/etc/postgresql/15/main/conf.d/typo.conf");
+    let write = |site: &Site, host, text: &str| {
+        site.hosts.write(host, &site.line(typo), text);
+        site.ok(host, &format!("{SIGNAL_SERVER} HUP --kill-who=main"));
+    };
+    let valid = "work_mem = 8MB\nlog_line_prefix = 'it''s \\\\ %m '\n";
+    let values = "SELECT current_setting('work_mem') || current_setting('log_line_prefix')";
+    site.nodes().for_each(|host| write(&site, host, valid));
+    for host in site.nodes() {
+        site.until(host, "grep -r --include=last-valid.conf work_mem.*8MB /run/cluster");
+    }
+    write(&site, 0, "work_mem = '9MB\n");
+    write(&site, 1, "work_mme = 9MB\n");
+    site.power_off(0);
+    site.shows(1, "iscsi2: primary, serving: .*typo.conf, line 1 has an error");
+    assert!(clients.commit(20));
+    assert_eq!(site.sql(1, values), "8MBit's \\ %m");
+
+    // The other server cannot start, and a copy would not help.
+    site.power_on(0);
+    site.shows(1, "iscsi1: .*typo.conf");
+    site.hosts.write(0, &site.line(typo), valid);
+    assert_eq!(site.settle(), 1);
+    site.expect(0, &format!("grep -c copying {LOG}"), 1, "0");
     site.expect(0, "cluster status", 1, "service:db");
-    site.ok(1, "systemctl restart postgresql@15-main");
-    site.until(1, &format!("test $(grep -c 'starting the server' {LOG}) -gt 5"));
-    site.ok(1, &format!("rm {typo}"));
+
+    site.power_off(0);
+    assert!(clients.commit(20));
+    write(&site, 1, "work_mem = 9MB\n");
+    site.until(1, &format!("{} | grep 9MB", psql("SHOW work_mem")));
+    site.until(1, "cluster service show db | grep 'primary, serving$'");
+
+    site.power_on(0);
+    assert_eq!(site.settle(), 1);
+    write(&site, 0, "work_mem = 4mb\n");
+    site.ok(0, "echo 'work_mme = 1' >>/var/lib/postgresql/15/main/postgresql.auto.conf");
+    site.shows(1, "can take over: .*typo.conf, line 1 has an error");
+    site.ok(0, "systemctl kill -s KILL --kill-who=main cluster-postgresql@15-main");
+    site.until(0, &format!("test $(grep -c 'cannot restart' {LOG}) -gt 1"));
+    site.expect(1, "cluster service move db iscsi1", 0, "runs on iscsi1");
+    site.hosts.write(0, &site.line(typo), valid);
+    site.verify(clients);
+}
+
+/// The backups are from after the last checkpoint, so they have the same `pg_control`.
+#[test]
+#[ignore = "root"]
+fn a_recent_backup_in_the_same_files_loses_no_commit() {
+    let site = Site::new(Layout::Pair);
+    let (data, backup) = ("/var/lib/postgresql/15/main", "/var/lib/postgresql/backup");
+    // In the second round, the restore leaves later segments of the WAL.
+    for (primary, more) in [(0, "SELECT 1"), (1, "SELECT pg_switch_wal()")] {
+        assert_eq!(site.settle(), primary);
+        site.sql(primary, "CHECKPOINT");
+        site.ok(primary, "cluster service freeze db");
+        site.ok(primary, &format!("cp -a {data} {backup} && rm {backup}/postmaster.pid"));
+        site.sql(primary, more);
+        site.sql(primary, &format!("INSERT INTO numbers VALUES (-1 - {primary})"));
+        site.ok(primary, &format!("{SIGNAL_SERVER} KILL; cp -a {backup}/. {data}"));
+        site.ok(primary, "cluster service unfreeze db");
+        site.shows(primary, &format!("iscsi{}: primary, serving", 2 - primary));
+        assert_eq!(site.settle(), 1 - primary);
+        assert_eq!(site.sql(primary, "SELECT count(*) FROM numbers"), (primary + 1).to_string());
+    }
+    site.expect(0, "ls /var/lib/postgresql/15/main.kept-*", 0, "PG_VERSION");
+
+    // The partner has confirmed more than it has replayed.
+    site.sql(1, "SELECT pg_wal_replay_pause()");
+    site.ok(1, &format!("rm -r {backup}; cp -a {data} {backup} && rm {backup}/postmaster.pid"));
+    site.sql(0, "INSERT INTO numbers SELECT generate_series(-100, -10)");
+    let stored = "md5sum /var/lib/cluster/postgresql/15-main.wal";
+    for _ in 0..2 {
+        site.until(1, &format!("{stored} | grep -v {:.32}", site.ok(1, stored)));
+    }
+    site.ok(0, &format!("cluster service freeze db; {SIGNAL_SERVER} KILL"));
+    site.ok(1, &format!("{SIGNAL_SERVER} STOP; cp -a {backup}/. {data}; {SIGNAL_SERVER} KILL"));
+    site.until(1, &format!("test $(grep -c 'gets a new id' {LOG}) = 2"));
+    site.ok(0, "cluster service unfreeze db");
     assert_eq!(site.settle(), 0);
-    site.expect(1, &format!("grep -c copying {LOG}"), 0, "1");
+    assert_eq!(site.sql(1, "SELECT count(*) FROM numbers"), "93");
+}
+
+/// The primary loses its power while it writes a record that begins in one segment of the WAL, and
+/// ends in the next.
+#[test]
+#[ignore = "root"]
+fn a_record_that_is_cut_off_at_the_fork_stops_no_repair() {
+    let mut site = Site::new(Layout::Pair);
+    site.ok(0, "systemctl service-watchdogs no; systemctl kill -s STOP cluster-postgresql@15-main");
+    let end = site.sql(0, "SELECT pg_current_wal_insert_lsn()");
+    let has_all = psql(&format!("SELECT pg_last_wal_replay_lsn() >= '{end}'"));
+    site.until(1, &format!("{has_all} | grep t"));
+    site.hosts.cut(0);
+    let large = "SELECT pg_walfile_name(pg_logical_emit_message(true, 'x', repeat('x', 17000000)))";
+    let write = psql(&format!("SET synchronous_commit = local; {large}"));
+    let wal = "/var/lib/postgresql/15/main/pg_wal";
+    site.ok(0, &format!("last=$({write}); {SIGNAL_SERVER} STOP; rm {wal}/$last && sync -f {wal}"));
+    site.power_off(0);
+    site.shows(1, "started on iscsi2");
+    site.power_on(0);
+    assert_eq!(site.settle(), 1);
+    site.expect(0, &format!("grep -c copying {LOG}"), 0, "1");
+    site.ok(1, "cluster service restart db");
+    assert_eq!(site.settle(), 1);
+}
+
+#[test]
+#[ignore = "root"]
+fn a_later_node_gets_no_copy_while_it_lacks_a_file_of_the_primary() {
+    let site = Site::plain(Layout::Three, &image(Layout::Three, 2000), 1024);
+    let install = "cp /etc/ssl/certs/ssl-cert-snakeoil.pem /etc/ssl/own.pem";
+    site.ok(0, &format!("{install}; pg_conftool 15 main set ssl_ca_file /etc/ssl/own.pem"));
+    site.ok(0, "systemctl restart postgresql@15-main");
+    site.ok(1, install);
+    site.expect(0, ADD, 3, "iscsi3: it lacks /etc/ssl/own.pem");
+    site.ok(0, "runuser -u postgres -- createdb 'host=odd one'");
+    site.ok(0, &format!("PGDATABASE='host=odd one' {}", psql("CREATE EXTENSION citext")));
+    let control = "/usr/share/postgresql/*/extension/citext.control";
+    site.ok(1, &format!("ls {control} >/root/name; mv {control} /root"));
+    site.expect(0, ADD, 3, "iscsi2: it lacks /usr/share/postgresql/");
+    site.ok(1, "mv /root/citext.control $(cat /root/name)");
+    site.ok(0, &format!("{ADD} --only iscsi1,iscsi2"));
+    site.ok(0, "! cluster service change db --only iscsi1,iscsi2,iscsi3 --timeout 5");
+    site.shows(0, "iscsi3: .*it lacks /etc/ssl/own.pem: install it");
+    site.ok(2, install);
+    site.settle();
 }
 
 #[test]

@@ -6,13 +6,14 @@ use std::time::Duration;
 
 use postgresql::key::{Hint, Named, Setting};
 use postgresql::rule::Goal;
-use postgresql::timeline::{Log, Verdict, judge};
+use postgresql::timeline::{Log, Timeline, Verdict, judge};
 use postgresql::view::Activity;
 
 use super::duty::Duty;
 use super::state::State;
 use crate::record::{Record, Role};
 use crate::server::repair::Method;
+use crate::server::wal::may_be_requested;
 
 /// Commits wait while a new partner catches up, so it may lack at most this many bytes.
 const MAX_LAG: u64 = 16 << 20;
@@ -302,6 +303,18 @@ impl State {
         self.seen.data.is_some_and(|it| it.is_used && Some(it.identity.system) != system)
     }
 
+    /// Whether a standby has the beginning of a record that the promotion has dropped, and asks for
+    /// the next segment with its end. PostgreSQL never leaves that state, and does not rewind it.
+    fn is_stuck_at_fork(&self) -> bool {
+        let is_stuck = || {
+            let (position, requested) = (self.seen.position?, self.sample()?.received?);
+            let is_fork = |it: &Timeline| it.begin == position.lsn && *it != position.timeline;
+            let is_at_fork = self.primary()?.1.history.timelines.iter().any(is_fork);
+            Some(is_at_fork && requested > position.lsn && may_be_requested(requested))
+        };
+        is_stuck() == Some(true)
+    }
+
     pub(super) fn needed_repair(&self) -> Option<Method> {
         let (primary, _) = self.primary().filter(|_| self.seen.error.is_none())?;
         let Some(record) = self.me().and(self.record) else { return Some(Method::Copy) };
@@ -311,7 +324,8 @@ impl State {
             Verdict::Rewind(fork) => Some(Method::Rewind(fork)),
             Verdict::Copy => Some(Method::Copy),
             Verdict::Follow | Verdict::Unknown => {
-                (lacks_source || fails && !self.has_recopied).then_some(Method::Copy)
+                (lacks_source || self.is_stuck_at_fork() || fails && !self.has_recopied)
+                    .then_some(Method::Copy)
             }
         }
     }

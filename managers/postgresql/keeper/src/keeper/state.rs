@@ -20,7 +20,7 @@ use crate::record::{Lineage, Record, Role};
 use crate::report::{Primary, Report};
 use crate::server::needs::Needs;
 use crate::server::settings::Files;
-use crate::server::wal::Flushed;
+use crate::server::wal::{Flushed, may_be_requested};
 
 /// The keeper of an older report hangs.
 const MAX_REPORT_AGE: Duration = Duration::from_secs(10);
@@ -30,6 +30,9 @@ const MAX_OBSERVATION_AGE: Duration = Duration::from_secs(10);
 
 /// Time for a reload. A setting that is not in force after it is overridden.
 const RELOAD_TIME: Duration = Duration::from_secs(1);
+
+/// A standby may answer, and then fail again at the same record. One that lasts this long works.
+const STANDBY_TRIAL: Duration = Duration::from_secs(3);
 
 /// Time for the primary to drop a partner that leaves.
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(3);
@@ -65,7 +68,7 @@ pub(super) struct State {
     pub(super) writes: Writes,
     pub(super) stalls: Stalls,
     pub(super) since: Since,
-    /// Starts of the server since it last answered.
+    /// Starts of the server since it last worked.
     pub(super) starts: u32,
     /// Whether a full copy has been tried against failed starts.
     pub(super) has_recopied: bool,
@@ -92,6 +95,7 @@ pub(super) struct State {
 pub(super) struct Since {
     /// The server runs, and does not answer.
     pub(super) starting: Option<Duration>,
+    pub(super) answering: Option<Duration>,
     pub(super) frozen: Option<Duration>,
     pub(super) stopped: Option<Duration>,
     /// A local commit has not ended.
@@ -123,7 +127,8 @@ impl Register {
 
 impl State {
     pub(super) fn on_observation(&mut self, seen: Observation) {
-        if seen.sample.is_some() {
+        let has_lasted = self.lasts(self.since.answering, STANDBY_TRIAL);
+        if seen.sample.as_ref().is_some_and(|it| !it.is_standby || has_lasted) {
             self.starts = 0;
         }
         (self.seen, self.seen_at) = (seen, self.now);
@@ -152,6 +157,7 @@ impl State {
         let since = |time: Option<Duration>, holds: bool| time.or(Some(now)).filter(|_| holds);
         self.since = Since {
             starting: since(self.since.starting, self.seen.is_running && self.sample().is_none()),
+            answering: since(self.since.answering, self.sample().is_some()),
             frozen: since(self.since.frozen, is_frozen),
             stopped: since(self.since.stopped, !self.seen.is_running),
             writing: since(self.since.writing, writes.begun > writes.ended),
@@ -192,13 +198,19 @@ impl State {
     pub(super) fn progress(&self, last: Option<Progress>) -> Option<Progress> {
         let id = self.me().filter(|_| self.is_fresh)?.id;
         let last = last.filter(|it| it.id == id).map(|it| it.flushed);
-        let standbys = self.peers.values().map(|it| &it.0).filter(|it| it.source == Some(id));
-        // A timeline that is too old only makes the position count up to its end.
-        let received = last.zip(self.sample().and_then(|it| it.received));
-        let received = received.map(|(last, lsn)| Flushed { lsn, ..last });
-        let own = [last, received, self.sample().and_then(|it| it.flushed)];
-        let flushed = standbys.map(|it| it.flushed).chain(own).max()??;
-        Some(Progress { id, flushed })
+        let flushed = match self.sample() {
+            Some(sample) if !sample.is_standby => sample.flushed,
+            Some(sample) => {
+                // A timeline that is too old only makes the position count up to its end.
+                let received = last.zip(sample.received).map(|(last, lsn)| Flushed { lsn, ..last });
+                sample.flushed.or(received).filter(|it| !may_be_requested(it.lsn)).max(last)
+            }
+            None => {
+                let standbys = self.peers.values().filter_map(|it| it.0.flushed);
+                standbys.filter(|it| it.0 == id).map(|it| it.1).chain(last).max()
+            }
+        };
+        Some(Progress { id, flushed: flushed? })
     }
 
     /// `None` without usable data.

@@ -64,12 +64,13 @@ impl State {
             .zip(seen.process.as_ref())
             .filter(|_| self.leads() && !seen.details.timelines.is_empty());
         let id = self.me().map(|it| it.id);
+        let followed = self.record.and_then(|it| it.source());
         Report {
             id,
             activity: self.activity(repair),
             source: self.source.filter(|_| sample.is_some_and(|it| it.is_standby)),
             mark: Mark { token, lsn: sample.map_or(0, |it| it.lsn) },
-            flushed: progress.filter(|it| Some(it.id) == id).map(|it| it.flushed),
+            flushed: followed.zip(progress.filter(|it| Some(it.id) == id).map(|it| it.flushed)),
             timeline: seen.data.map_or(0, |it| it.timeline),
             is_alien: self.is_alien(),
             needs_repair: self.is_fresh && self.needed_repair().is_some(),

@@ -387,6 +387,8 @@ impl Keeper {
             (state.pair_at, state.unpaired) = (state.now + PAIR_DELAY, Some(standby.node));
             state.preferred = None;
         }
+        // The next attempt asks for the present files and needs of the primary.
+        state.files.take_if(|_| result.is_err());
         state.error = result.err().map(|why| why.to_string());
         self.cancel_work();
     }

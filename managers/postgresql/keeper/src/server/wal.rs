@@ -14,6 +14,8 @@ use crate::error::{Error, Result, at, optional};
 /// The longest record of a checkpoint, with a page header. `pg_waldump` needs one whole record.
 const MAX_CHECKPOINT_LEN: u64 = 192;
 
+const MIN_SEGMENT_LEN: u64 = 1 << 20;
+
 /// The directory with the links for `pg_waldump`, which reads only one timeline.
 const LINKS: &str = "wal";
 
@@ -22,6 +24,11 @@ const LINKS: &str = "wal";
 pub(crate) struct Flushed {
     pub(crate) timeline: u32,
     pub(crate) lsn: Lsn,
+}
+
+/// A standby shows the beginning of the segment that it asks for as flushed, before it has it.
+pub(crate) const fn may_be_requested(lsn: Lsn) -> bool {
+    lsn.is_multiple_of(MIN_SEGMENT_LEN)
 }
 
 /// The files from the checkpoint to `end`, each with its name on the first timeline.
@@ -79,7 +86,7 @@ fn segments(wal: &Path, data: Data, flushed: Flushed) -> Result<Option<Segments>
     }
     let present = names(wal)?;
     let Some(any) = present.iter().find(|it| it.len() == 24) else { return Ok(None) };
-    let size = wal.join(any).metadata().map_err(at(wal))?.len().max(1 << 20);
+    let size = wal.join(any).metadata().map_err(at(wal))?.len().max(MIN_SEGMENT_LEN);
     let file = |begin: Lsn| {
         let name = |timeline: u32| {
             format!("{timeline:08X}{:08X}{:08X}", begin >> 32, (begin & 0xffff_ffff) / size)
@@ -97,6 +104,13 @@ fn segments(wal: &Path, data: Data, flushed: Flushed) -> Result<Option<Segments>
 fn history(wal: &Path, number: u32) -> Result<Vec<Timeline>> {
     let path = wal.join(format!("{number:08X}.history"));
     let text = if number == 1 { Vec::new() } else { fs::read(&path).map_err(at(&path))? };
-    parse_history(number, &String::from_utf8_lossy(&text))
-        .ok_or_else(|| Error::Obstacle(format!("{} is damaged", path.display())))
+    let mut timelines = parse_history(number, &String::from_utf8_lossy(&text))
+        .ok_or_else(|| Error::Obstacle(format!("{} is damaged", path.display())))?;
+    // A standby may be promoted before it has reached the fork of a timeline that it lists.
+    let mut next = Lsn::MAX;
+    for timeline in timelines.iter_mut().rev() {
+        next = timeline.begin.min(next);
+        timeline.begin = next;
+    }
+    Ok(timelines)
 }
