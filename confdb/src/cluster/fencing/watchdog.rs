@@ -84,8 +84,11 @@ fn is_agent(agent: &str) -> bool {
     agent.rsplit('/').next() == Some(AGENT)
 }
 
-/// Whether the `device` of a node is a watchdog.
+/// Whether the `device` of a node is a watchdog. Its own attributes come first, as in `fenced`.
 fn is_watchdog(tree: &Tree, cluster: Handle, device: Handle) -> bool {
+    if let Some(agent) = text(tree, device, "agent").filter(|it| !it.trim().is_empty()) {
+        return is_agent(&agent);
+    }
     let name = text(tree, device, "name").unwrap_or_default();
     let mut known = descendants(tree, cluster, &["fencedevices", "fencedevice"]);
     let common = known.find(|it| text(tree, *it, "name").is_some_and(|other| other == name));
