@@ -125,7 +125,9 @@ pub(crate) async fn release(place: &Place) -> Result {
             place.guard_unit(false).await?;
         }
     }
-    crate::progress::remove(place)?;
+    for file in ["wal", "data"].map(|it| place.durable(it)) {
+        optional(&file, std::fs::remove_file(&file))?;
+    }
     store.remove().await?;
     let directory = place.instance.directory(&place.paths.run_dir);
     optional(&directory, std::fs::remove_dir_all(&directory))?;

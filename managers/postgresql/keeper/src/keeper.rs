@@ -67,6 +67,7 @@ struct Keeper {
 pub(crate) async fn run(place: Place) -> Result {
     let directory = place.instance.directory(&place.paths.run_dir);
     fs::create_dir_all(&directory).map_err(at(&directory))?;
+    place.create_settings()?;
     std::env::set_current_dir("/")?;
     let mut requests = control::listen(directory.join(Request::SOCKET)).await?;
     let file = LogFile { path: place.paths.log_dir.join("postgresql.log"), daemon: NAME };
@@ -121,7 +122,8 @@ impl Keeper {
         (state.record, state.restored) = (self.store.get(), progress::restored(&self.place));
         (state.setting, state.source) = (self.place.commits(), self.place.source());
         state.is_fresh = state.seen.round == self.observer.orders.borrow().round;
-        if state.duty == Duty::None && self.place.refusal().is_some() {
+        state.is_refused = self.place.refusal().is_some();
+        if state.duty == Duty::None && state.is_refused {
             // The data is not the cause, so a copy would not help.
             state.starts = state.starts.min(1);
         }

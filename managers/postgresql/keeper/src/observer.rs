@@ -88,6 +88,7 @@ pub(crate) fn start(place: Place) -> Handles {
         session: None,
         upkeep: None,
         was_standby: None,
+        loaded: String::new(),
         last: Observation::default(),
     };
     tokio::spawn(observer.run(received, sender));
@@ -102,6 +103,8 @@ struct Observer {
     upkeep: Option<(Instant, Vec<u32>)>,
     /// `None` if the server has not answered in the last observation.
     was_standby: Option<bool>,
+    /// [`Sample::loaded`] of the last sample.
+    loaded: String,
     last: Observation,
 }
 
@@ -167,13 +170,16 @@ impl Observer {
         if self.was_standby != Some(sample.is_standby) {
             (self.upkeep, last.details) = (None, Details::default());
         }
+        if std::mem::replace(&mut self.loaded, sample.loaded.clone()) != sample.loaded {
+            self.upkeep = None;
+        }
         let nodes = Vec::from_iter(orders.slots.keys().copied());
         let is_recent =
             |it: &(Instant, Vec<u32>)| it.0.elapsed() < UPKEEP_INTERVAL && it.1 == nodes;
         if !self.upkeep.as_ref().is_some_and(is_recent) {
             self.upkeep = Some((Instant::now(), nodes));
-            let result =
-                upkeep::run(session, (server, process), orders, &sample, &mut last.details).await;
+            let running = upkeep::Running { server, process, sample: &sample };
+            let result = upkeep::run(session, running, orders, &mut last.details).await;
             last.trouble = result.err().map(|why| why.to_string());
         }
         last.position

@@ -15,7 +15,7 @@ use tokio::time::{sleep, timeout};
 use tracing::info;
 
 use crate::error::{Error, Result, at, optional};
-use crate::record::{self, Store};
+use crate::record::Store;
 use crate::server::data::Data;
 use crate::server::wal::Flushed;
 use crate::server::{Place, Server};
@@ -33,7 +33,7 @@ pub(crate) struct Progress {
 }
 
 fn path(place: &Place) -> PathBuf {
-    record::path(place).with_extension("wal")
+    place.durable("wal")
 }
 
 fn load(place: &Place) -> Result<Option<Progress>> {
@@ -52,10 +52,6 @@ fn store(path: &Path, Progress { id, flushed }: Progress) -> std::io::Result<()>
     let words = [id.0, flushed.timeline.into(), flushed.lsn];
     file.write_all_at(words.map(u64::to_le_bytes).as_flattened(), 0)?;
     file.sync_data()
-}
-
-pub(crate) fn remove(place: &Place) -> Result {
-    optional(&path(place), fs::remove_file(path(place))).map(drop)
 }
 
 /// The newest value, and a task that stores it.

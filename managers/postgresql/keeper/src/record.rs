@@ -83,10 +83,6 @@ pub(crate) fn new_id() -> Result<CopyId> {
     Ok(CopyId(u64::from_ne_bytes(random()?)))
 }
 
-pub(crate) fn path(place: &Place) -> PathBuf {
-    place.paths.lib_dir.join("postgresql").join(format!("{}.json", place.instance.stem()))
-}
-
 /// The file, and its content.
 #[derive(Clone)]
 pub(crate) struct Store {
@@ -98,7 +94,7 @@ pub(crate) struct Store {
 impl Store {
     /// A damaged record counts as none, so that the copy gets a new id.
     pub(crate) fn open(place: &Place) -> Result<Self> {
-        let path = path(place);
+        let path = place.durable("json");
         let record =
             optional(&path, fs::read(&path))?.and_then(|it| serde_json::from_slice(&it).ok());
         Ok(Self { path: Arc::new(Mutex::new(path)), record: Arc::new(watch::Sender::new(record)) })

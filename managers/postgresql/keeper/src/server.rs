@@ -32,8 +32,6 @@ use crate::error::{Error, Result, at, optional};
 /// The role with which standbys connect.
 pub(crate) const ROLE: &str = "cluster_replicator";
 
-const DATA_LINK: &str = "data";
-
 /// For programs whose work grows with the database.
 const NO_TIMEOUT: Duration = Duration::from_secs(365 * 86_400);
 
@@ -77,9 +75,14 @@ impl Place {
         Ok(Some(Server { data, ..server }))
     }
 
-    /// The server that was last started since the boot. Its files may have an error now.
+    /// A file of this copy that outlasts a reboot.
+    pub(crate) fn durable(&self, extension: &str) -> PathBuf {
+        self.paths.lib_dir.join(format!("postgresql/{}.{extension}", self.instance.stem()))
+    }
+
+    /// The server that was last started. Its files may have an error now.
     pub(crate) fn last_started(&self) -> Result<Option<Server>> {
-        let link = self.volatile(DATA_LINK);
+        let link = self.durable("data");
         optional(&link, link.read_link())?.map(|data| self.server_at(data)).transpose()
     }
 
@@ -103,9 +106,13 @@ impl Place {
 impl Server {
     /// Stores the data directory for [`Place::last_started`].
     fn note_start(&self) -> Result {
-        let link = self.place.volatile(DATA_LINK);
+        let link = self.place.durable("data");
+        if optional(&link, link.read_link())?.as_ref() == Some(&self.data) {
+            return Ok(());
+        }
         optional(&link, std::fs::remove_file(&link))?;
-        std::os::unix::fs::symlink(&self.data, &link).map_err(at(&link))
+        let made = std::os::unix::fs::symlink(&self.data, &link);
+        made.and_then(|()| os::file::sync_directory_of(&link)).map_err(at(&link))
     }
 
     /// A call of one of its programs, as its owner and with messages in English.

@@ -1,5 +1,5 @@
-//! Every member keeps its whole timeout during a bypass and its catch-up, and the safe messages that
-//! have waited are delivered after it.
+//! Every member keeps its whole timeout during a bypass and its catch-up, and the safe messages
+//! that have waited are delivered after it.
 
 use core::time::Duration;
 use std::collections::VecDeque;

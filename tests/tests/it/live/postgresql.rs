@@ -282,12 +282,27 @@ fn a_typo_in_the_files_of_both_servers_stops_no_failover() {
 
     site.power_off(0);
     assert!(clients.commit(20));
-    write(&site, 1, "work_mem = 9MB\n");
-    site.until(1, &format!("{} | grep 9MB", psql("SHOW work_mem")));
+    // A primary that is alone, and cannot start, has not lost its data.
+    site.ok(1, "sync -f /etc");
+    site.power_off(1);
+    site.nodes().for_each(|host| site.power_on(host));
+    site.shows(0, "iscsi2: primary, stopped.*work_mme");
+    site.shows(0, "iscsi1: spare, not streaming");
+    site.expect(0, "cluster status | grep -c accept-loss", 1, "0");
+    site.hosts.write(1, &site.line(typo), valid);
+    site.ok(1, "cluster service enable db");
+    assert_eq!(site.settle(), 1);
+
+    write(&site, 1, "work_mme = 9MB\n");
+    site.shows(1, "iscsi2: primary, serving: .*typo.conf");
+    write(&site, 1, "max_slot_wal_keep_size = 99MB\n");
+    site.until(1, &format!("{} | grep 99MB", psql("SHOW max_slot_wal_keep_size")));
+    let rules = "/etc/postgresql/15/main/pg_hba.conf";
+    site.ok(1, &format!("echo host all app samenet trsut >>{rules}"));
+    site.shows(1, "iscsi2: primary, serving: .*pg_hba.conf, line");
+    site.ok(1, &format!("sed -i /trsut/d {rules}"));
     site.until(1, "cluster service show db | grep 'primary, serving$'");
 
-    site.power_on(0);
-    assert_eq!(site.settle(), 1);
     write(&site, 0, "work_mem = 4mb\n");
     site.ok(0, "echo 'work_mme = 1' >>/var/lib/postgresql/15/main/postgresql.auto.conf");
     site.shows(1, "can take over: .*typo.conf, line 1 has an error");

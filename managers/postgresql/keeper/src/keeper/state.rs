@@ -54,6 +54,8 @@ pub(super) struct State {
     pub(super) record: Option<Record>,
     /// An id that is void, because a start has found too little WAL.
     pub(super) restored: Option<CopyId>,
+    /// Whether the last start has failed for the files or programs, and not for the data.
+    pub(super) is_refused: bool,
     pub(super) platform: String,
     pub(super) seen: Observation,
     pub(super) seen_at: Duration,

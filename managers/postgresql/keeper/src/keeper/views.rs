@@ -13,6 +13,7 @@ use crate::progress::Progress;
 use crate::record;
 use crate::report::{Primary, Report};
 use crate::server::repair::Method;
+use crate::server::settings::OVERRIDDEN;
 
 /// The `application_name` of a repair on a node.
 pub(super) fn repair_name(node: u32) -> String {
@@ -31,7 +32,7 @@ impl State {
         } else if self.primary().is_some_and(|it| self.has_other_platform(it.0)) {
             Some("its processor or C library is not that of the primary, so it cannot take over")
         } else {
-            self.is_overridden().then_some("synchronous_standby_names is overridden")
+            self.is_overridden().then_some(OVERRIDDEN)
         };
         let trouble = self.sample().and(self.seen.trouble.as_ref());
         let changing = self
@@ -74,7 +75,7 @@ impl State {
             timeline: seen.data.map_or(0, |it| it.timeline),
             is_alien: self.is_alien(),
             needs_repair: self.is_fresh && self.needed_repair().is_some(),
-            is_broken: self.cannot_start()
+            is_broken: self.cannot_start() && !self.is_refused
                 || self.record.is_some_and(|it| matches!(it.role, record::Role::Recovering(_))),
             platform: self.platform.clone(),
             has_room: seen.data.is_some_and(|it| it.space.free >= 2 * MIN_FREE),

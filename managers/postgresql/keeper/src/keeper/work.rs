@@ -142,8 +142,6 @@ impl Keeper {
             Task::Repair(_) => self.begin_procedure(Goal::Repair)?,
             Task::Start => {
                 self.state.starts += 1;
-                // The server would log that the file is missing.
-                self.place.set_commits(self.state.setting)?;
                 let (server, flushed) = (self.server()?, self.progress.flush());
                 self.work.spawn(async move {
                     flushed.await;

@@ -24,6 +24,8 @@ pub(crate) struct Sample {
     pub(crate) received: Option<Lsn>,
     /// `synchronous_standby_names` as it is in force.
     pub(crate) setting: String,
+    /// The time of the last reload.
+    pub(crate) loaded: String,
     pub(crate) is_streaming: bool,
     /// Whether a standby has replayed all its WAL, and waits for a primary.
     pub(crate) is_idle: bool,
@@ -62,7 +64,7 @@ const SAMPLE: &str = "
                 ('x' || left(pg_walfile_name(pg_current_wal_flush_lsn()), 8))::bit(32)::int) END,
         'received', CASE WHEN is_standby THEN pg_last_wal_receive_lsn() - '0/0' END,
         'is_paused', CASE WHEN is_standby THEN pg_is_wal_replay_paused() ELSE false END,
-        'setting', current_setting('synchronous_standby_names'),
+        'setting', current_setting('synchronous_standby_names'), 'loaded', pg_conf_load_time(),
         'senders', (SELECT coalesce(jsonb_object_agg(application_name, jsonb_build_object(
                 'is_streaming', sender.state = 'streaming', 'is_awaited', sync_state = 'sync',
                 'flushed', flush_lsn - '0/0', 'replayed', replay_lsn - '0/0',

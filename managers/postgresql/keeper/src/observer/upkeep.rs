@@ -29,7 +29,7 @@ pub(crate) struct Details {
     /// Digests of the settings in the files, of the rules for clients, and of the extensions.
     #[serde(skip)]
     pub(crate) settings: BTreeMap<String, String>,
-    /// The place of an error because of which it uses its last valid settings.
+    /// The place of an error because of which it uses its last valid settings or rules.
     #[serde(skip)]
     pub(crate) ignored_line: Option<String>,
 }
@@ -37,16 +37,25 @@ pub(crate) struct Details {
 /// The own slots.
 const SLOTS: &str = "pg_replication_slots WHERE slot_name ~ '^cluster_[0-9]{1,9}$'";
 
+const INVALID_RULE: &str = "SELECT current_setting('hba_file') || ', line ' || min(line_number)
+    FROM pg_hba_file_rules WHERE error IS NOT NULL";
+
 /// Settings that differ by design.
 const LOCAL: &str = "'synchronous_standby_names', 'primary_conninfo', 'primary_slot_name', \
     'wal_retrieve_retry_interval', 'max_slot_wal_keep_size', 'wal_keep_size'";
 
+/// A server that has just answered.
+pub(super) struct Running<'a> {
+    pub(super) server: &'a Server,
+    pub(super) process: &'a Process,
+    pub(super) sample: &'a Sample,
+}
+
 /// Each part runs even if another one fails. Returns the first error.
 pub(super) async fn run(
     session: &mut Session,
-    (server, process): (&Server, &Process),
+    Running { server, process, sample }: Running<'_>,
     orders: &Orders,
-    sample: &Sample,
     details: &mut Details,
 ) -> Result {
     // A tool for configuration management may have replaced a file. A start reports a failure.
@@ -63,7 +72,9 @@ pub(super) async fn run(
     };
     let log = read_log(session, sample).await.map(|it| *details = it);
     let settings = read_settings(session).await.map(|it| details.settings = it);
-    details.ignored_line = server.place.ignored_line();
+    // The query fails for an unreadable file, which the one for the settings has reported.
+    let invalid_rule = session.get(INVALID_RULE).await.unwrap_or_default();
+    details.ignored_line = server.place.ignored_line().or(invalid_rule);
     log.and(reloads).and(slots).and(settings)
 }
 

@@ -7,6 +7,7 @@ use std::fs;
 use std::os::unix::process::CommandExt;
 use std::process::Command;
 
+use super::settings::OVERRIDDEN;
 use super::{Place, Server, host, output};
 use crate::error::{Error, Result, optional};
 use crate::progress;
@@ -73,22 +74,20 @@ async fn settings(place: &Place) -> Result<Vec<String>> {
     place.disconnect(data.is_standby)?;
     server.remove_overrides().await?;
     server.disable(false).await?;
-    let ((), awaited, commits, libraries, level, slots) = tokio::try_join!(
+    let ((), awaited, commits, libraries, level) = tokio::try_join!(
         progress::verify(&server, data),
         server.setting("synchronous_standby_names"),
         server.setting("synchronous_commit"),
         server.setting("shared_preload_libraries"),
         server.setting("log_min_messages"),
-        server.setting("max_slot_wal_keep_size"),
     )?;
     if awaited != place.commits().to_string() {
-        let etc = place.etc();
-        let what = format!("a file in {} overrides synchronous_standby_names", etc.display());
-        return Err(Error::Obstacle(what));
+        return Err(Error::Obstacle(OVERRIDDEN.to_owned()));
     }
     let mut settings = Vec::from_iter(FIXED.map(str::to_owned));
     server.note_start()?;
-    settings.push(place.reset_main_file()?);
+    let megabytes = (data.space.size / SLOT_SHARE) >> 20;
+    settings.push(place.reset_main_file(&format!("max_slot_wal_keep_size = {megabytes}MB\n"))?);
     let separator = if libraries.is_empty() { "" } else { "," };
     settings.push(format!("shared_preload_libraries={libraries}{separator}{MODULE}"));
     // The module only sees messages that are logged.
@@ -96,10 +95,6 @@ async fn settings(place: &Place) -> Result<Vec<String>> {
     settings.push(format!("log_min_messages={}", if is_quiet { "warning" } else { &level }));
     let commits = if commits == "remote_apply" { &commits } else { "on" };
     settings.push(format!("synchronous_commit={commits}"));
-    if slots == "-1" {
-        let megabytes = (data.space.size / SLOT_SHARE) >> 20;
-        settings.push(format!("max_slot_wal_keep_size={megabytes}MB"));
-    }
     if data.is_standby {
         settings.extend(raised_limits(&server).await?);
     }

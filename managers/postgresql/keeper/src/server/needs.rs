@@ -31,8 +31,8 @@ impl Needs {
                         WHERE name LIKE 'lc\\_%' AND setting <> ''),
                 'files', ARRAY(SELECT setting FROM pg_settings
                         WHERE name LIKE 'ssl%\\_file' AND setting LIKE '/%'
-                    UNION SELECT '/usr/share/postgresql/{version}/extension/' || extname || '.control'
-                        FROM pg_extension
+                    UNION SELECT '/usr/share/postgresql/{version}/extension/'
+                        || extname || '.control' FROM pg_extension
                     UNION SELECT CASE WHEN library LIKE '/%' THEN ''
                             ELSE '/usr/lib/postgresql/{version}/lib/' END
                         || regexp_replace(library, '^[$]libdir/|[.]so$', '', 'g') || '.so'

@@ -5,6 +5,7 @@
 //! valid settings.
 
 use std::fs;
+use std::path::Path;
 
 use rustix::process::Signal;
 use serde::Deserialize;
@@ -17,6 +18,7 @@ use super::{Place, Server};
 use crate::error::{Result, optional};
 
 const MAIN: &str = "postgresql.conf";
+const DEFAULTS: &str = "defaults.conf";
 const LAST_VALID: &str = "last-valid.conf";
 
 /// The file with the place of the error, while the last valid settings are in use.
@@ -30,7 +32,7 @@ const ROWS: &str = "pg_file_settings,
 /// The files as the server would read them now.
 #[derive(Deserialize)]
 struct Reading {
-    /// The place of the worst error in `/etc`. It may be a change that needs a restart.
+    /// The place of the worst other error. It may be a change that needs a restart.
     suspect: Option<String>,
     /// The names and values there, in their order.
     settings: Vec<(String, String)>,
@@ -40,24 +42,32 @@ struct Reading {
 
 impl Place {
     /// Prepares the main file for a start, and returns the argument of the server that names it.
-    pub(super) fn reset_main_file(&self) -> Result<String> {
+    /// The administrator's settings override the lines in `defaults`.
+    pub(super) fn reset_main_file(&self, defaults: &str) -> Result<String> {
+        self.write(DEFAULTS, defaults)?;
         self.use_files()?;
         self.remove_volatile(LAST_VALID)?;
         Ok(format!("config_file={}", self.volatile(MAIN).display()))
     }
 
     fn use_files(&self) -> Result {
-        let etc = self.etc();
-        let text =
-            format!("# Change the files in {0}.\ninclude '{0}/postgresql.conf'\n", etc.display());
-        self.write(MAIN, &text)?;
+        self.write_main(&self.etc().join(MAIN), "")?;
         self.remove_volatile(IGNORED)
     }
 
     fn use_last_valid(&self, invalid_line: &str) -> Result {
         self.write(IGNORED, invalid_line)?;
-        let last_valid = self.volatile(LAST_VALID);
-        self.write(MAIN, &format!("include '{}'\n{}", last_valid.display(), self.own_includes()))
+        self.write_main(&self.volatile(LAST_VALID), &self.own_includes())
+    }
+
+    fn write_main(&self, settings: &Path, more: &str) -> Result {
+        let text = format!(
+            "# Change the files in {}.\ninclude '{}'\ninclude '{}'\n{more}",
+            self.etc().display(),
+            self.volatile(DEFAULTS).display(),
+            settings.display()
+        );
+        self.write(MAIN, &text)
     }
 
     fn remove_volatile(&self, name: &str) -> Result {
@@ -82,7 +92,8 @@ impl Server {
         let is_switched = self.place.ignored_line().is_some();
         let is_valid = !is_switched && suspect.is_none() || self.setting("port").await.is_ok();
         if is_valid && !is_switched || !self.place.volatile(LAST_VALID).exists() {
-            self.write_private(LAST_VALID, &settings.iter().map(line).collect::<String>())?;
+            let lines = settings.iter().map(|(name, value)| line(name, value));
+            self.write_private(LAST_VALID, &lines.collect::<String>())?;
         }
         match suspect {
             _ if is_valid && is_switched => self.place.use_files()?,
@@ -97,9 +108,9 @@ impl Server {
         let query = format!(
             "SELECT jsonb_build_object(
                 'suspect', (array_agg(sourcefile || ', line ' || sourceline ORDER BY
-                        NOT stops_reloads, 'postmaster' = (
-                            SELECT context FROM pg_settings it WHERE it.name = pg_file_settings.name))
-                    FILTER (WHERE error IS NOT NULL AND NOT is_auto))[1],
+                        NOT stops_reloads, 'postmaster' = (SELECT context FROM pg_settings it
+                            WHERE it.name = pg_file_settings.name))
+                    FILTER (WHERE error IS NOT NULL AND NOT (is_auto AND stops_reloads)))[1],
                 'settings', coalesce(jsonb_agg(ARRAY[name, setting] ORDER BY seqno) FILTER (
                     WHERE NOT (stops_reloads OR is_auto OR starts_with(sourcefile, '{}'))), '[]'),
                 'invalid_lines',
@@ -126,7 +137,7 @@ impl Server {
     }
 }
 
-fn line((name, value): &(String, String)) -> String {
+fn line(name: &str, value: &str) -> String {
     let value = value.replace('\\', "\\\\").replace('\'', "''").replace('\n', "\\n");
     format!("{name} = '{value}'\n")
 }

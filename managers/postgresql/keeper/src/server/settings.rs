@@ -29,6 +29,9 @@ const HBA_MARK: &str = "# cluster-postgresql";
 pub(crate) const OWN_SETTINGS: [&str; 3] =
     ["synchronous_standby_names", "primary_conninfo", "primary_slot_name"];
 
+pub(crate) const OVERRIDDEN: &str =
+    "synchronous_standby_names is overridden, or postgresql.conf lacks include_dir = 'conf.d'";
+
 /// Maximum size of the files that a new copy gets, bytes.
 const MAX_FILES: usize = 1 << 20;
 
@@ -45,6 +48,14 @@ impl Place {
     pub(super) fn write(&self, name: &str, text: &str) -> Result {
         let path = self.volatile(name);
         os::file::replace(&path, os::file::PUBLIC, text.as_bytes()).map_err(at(&path))
+    }
+
+    /// Creates the files in memory after a boot. The server would log that they are missing.
+    pub(crate) fn create_settings(&self) -> Result {
+        if !self.volatile(SOURCE).exists() {
+            self.disconnect(false)?;
+        }
+        self.set_commits(self.commits())
     }
 
     /// The lines that include the values in memory.
