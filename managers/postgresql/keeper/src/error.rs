@@ -24,6 +24,15 @@ pub(crate) enum Error {
     /// The state of the host or of the cluster does not allow the work.
     #[error("{0}")]
     Obstacle(String),
+    /// The data directory is damaged.
+    #[error(transparent)]
+    Data(Box<Self>),
+}
+
+impl Error {
+    pub(crate) fn data(self) -> Self {
+        Self::Data(Box::new(self))
+    }
 }
 
 /// Names the file in an error.

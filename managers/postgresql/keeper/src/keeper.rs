@@ -67,9 +67,9 @@ struct Keeper {
 pub(crate) async fn run(place: Place) -> Result {
     let directory = place.instance.directory(&place.paths.run_dir);
     fs::create_dir_all(&directory).map_err(at(&directory))?;
-    place.create_settings()?;
     std::env::set_current_dir("/")?;
     let mut requests = control::listen(directory.join(Request::SOCKET)).await?;
+    place.create_settings()?;
     let file = LogFile { path: place.paths.log_dir.join("postgresql.log"), daemon: NAME };
     log::start("cluster_postgresql", Some(file)).map_err(std::io::Error::other)?;
     let (mut signals, mut ticks) = (event_loop::signals(&STOP)?, interval(TICK));
@@ -122,7 +122,7 @@ impl Keeper {
         (state.record, state.restored) = (self.store.get(), progress::restored(&self.place));
         (state.setting, state.source) = (self.place.commits(), self.place.source());
         state.is_fresh = state.seen.round == self.observer.orders.borrow().round;
-        state.is_refused = self.place.refusal().is_some();
+        state.is_refused = self.place.refusal().is_some_and(|it| !it.is_for_data);
         if state.duty == Duty::None && state.is_refused {
             // The data is not the cause, so a copy would not help.
             state.starts = state.starts.min(1);

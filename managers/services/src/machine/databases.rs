@@ -97,7 +97,14 @@ impl Services {
         let view = self.database(name).filter(|_| is_due && service.phase == Phase::Idle)?;
         let other = self.policies.name(view.loss.as_ref()?.keeps.node);
         let named = Vec::from_iter(view.named.iter().map(|id| self.policies.name(*id)));
-        let event = format!("the copy that {} had; {other} may lack commits", named.join(" or "));
+        let mut event = format!("the copy that {} had", named.join(" or "));
+        // A server that does not start may only have an error in its files.
+        for id in view.named.iter().filter(|id| self.present().any(|it| it == **id)) {
+            let problem = view.copies.get(id).and_then(|it| it.problem.as_deref());
+            let (node, why) = (self.policies.name(*id), problem.unwrap_or("it has no usable data"));
+            event += &format!("; first try to repair it on {node} ({why})");
+        }
+        let event = format!("{event}; {other} may lack commits");
         let precondition = Some(Precondition::LossIsAccepted);
         Some((Wait { event, precondition, remedy: None }, "cluster accept-loss".to_owned()))
     }

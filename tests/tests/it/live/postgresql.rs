@@ -289,6 +289,10 @@ fn a_typo_in_the_files_of_both_servers_stops_no_failover() {
     site.shows(0, "iscsi2: primary, stopped.*work_mme");
     site.shows(0, "iscsi1: spare, not streaming");
     site.expect(0, "cluster status | grep -c accept-loss", 1, "0");
+    // Only the server can find this error.
+    site.hosts.write(1, &site.line(typo), "ssl_cert_file = '/missing'\n");
+    site.ok(1, "! cluster service enable db");
+    site.until(0, "cluster status | grep 'first try to repair it on iscsi2 .*has the cause'");
     site.hosts.write(1, &site.line(typo), valid);
     site.ok(1, "cluster service enable db");
     assert_eq!(site.settle(), 1);

@@ -7,16 +7,25 @@ use std::fs;
 use std::os::unix::process::CommandExt;
 use std::process::Command;
 
+use serde::{Deserialize, Serialize};
+
 use super::settings::OVERRIDDEN;
 use super::{Place, Server, host, output};
-use crate::error::{Error, Result, optional};
+use crate::error::{Error, Result};
 use crate::progress;
 
 /// The argument that marks a server as started here.
 pub(super) const MARK: &str = "cluster.managed=on";
 
-/// The file with the reason why the last start was refused.
-pub(super) const REFUSAL: &str = "refusal";
+const REFUSAL: &str = "refusal";
+
+/// Why the last start has failed before the server ran.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Refusal {
+    pub(super) why: String,
+    /// Whether another copy of the data could help.
+    pub(crate) is_for_data: bool,
+}
 
 pub(crate) const MODULE: &str = "/usr/lib/cluster/cluster_commit.so";
 
@@ -53,10 +62,8 @@ const SLOT_SHARE: u64 = 8;
 
 /// Returns only after a failure.
 pub(crate) async fn exec(place: &Place) -> Result {
-    let refusal = place.volatile(REFUSAL);
-    optional(&refusal, fs::remove_file(&refusal))?;
-    let settings =
-        settings(place).await.inspect_err(|why| drop(fs::write(refusal, why.to_string())))?;
+    let settings = settings(place).await.inspect_err(|why| drop(note_refusal(place, why)))?;
+    place.remove_volatile(REFUSAL)?;
     let mut command = Command::new("/usr/bin/pg_ctlcluster");
     command.args(["--skip-systemctl-redirect", "--foreground", "--stdlog"]);
     for setting in settings {
@@ -65,17 +72,28 @@ pub(crate) async fn exec(place: &Place) -> Result {
     Err(command.args([&place.instance.stem(), "start"]).exec().into())
 }
 
+fn note_refusal(place: &Place, why: &Error) -> Result {
+    let refusal = Refusal { why: why.to_string(), is_for_data: matches!(why, Error::Data(_)) };
+    place.write(REFUSAL, &serde_json::to_string(&refusal)?)
+}
+
+impl Place {
+    pub(crate) fn refusal(&self) -> Option<Refusal> {
+        serde_json::from_slice(&fs::read(self.volatile(REFUSAL)).ok()?).ok()
+    }
+}
+
 async fn settings(place: &Place) -> Result<Vec<String>> {
     host::refuse(&host::programs(place).await)?;
     let server = place.require_server().await?;
-    let data = server.read_data().await?;
+    let data = server.read_data().await.map_err(Error::data)?;
     let data = data.ok_or_else(|| Error::Obstacle("there is no data directory".to_owned()))?;
     // The keeper compares the histories before each connection.
     place.disconnect(data.is_standby)?;
     server.remove_overrides().await?;
     server.disable(false).await?;
     let ((), awaited, commits, libraries, level) = tokio::try_join!(
-        progress::verify(&server, data),
+        async { progress::verify(&server, data).await.map_err(Error::data) },
         server.setting("synchronous_standby_names"),
         server.setting("synchronous_commit"),
         server.setting("shared_preload_libraries"),
@@ -102,7 +120,8 @@ async fn settings(place: &Place) -> Result<Vec<String>> {
 }
 
 async fn raised_limits(server: &Server) -> Result<Vec<String>> {
-    let control = output(&server.call("pg_controldata", [&server.data])).await?;
+    let control =
+        output(&server.call("pg_controldata", [&server.data])).await.map_err(Error::data)?;
     let mut raised = Vec::new();
     for (name, label) in LIMITS {
         let line = control.lines().find_map(|it| it.strip_prefix(label)?.strip_prefix(" setting:"));

@@ -70,7 +70,7 @@ impl Place {
         self.write(MAIN, &text)
     }
 
-    fn remove_volatile(&self, name: &str) -> Result {
+    pub(super) fn remove_volatile(&self, name: &str) -> Result {
         let path = self.volatile(name);
         optional(&path, fs::remove_file(&path)).map(drop)
     }

@@ -113,11 +113,6 @@ impl Place {
         self.volatile(PERMIT).exists()
     }
 
-    /// Why the last start has failed before the server ran.
-    pub(crate) fn refusal(&self) -> Option<String> {
-        fs::read_to_string(self.volatile(super::launch::REFUSAL)).ok()
-    }
-
     fn forbid(&self) -> Result {
         let permit = self.volatile(PERMIT);
         optional(&permit, fs::remove_file(&permit)).map(drop)
@@ -220,7 +215,7 @@ impl Server {
 
     /// Why the server has ended, from its log or that of its unit.
     pub(crate) async fn last_error(&self) -> String {
-        let refusal = self.place.refusal();
+        let refusal = self.place.refusal().map(|it| it.why);
         let read = |it: &Self| {
             let (mut log, mut tail) = (fs::File::open(&it.log)?, Vec::new());
             log.seek(SeekFrom::Start(log.metadata()?.len().saturating_sub(LOG_TAIL)))?;
