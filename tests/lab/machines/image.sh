@@ -27,7 +27,8 @@ mount -t tmpfs tmpfs "$root/tmp"
 trap 'umount "$root/tmp" "$root/proc"' EXIT
 cp "$@" "$root/tmp"
 chroot "$root" sh -c 'apt-get -q update && apt-get -qy install --no-install-recommends \
-    linux-image-amd64 dlm-controld drbd-utils gfs2-utils lvm2-lockd resource-agents psmisc sbd fence-agents && \
+    linux-image-amd64 dlm-controld drbd-utils gfs2-utils lvm2-lockd resource-agents psmisc sbd fence-agents \
+    postgresql openssh-server iputils-arping && \
     apt-get -qy install --no-install-recommends --reinstall --allow-downgrades /tmp/*.deb && \
     apt-get -qy autopurge && apt-get clean'
 : >"$dir/installed"
@@ -43,6 +44,8 @@ install -D "$root/usr/share/doc/fenced/examples/dlm.conf" "$root/etc/dlm/dlm.con
 chroot "$root" systemctl -q enable machine.service shell.socket booted.service
 # Debian enables them. clusterd takes over the name of corosync.service at the first boot.
 chroot "$root" systemctl -q disable corosync.service sbd.service sbd_remote.service
+# Only one test needs them, and they would slow down each boot.
+chroot "$root" systemctl -q disable cluster-witness.service postgresql.service ssh.service
 # Emulated processors are slow.
 for unit in clusterd fenced; do
     mkdir -p "$root/etc/systemd/system/$unit.service.d"

@@ -9,8 +9,10 @@
 //! | `drbd` | old data is not promoted after replication was cut |
 //! | `watchdog` | a node is reset before the proof, although `fenced` ends and `wdctl` runs |
 //! | `qdisk` | restart of `qdiskd`, a copy of the disk, and a reboot while all disks hang |
+//! | `postgresql` | no commit is lost with the power of the primary, the standby, or both |
 
 mod drbd;
+mod postgresql;
 mod quorum_disk;
 mod race;
 mod sctp;
@@ -30,13 +32,14 @@ const DISKS: &str = "/dev/disk/by-id/scsi-0QEMU_QEMU_HARDDISK_";
 
 type Test = fn(&Machines) -> io::Result<()>;
 
-const TESTS: [(&str, Test); 6] = [
+const TESTS: [(&str, Test); 7] = [
     ("contract", watchdog::contracts),
     ("sctp", sctp::test),
     ("race", race::test),
     ("drbd", drbd::test),
     ("watchdog", watchdog::fencing),
     ("qdisk", quorum_disk::test),
+    ("postgresql", postgresql::test),
 ];
 
 fn main() -> ExitCode {
