@@ -76,8 +76,8 @@ fn add_refuses_a_server_that_it_cannot_keep_safe() {
     }
     site.ok(0, "systemctl restart postgresql@15-main");
     site.expect(0, &ADD.replace("/main", "/other"), 3, "there is no server");
-    site.expect(0, &ADD.replace("15/main", "main"), 2, "such as");
-    site.expect(0, &ADD.replace("/main", "/main,min_copies=3"), 2, "1 or 2");
+    site.expect(0, &ADD.replace("15/main", "main"), 3, "such as");
+    site.expect(0, &ADD.replace("/main", "/main,min_copies=3"), 3, "1 or 2");
     site.sql(1, "CREATE TABLE precious AS SELECT 7");
     site.expect(0, ADD, 3, "iscsi2: its own server 15/main has data");
     assert_eq!(site.sql(1, "TABLE precious"), "7");

@@ -42,7 +42,13 @@ impl State {
             .or(self.seen.death.as_ref())
             .or(trouble);
         let problem = fixed.map(str::to_owned).or_else(|| changing.cloned());
-        problem.or_else(|| self.ignored_file()).filter(|_| self.holds(self.cluster.node))
+        let failed = self.seen.server.as_ref().filter(|_| self.cannot_start());
+        let failed =
+            || Some(format!("the server does not start; {} has the cause", failed?.log.display()));
+        problem
+            .or_else(failed)
+            .or_else(|| self.ignored_file())
+            .filter(|_| self.holds(self.cluster.node))
     }
 
     fn activity(&self, repair: Option<Method>) -> Activity {
