@@ -131,17 +131,24 @@ pub(super) fn await_copies(draft: &Draft, service: &Service, plan: &mut Plan) {
     if !draft.editor.is_changed() {
         plan.shown = vec![id.clone()];
     }
+    let nodes = of(&after).map(|(_, nodes)| nodes).unwrap_or_default();
     let progress = move || match cluster.facts().map(|it| it.services) {
-        Ok(Ok(view)) => progress(&view, &id),
+        Ok(Ok(view)) => progress(&view, &id, &nodes),
         Ok(Err(_)) | Err(_) => Some(Progress::waiting("the state of the copies is unknown")),
     };
     plan.steps.push(Step::Track("the copies are complete".to_owned(), Box::new(progress)));
 }
 
-fn progress(view: &ServiceView, name: &str) -> Option<Progress> {
+fn progress(view: &ServiceView, name: &str, nodes: &[String]) -> Option<Progress> {
     let record = view.services.services().get(name)?;
     let database = view.services.database(name).filter(|_| live::is_due(view, name, record))?;
     let node = |id: &u32| view.services.policies().name(*id);
+    // The keeper may not have read the new configuration yet.
+    let is_unlisted =
+        |id: &&u32| nodes.iter().any(|it| *it == node(id)) && !database.copies.contains_key(id);
+    if let Some(id) = view.members.iter().find(is_unlisted) {
+        return Some(Progress::waiting(format!("{}: no copy yet", node(id))));
+    }
     let is_open = |(id, it): &(&u32, &Replica)| {
         view.members.contains(id)
             && ![Activity::Serving, Activity::Streaming].contains(&it.activity)
