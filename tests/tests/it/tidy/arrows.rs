@@ -66,6 +66,7 @@ pub(super) struct Crate {
     pub(super) directory: String,
     /// Crates of the workspace, without those that only its tests use.
     dependencies: Vec<String>,
+    programs: Vec<String>,
 }
 
 impl Crate {
@@ -75,7 +76,12 @@ impl Crate {
         let directory = Path::new(&manifest).parent().and_then(|it| it.strip_prefix(root()).ok());
         let dependencies = package["dependencies"].as_array().expect("cargo prints a list").iter();
         let own = dependencies.filter(|it| it["path"].is_string() && it["kind"] != "dev");
+        let targets = package["targets"].as_array().expect("cargo prints a list").iter();
         Self {
+            programs: targets
+                .filter(|it| it["kind"][0] == "bin")
+                .map(|it| text(&it["name"]))
+                .collect(),
             name: text(&package["name"]),
             directory: directory.expect("it is in the workspace").display().to_string(),
             dependencies: own.map(|it| text(&it["name"])).collect(),
@@ -103,6 +109,21 @@ fn cargo(words: &[&str]) -> String {
         Command::new(env!("CARGO")).args(words).current_dir(root()).output().expect("cargo runs");
     assert!(ran.status.success(), "{}", String::from_utf8_lossy(&ran.stderr));
     String::from_utf8(ran.stdout).expect("cargo prints text")
+}
+
+/// The tests of the packages take their programs from a build of the whole workspace.
+#[test]
+fn the_build_of_a_release_has_all_programs_of_the_packages() {
+    let read = |path| std::fs::read_to_string(root().join(path)).unwrap();
+    let (build, stage) = (read("packaging/build"), read("packaging/stage").replace("\\\n", ""));
+    let words = Vec::from_iter(build.split_whitespace());
+    let built = crates().iter().filter(|it| words.windows(2).any(|two| two == ["-p", &it.name]));
+    let built = BTreeSet::from_iter(built.flat_map(|it| &it.programs).map(String::as_str));
+    let lines = stage.lines().filter_map(|it| it.strip_prefix("programs "));
+    let staged = BTreeSet::from_iter(lines.flat_map(str::split_whitespace));
+    assert!(staged.contains("rgmanager"));
+    let missing = Vec::from_iter(staged.difference(&built).map(ToString::to_string));
+    nothing(&missing, "add their crates to packaging/build");
 }
 
 #[test]
