@@ -5,11 +5,14 @@
 //! is no hook in the wait, so this module reacts to the warning. It then does what the server does
 //! for a terminated wait. The client gets an error, and has to treat the result as unknown.
 //!
+//! The server only passes on the messages that it logs. So the module lowers `log_min_messages` to
+//! `warning` before each commit, also if a session or a role has raised it.
+//!
 //! The module also refuses new tablespaces, whose replay would end the standbys.
 //!
-//! The declarations are those of `fmgr.h`, `utils/elog.h`, `miscadmin.h`, `tcop/tcopprot.h` and
-//! `catalog/objectaccess.h`. They are equal in these versions, and the server refuses the module in
-//! any other one.
+//! The declarations are those of `fmgr.h`, `miscadmin.h`, `access/xact.h`, `utils/{elog,guc}.h`,
+//! `tcop/{tcopprot,utility}.h` and `catalog/objectaccess.h`. They are equal in these versions, and
+//! the server refuses the module in any other one.
 
 #![expect(unsafe_code, reason = "the interface of a module is C")]
 
@@ -48,7 +51,13 @@ type Hook = Option<unsafe extern "C" fn(*mut Message)>;
 
 type AccessHook = Option<unsafe extern "C" fn(c_int, u32, u32, c_int, *mut c_void)>;
 
-/// The levels of messages in these versions.
+/// A pointer that the module only passes on.
+type Opaque = *mut c_void;
+
+type Utility = unsafe extern "C" fn(Opaque, Opaque, bool, c_int, Opaque, Opaque, Opaque, Opaque);
+
+/// The levels of messages in these versions. As a minimum, `LOG` ranks above `ERROR`.
+const LOG: c_int = 15;
 const WARNING: c_int = 19;
 const ERROR: c_int = 21;
 
@@ -58,11 +67,24 @@ const NEW_TABLESPACE: (c_int, u32) = (0, 1213);
 unsafe extern "C" {
     static mut emit_log_hook: Hook;
     static mut object_access_hook: AccessHook;
+    static mut ProcessUtility_hook: Option<Utility>;
+    static mut log_min_messages: c_int;
     static mut whereToSendOutput: c_int;
     static mut ProcDiePending: c_int;
     static mut InterruptPending: c_int;
 
     fn GetConfigOption(name: *const c_char, missing_ok: bool, restrict: bool) -> *const c_char;
+    fn RegisterXactCallback(callback: unsafe extern "C" fn(c_int, Opaque), argument: Opaque);
+    fn standard_ProcessUtility(
+        statement: Opaque,
+        text: Opaque,
+        is_read_only: bool,
+        context: c_int,
+        parameters: Opaque,
+        environment: Opaque,
+        receiver: Opaque,
+        completion: Opaque,
+    );
     fn errstart(level: c_int, domain: *const c_char) -> bool;
     fn errmsg_internal(format: *const c_char, ...) -> c_int;
     fn errfinish(file: *const c_char, line: c_int, function: *const c_char);
@@ -70,6 +92,7 @@ unsafe extern "C" {
 
 static PREVIOUS_HOOK: OnceLock<Hook> = OnceLock::new();
 static PREVIOUS_ACCESS_HOOK: OnceLock<AccessHook> = OnceLock::new();
+static NEXT_UTILITY: OnceLock<Utility> = OnceLock::new();
 
 /// # Safety
 /// Only the server may call this.
@@ -105,6 +128,44 @@ pub unsafe extern "C" fn _PG_init() {
         if PREVIOUS_ACCESS_HOOK.set(object_access_hook).is_ok() {
             object_access_hook = Some(on_access);
         }
+        if NEXT_UTILITY.set(ProcessUtility_hook.unwrap_or(standard_ProcessUtility)).is_ok() {
+            ProcessUtility_hook = Some(on_utility);
+            RegisterXactCallback(on_transaction, std::ptr::null_mut());
+        }
+    }
+}
+
+fn log_warnings() {
+    // SAFETY: a process of the server has one thread.
+    unsafe {
+        if log_min_messages == LOG || log_min_messages > WARNING {
+            log_min_messages = WARNING;
+        }
+    }
+}
+
+/// The server calls this before it commits or prepares a transaction.
+extern "C" fn on_transaction(_event: c_int, _argument: Opaque) {
+    log_warnings();
+}
+
+/// `COMMIT PREPARED` and `ROLLBACK PREPARED` wait inside of their statements.
+unsafe extern "C" fn on_utility(
+    statement: Opaque,
+    text: Opaque,
+    is_read_only: bool,
+    context: c_int,
+    parameters: Opaque,
+    environment: Opaque,
+    receiver: Opaque,
+    completion: Opaque,
+) {
+    log_warnings();
+    let next = NEXT_UTILITY.get().copied().unwrap_or(standard_ProcessUtility);
+    // SAFETY: the arguments are the server's. An error jumps out of this frame, which has nothing
+    // to drop.
+    unsafe {
+        next(statement, text, is_read_only, context, parameters, environment, receiver, completion);
     }
 }
 
