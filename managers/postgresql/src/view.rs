@@ -86,6 +86,8 @@ pub struct Replica {
     pub can_take_over: bool,
     /// The last error of its keeper, until that has been overcome.
     pub problem: Option<String>,
+    /// The place of an error that would stop the next start of its running server.
+    pub invalid_line: Option<String>,
     /// The settings whose values differ from those of the primary.
     pub differences: Vec<String>,
 }

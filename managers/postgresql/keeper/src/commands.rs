@@ -82,12 +82,14 @@ pub(crate) async fn convert(place: &Place) -> Result {
     let statements = format!(
         "SET password_encryption = 'scram-sha-256';
         ALTER ROLE {ROLE} LOGIN REPLICATION PASSWORD '{password}';
-        ALTER ROLE {ROLE} SET statement_timeout = 0;
         GRANT pg_checkpoint, pg_read_all_stats TO {ROLE};
         GRANT CONNECT ON DATABASE postgres TO {ROLE};
         GRANT EXECUTE ON FUNCTION {REWIND_FUNCTIONS} TO {ROLE}"
     );
     session.run(&statements).await?;
+    for timeout in server.timeouts() {
+        session.run(&format!("ALTER ROLE {ROLE} SET {timeout} = 0")).await?;
+    }
     let known = server.read_data().await?.zip(register.view.era.as_ref());
     let known = known.zip(register.view.copies.get(&register.node));
     let ((data, era), copy) = known.ok_or(client::register::Failure::Waiting)?;

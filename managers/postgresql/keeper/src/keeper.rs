@@ -122,8 +122,8 @@ impl Keeper {
         (state.record, state.restored) = (self.store.get(), progress::restored(&self.place));
         (state.setting, state.source) = (self.place.commits(), self.place.source());
         state.is_fresh = state.seen.round == self.observer.orders.borrow().round;
-        state.is_refused = self.place.refusal().is_some_and(|it| !it.is_for_data);
-        if state.duty == Duty::None && state.is_refused {
+        state.refusal = self.place.refusal();
+        if state.duty == Duty::None && state.is_refused() {
             // The data is not the cause, so a copy would not help.
             state.starts = state.starts.min(1);
         }

@@ -58,6 +58,8 @@ pub(crate) struct Observation {
     pub(crate) details: Details,
     /// The end of the WAL of a standby that has replayed all of it, and receives none.
     pub(crate) position: Option<Position>,
+    /// Whether the replay has paused, because a primary had higher limits. A start raises them.
+    pub(crate) lacks_limits: bool,
     pub(crate) error: Option<String>,
     /// The error of the last upkeep, which leaves the other facts valid.
     pub(crate) trouble: Option<String>,
@@ -127,6 +129,7 @@ impl Observer {
     /// After an error, the facts that could not be read are `None`.
     async fn observe(&mut self, orders: &Orders) -> Result {
         self.was_standby = self.last.sample.take().map(|it| it.is_standby);
+        self.last.lacks_limits = false;
         if self.last.process.take_if(|it| !it.is_alive()).is_some() {
             self.session = None;
             if let Some(server) = self.last.server.as_ref().filter(|_| self.place.may_run()) {
@@ -181,6 +184,10 @@ impl Observer {
             let running = upkeep::Running { server, process, sample: &sample };
             let result = upkeep::run(session, running, orders, &mut last.details).await;
             last.trouble = result.err().map(|why| why.to_string());
+        }
+        if sample.is_paused {
+            let needed = server.needed_limits().await?;
+            last.lacks_limits = last.details.limits.iter().zip(needed).any(|(own, it)| *own < it);
         }
         last.position
             .take_if(|it| it.lsn != sample.lsn || sample.is_streaming || !sample.is_standby);

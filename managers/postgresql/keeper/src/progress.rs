@@ -124,5 +124,5 @@ pub(crate) async fn verify(server: &Server, data: Data) -> Result {
     let path = place.volatile(RESTORED);
     let id = record.id.0.to_string();
     os::file::replace(&path, os::file::PUBLIC, id.as_bytes()).map_err(at(&path))?;
-    Err(Error::Obstacle("its data was restored, or has lost WAL".to_owned()))
+    Err(Error::Obstacle("its data was restored, or has lost WAL".to_owned()).data())
 }

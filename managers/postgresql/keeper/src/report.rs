@@ -45,6 +45,8 @@ pub(crate) struct Report {
     pub(crate) needs_repair: bool,
     /// Whether its server cannot start, or needs WAL of a primary for that.
     pub(crate) is_broken: bool,
+    /// The place of an error that would stop the next start of its running server.
+    pub(crate) invalid_line: Option<String>,
     /// Only copies with the same one can replace each other.
     pub(crate) platform: String,
     pub(crate) has_room: bool,
@@ -66,8 +68,6 @@ pub(crate) struct Primary {
     pub(crate) slots: BTreeMap<u32, Lsn>,
     /// By `application_name`.
     pub(crate) senders: BTreeMap<String, Sender>,
-    /// The settings that no standby may have lower.
-    pub(crate) limits: Vec<u32>,
 }
 
 impl Report {

@@ -38,6 +38,10 @@ const START_TIMEOUT: Duration = Duration::from_secs(1800);
 /// After this time a standby stops its attempts to connect, each of which it logs.
 const PRIMARY_TIMEOUT: Duration = Duration::from_secs(30);
 
+/// A primary commits once a second. A standby without new WAL for this long may need a repair.
+/// Only one without a connection shows where its WAL ends, if its attempts to connect are slow.
+const STALL_TIMEOUT: Duration = Duration::from_secs(10);
+
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum Task {
     Run(Goal),
@@ -121,6 +125,11 @@ impl State {
         self.seen.process.as_ref().is_some_and(|it| !it.is_managed)
     }
 
+    /// The package stops a server before it replaces the files, but the cluster starts it again.
+    pub(super) fn is_outdated(&self) -> bool {
+        self.seen.process.as_ref().is_some_and(|it| it.is_outdated)
+    }
+
     fn start(&self, hint: Hint) -> Option<Task> {
         let named = self.me().filter(|it| hint.names.contains(*it)).and(self.seen.data);
         let Some(data) = named else {
@@ -129,7 +138,7 @@ impl State {
         // After an interrupted promotion, the server could start as a primary of the old timeline.
         let is_torn =
             self.record.is_some_and(|it| it.role == Role::Promoting) && !self.seen.is_running;
-        if self.is_unmanaged() {
+        if self.is_unmanaged() || self.seen.lacks_limits {
             Some(Task::Stop)
         } else if self.lasts(self.since.frozen, FROZEN_TIMEOUT) {
             Some(Task::Kill)
@@ -261,7 +270,7 @@ impl State {
             Some(Task::Kill)
         } else if !self.seen.data?.is_standby {
             Some(Task::Run(Goal::Demote))
-        } else if self.is_unmanaged() {
+        } else if self.is_unmanaged() || self.seen.lacks_limits || self.is_outdated() {
             Some(Task::Stop)
         } else if !self.seen.is_running {
             Some(Task::Start)
@@ -272,21 +281,15 @@ impl State {
 
     fn replicate(&self, hint: Hint) -> Option<Task> {
         let sample = self.sample();
+        let is_stalled =
+            self.lasts(self.since.stalled, STALL_TIMEOUT) && sample.is_some_and(|it| !it.is_paused);
         if let Some(source) = self.source {
             let is_gone = self.lasts(self.since.no_primary, PRIMARY_TIMEOUT)
                 && sample.is_some_and(|it| !it.is_streaming);
-            if source != hint.names.primary.id || is_gone {
-                return Some(Task::Disconnect);
-            }
+            let is_over = source != hint.names.primary.id || is_gone || is_stalled;
+            return is_over.then_some(Task::Disconnect);
         }
-        let (_, primary) = self.primary()?;
-        let is_lower =
-            self.seen.details.limits.iter().zip(&primary.limits).any(|(own, it)| own < it);
-        if is_lower && sample.is_some_and(|it| it.is_paused) {
-            // The next start raises the settings for which the replay has paused.
-            return Some(Task::Stop);
-        }
-        let is_due = self.seen.process.is_some() && self.source.is_none();
+        let is_due = self.seen.process.is_some() && (!is_stalled || self.seen.position.is_some());
         (is_due && self.verdict() == Some(Verdict::Follow)).then_some(Task::Follow)
     }
 

@@ -18,6 +18,7 @@ use crate::observer::{Observation, Writes};
 use crate::progress::Progress;
 use crate::record::{Lineage, Record, Role};
 use crate::report::{Primary, Report};
+use crate::server::launch::Refusal;
 use crate::server::needs::Needs;
 use crate::server::settings::Files;
 use crate::server::wal::{Flushed, may_be_requested};
@@ -31,7 +32,8 @@ const MAX_OBSERVATION_AGE: Duration = Duration::from_secs(10);
 /// Time for a reload. A setting that is not in force after it is overridden.
 const RELOAD_TIME: Duration = Duration::from_secs(1);
 
-/// A standby may answer, and then fail again at the same record. One that lasts this long works.
+/// A standby may answer, and then fail again at the same record. It works if it has been at the end
+/// of its WAL for this long.
 const STANDBY_TRIAL: Duration = Duration::from_secs(3);
 
 /// Time for the primary to drop a partner that leaves.
@@ -54,8 +56,7 @@ pub(super) struct State {
     pub(super) record: Option<Record>,
     /// An id that is void, because a start has found too little WAL.
     pub(super) restored: Option<CopyId>,
-    /// Whether the last start has failed for the files or programs, and not for the data.
-    pub(super) is_refused: bool,
+    pub(super) refusal: Option<Refusal>,
     pub(super) platform: String,
     pub(super) seen: Observation,
     pub(super) seen_at: Duration,
@@ -97,9 +98,12 @@ pub(super) struct State {
 pub(super) struct Since {
     /// The server runs, and does not answer.
     pub(super) starting: Option<Duration>,
-    pub(super) answering: Option<Duration>,
+    /// A standby has replayed the WAL that it had at its start.
+    pub(super) replayed: Option<Duration>,
     pub(super) frozen: Option<Duration>,
     pub(super) stopped: Option<Duration>,
+    /// A standby has neither received nor replayed WAL, although a primary runs.
+    pub(super) stalled: Option<Duration>,
     /// A local commit has not ended.
     pub(super) writing: Option<Duration>,
     /// The setting in force is not the written one.
@@ -129,9 +133,14 @@ impl Register {
 
 impl State {
     pub(super) fn on_observation(&mut self, seen: Observation) {
-        let has_lasted = self.lasts(self.since.answering, STANDBY_TRIAL);
-        if seen.sample.as_ref().is_some_and(|it| !it.is_standby || has_lasted) {
+        let has_lasted = self.lasts(self.since.replayed, STANDBY_TRIAL);
+        if seen.sample.as_ref().is_some_and(|it| !it.is_standby || has_lasted) || seen.lacks_limits
+        {
             self.starts = 0;
+        }
+        let end = |it: &Observation| it.sample.as_ref().map(|it| (it.lsn, it.received));
+        if end(&seen) != end(&self.seen) {
+            self.since.stalled = None;
         }
         (self.seen, self.seen_at) = (seen, self.now);
         let awaited = self.register.key.as_ref().and_then(|it| it.1.names.partner);
@@ -157,11 +166,15 @@ impl State {
             self.since.writing = None;
         }
         let since = |time: Option<Duration>, holds: bool| time.or(Some(now)).filter(|_| holds);
+        // A standby without a primary is idle between its attempts to read more WAL.
+        let is_at_end =
+            |it: &Sample| self.since.replayed.is_some() || it.is_streaming || it.is_idle;
         self.since = Since {
             starting: since(self.since.starting, self.seen.is_running && self.sample().is_none()),
-            answering: since(self.since.answering, self.sample().is_some()),
+            replayed: since(self.since.replayed, self.sample().is_some_and(is_at_end)),
             frozen: since(self.since.frozen, is_frozen),
             stopped: since(self.since.stopped, !self.seen.is_running),
+            stalled: since(self.since.stalled, self.sample().and(self.primary()).is_some()),
             writing: since(self.since.writing, writes.begun > writes.ended),
             no_primary: since(self.since.no_primary, self.primary().is_none()),
             mismatch: self.since.mismatch,
@@ -178,6 +191,11 @@ impl State {
 
     pub(super) const fn config(&self) -> Option<&Config> {
         self.cluster.config.as_ref()
+    }
+
+    /// Whether the last start has failed for the files or programs, and not for the data.
+    pub(super) fn is_refused(&self) -> bool {
+        self.refusal.as_ref().is_some_and(|it| !it.is_for_data)
     }
 
     pub(super) fn holds(&self, node: u32) -> bool {
@@ -288,5 +306,28 @@ impl State {
         is_removed && self.duty == Duty::None && self.is_fresh
             || self.leaving.is_some() && !is_awaited
             || self.lasts(self.leaving, LEAVE_TIMEOUT)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::{Observation, Sample, State, Writes};
+
+    #[test]
+    fn the_starts_of_a_standby_count_until_it_has_replayed_its_wal() {
+        let mut state = State { starts: 2, ..State::default() };
+        let mut starts_after_a_minute = |is_streaming| {
+            for _ in 0..60 {
+                let sample = Some(Sample { is_standby: true, is_streaming, ..Sample::default() });
+                state.now += Duration::from_secs(1);
+                state.on_observation(Observation { sample, ..Observation::default() });
+                state.update_timers(Writes::default(), false);
+            }
+            state.starts
+        };
+        assert_eq!(starts_after_a_minute(false), 2);
+        assert_eq!(starts_after_a_minute(true), 0);
     }
 }

@@ -15,14 +15,20 @@ use crate::report::{Primary, Report};
 use crate::server::repair::Method;
 use crate::server::settings::OVERRIDDEN;
 
+const OUTDATED: &str = "it runs the program from before an upgrade: restart the service";
+
 /// The `application_name` of a repair on a node.
 pub(super) fn repair_name(node: u32) -> String {
     format!("repair_{node}")
 }
 
 impl State {
+    fn invalid_line(&self) -> Option<String> {
+        self.sample().and(self.seen.details.ignored_line.clone())
+    }
+
     fn ignored_file(&self) -> Option<String> {
-        let line = self.sample().and(self.seen.details.ignored_line.as_ref())?;
+        let line = self.invalid_line()?;
         Some(format!("{line} has an error, so the server cannot restart: correct it"))
     }
 
@@ -45,9 +51,12 @@ impl State {
         let failed = self.seen.server.as_ref().filter(|_| self.cannot_start());
         let failed =
             || Some(format!("the server does not start; {} has the cause", failed?.log.display()));
+        let refusal = self.refusal.as_ref().filter(|_| self.seen.process.is_none());
         problem
+            .or_else(|| refusal.map(|it| it.why.clone()))
             .or_else(failed)
             .or_else(|| self.ignored_file())
+            .or_else(|| (self.leads() && self.is_outdated()).then(|| OUTDATED.to_owned()))
             .filter(|_| self.holds(self.cluster.node))
     }
 
@@ -81,8 +90,9 @@ impl State {
             timeline: seen.data.map_or(0, |it| it.timeline),
             is_alien: self.is_alien(),
             needs_repair: self.is_fresh && self.needed_repair().is_some(),
-            is_broken: self.cannot_start() && !self.is_refused
+            is_broken: self.cannot_start() && !self.is_refused()
                 || self.record.is_some_and(|it| matches!(it.role, record::Role::Recovering(_))),
+            invalid_line: self.invalid_line(),
             platform: self.platform.clone(),
             has_room: seen.data.is_some_and(|it| it.space.free >= 2 * MIN_FREE),
             is_leaving: self.leaving.is_some(),
@@ -98,7 +108,6 @@ impl State {
                 },
                 slots: seen.details.slots.clone(),
                 senders: sample.senders.clone(),
-                limits: seen.details.limits.clone(),
             }),
         }
     }
@@ -186,6 +195,7 @@ fn replica(node: u32, report: Option<&Report>, names: Names, leader: Option<&Rep
         lag: primary.filter(|_| is_standby).map(|it| it.history.lsn.saturating_sub(replayed)),
         can_take_over: role == Role::Partner && is_standby,
         problem: report.problem.clone(),
+        invalid_line: report.invalid_line.clone(),
         differences: Vec::from_iter(BTreeSet::from_iter(all.filter(differs).cloned())),
     }
 }

@@ -87,8 +87,8 @@ impl Keeper {
             Some(Goal::Repair) => {
                 state.consent.is_some() || primary.is_some_and(|it| Some(it) != self.work.primary)
             }
-            Some(Goal::TakeOver | Goal::Resume | Goal::GoAlone | Goal::Wait | Goal::Demote)
-            | None => false,
+            Some(Goal::TakeOver) => state.seen.lacks_limits,
+            Some(Goal::Resume | Goal::GoAlone | Goal::Wait | Goal::Demote) | None => false,
         };
         if is_void {
             return self.cancel_work();
@@ -255,6 +255,7 @@ impl Keeper {
     }
 
     fn follow(&mut self) -> Result {
+        self.state.since.stalled = None;
         let (state, server, store) = (&self.state, self.server()?, self.store.clone());
         let ((named, primary), old) =
             state.primary().zip(state.own_record()).ok_or_else(|| missing("the primary"))?;

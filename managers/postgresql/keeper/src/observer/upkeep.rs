@@ -37,8 +37,10 @@ pub(crate) struct Details {
 /// The own slots.
 const SLOTS: &str = "pg_replication_slots WHERE slot_name ~ '^cluster_[0-9]{1,9}$'";
 
-const INVALID_RULE: &str = "SELECT current_setting('hba_file') || ', line ' || min(line_number)
-    FROM pg_hba_file_rules WHERE error IS NOT NULL";
+/// PostgreSQL 15 includes no other files, and has no column `file_name`.
+const INVALID_RULE: &str = "SELECT coalesce(to_jsonb(rule) ->> 'file_name',
+        current_setting('hba_file')) || ', line ' || line_number
+    FROM pg_hba_file_rules rule WHERE error IS NOT NULL LIMIT 1";
 
 /// Settings that differ by design.
 const LOCAL: &str = "'synchronous_standby_names', 'primary_conninfo', 'primary_slot_name', \

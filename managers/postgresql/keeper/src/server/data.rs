@@ -63,12 +63,15 @@ pub(crate) fn names(directory: &Path) -> Result<Vec<String>> {
     entries.map(|it| Ok(it.map_err(at(directory))?.file_name().display().to_string())).collect()
 }
 
-/// `None` if the directory has no database.
+/// `None` if the directory has no database, or its `pg_control` is cut off.
 pub(crate) fn read(directory: &Path) -> Result<Option<Data>> {
     let path = directory.join(CONTROL);
     let Some(mut control) = optional(&path, fs::File::open(&path))? else { return Ok(None) };
     let (mut words, file) = ([[0; 8]; 5], control.metadata().map_err(at(&path))?);
-    control.read_exact(words.as_flattened_mut()).map_err(at(&path))?;
+    match control.read_exact(words.as_flattened_mut()) {
+        Err(why) if why.kind() == std::io::ErrorKind::UnexpectedEof => return Ok(None),
+        result => result.map_err(at(&path))?,
+    }
     // `ControlFileData` begins alike in all supported versions.
     let [system, _versions, _state, _time, checkpoint] = words.map(u64::from_ne_bytes);
     let has_own = |part: &str| -> Result<bool> {

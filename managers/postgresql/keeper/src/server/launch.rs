@@ -22,7 +22,7 @@ const REFUSAL: &str = "refusal";
 /// Why the last start has failed before the server ran.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Refusal {
-    pub(super) why: String,
+    pub(crate) why: String,
     /// Whether another copy of the data could help.
     pub(crate) is_for_data: bool,
 }
@@ -92,12 +92,11 @@ async fn settings(place: &Place) -> Result<Vec<String>> {
     place.disconnect(data.is_standby)?;
     server.remove_overrides().await?;
     server.disable(false).await?;
-    let ((), awaited, commits, libraries, level) = tokio::try_join!(
-        async { progress::verify(&server, data).await.map_err(Error::data) },
+    let ((), awaited, commits, libraries) = tokio::try_join!(
+        progress::verify(&server, data),
         server.setting("synchronous_standby_names"),
         server.setting("synchronous_commit"),
         server.setting("shared_preload_libraries"),
-        server.setting("log_min_messages"),
     )?;
     if awaited != place.commits().to_string() {
         return Err(Error::Obstacle(OVERRIDDEN.to_owned()));
@@ -108,9 +107,6 @@ async fn settings(place: &Place) -> Result<Vec<String>> {
     settings.push(place.reset_main_file(&format!("max_slot_wal_keep_size = {megabytes}MB\n"))?);
     let separator = if libraries.is_empty() { "" } else { "," };
     settings.push(format!("shared_preload_libraries={libraries}{separator}{MODULE}"));
-    // The module only sees messages that are logged.
-    let is_quiet = ["error", "log", "fatal", "panic"].contains(&level.as_str());
-    settings.push(format!("log_min_messages={}", if is_quiet { "warning" } else { &level }));
     let commits = if commits == "remote_apply" { &commits } else { "on" };
     settings.push(format!("synchronous_commit={commits}"));
     if data.is_standby {
@@ -120,16 +116,25 @@ async fn settings(place: &Place) -> Result<Vec<String>> {
 }
 
 async fn raised_limits(server: &Server) -> Result<Vec<String>> {
-    let control =
-        output(&server.call("pg_controldata", [&server.data])).await.map_err(Error::data)?;
     let mut raised = Vec::new();
-    for (name, label) in LIMITS {
-        let line = control.lines().find_map(|it| it.strip_prefix(label)?.strip_prefix(" setting:"));
-        let unknown =
-            || Error::Program("pg_controldata".to_owned(), format!("it shows no {label}"));
-        let needed: u32 = line.and_then(|it| it.trim().parse().ok()).ok_or_else(unknown)?;
+    for ((name, _), needed) in LIMITS.into_iter().zip(server.needed_limits().await?) {
         let is_lower = server.setting(name).await?.parse().is_ok_and(|it: u32| it < needed);
         raised.extend(is_lower.then(|| format!("{name}={needed}")));
     }
     Ok(raised)
+}
+
+impl Server {
+    /// The [`LIMITS`] that the primary had at the position of the replay.
+    pub(crate) async fn needed_limits(&self) -> Result<Vec<u32>> {
+        let control = output(&self.call("pg_controldata", [&self.data])).await?;
+        let needed = |label| {
+            let line =
+                control.lines().find_map(|it| it.strip_prefix(label)?.strip_prefix(" setting:"));
+            let unknown =
+                || Error::Program("pg_controldata".to_owned(), format!("it shows no {label}"));
+            line.and_then(|it| it.trim().parse().ok()).ok_or_else(unknown)
+        };
+        LIMITS.into_iter().map(|it| needed(it.1)).collect()
+    }
 }

@@ -14,8 +14,8 @@ use crate::NAME;
 use crate::error::{Error, Result};
 
 /// No setting of the administrator may change, delay or log the queries.
-const OPTIONS: &str = "-c synchronous_commit=local -c statement_timeout=0 -c lock_timeout=500 \
-    -c idle_session_timeout=0 -c default_transaction_read_only=off -c search_path=pg_catalog \
+const OPTIONS: &str = "-c synchronous_commit=local -c lock_timeout=500 \
+    -c default_transaction_read_only=off -c search_path=pg_catalog \
     -c default_transaction_isolation=read\\ committed -c client_min_messages=error -c jit=off \
     -c log_statement=none -c log_min_duration_statement=-1 -c log_min_error_statement=panic \
     -c pg_stat_statements.track=none";
@@ -34,6 +34,14 @@ pub(crate) struct Session {
     has_ended: bool,
 }
 
+impl Server {
+    /// The settings with which an administrator could end the statements of the cluster.
+    pub(crate) fn timeouts(&self) -> &'static [&'static str] {
+        const ALL: &[&str] = &["statement_timeout", "idle_session_timeout", "transaction_timeout"];
+        if self.place.instance.version < 17 { &ALL[..2] } else { ALL }
+    }
+}
+
 impl Session {
     /// A failed connection is the error of the first query.
     pub(crate) fn open(server: &Server, process: &Process) -> Result<Self> {
@@ -42,11 +50,13 @@ impl Session {
 
     pub(crate) fn open_at(server: &Server, process: &Process, database: &str) -> Result<Self> {
         let (output, writer) = std::io::pipe()?;
+        let timeouts = server.timeouts().iter().map(|it| format!(" -c {it}=0"));
+        let options = timeouts.fold(OPTIONS.to_owned(), |all, it| all + &it);
         let mut child = Command::new(server.place.program("psql"))
             .arg(FLAGS)
             .env_clear()
             .envs(variables(process))
-            .envs([("PGDATABASE", database), ("PGOPTIONS", OPTIONS)])
+            .envs([("PGDATABASE", database), ("PGOPTIONS", &options)])
             .uid(server.owner.uid)
             .gid(server.owner.gid)
             .stdin(Stdio::piped())

@@ -97,14 +97,16 @@ impl Place {
     }
 
     /// The parameters of a connection to the primary. Only a server that has the password passes
-    /// the channel binding.
+    /// the channel binding. Without `tcp_user_timeout`, a walsender that a checkpoint terminates
+    /// waits for a lost standby to read that error, and the checkpoint waits for the walsender.
     pub(crate) fn connection(&self, primary: &Primary, name: &str) -> String {
         let hosts = Vec::from_iter(primary.addresses.iter().map(ToString::to_string)).join(",");
         format!(
             "host={hosts} port={} user={ROLE} dbname=postgres passfile='{}' \
              application_name={name} \
              sslmode=require channel_binding=require connect_timeout=2 tcp_user_timeout=5000 \
-             keepalives_idle=2 keepalives_interval=1 options='-c wal_sender_timeout=10s'",
+             keepalives_idle=2 keepalives_interval=1 \
+             options='-c wal_sender_timeout=10s -c tcp_user_timeout=30s'",
             primary.port,
             self.volatile(PASSWORD).display(),
         )

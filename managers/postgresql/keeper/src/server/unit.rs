@@ -48,6 +48,8 @@ pub(crate) struct Process {
     pub(crate) phase: Phase,
     /// Whether `cluster-postgresql exec` has started it.
     pub(crate) is_managed: bool,
+    /// Whether an upgrade has replaced its program.
+    pub(crate) is_outdated: bool,
 }
 
 impl Process {
@@ -71,6 +73,8 @@ impl Process {
                 _ => Phase::Starting,
             },
             is_managed: words.contains(MARK),
+            is_outdated: fs::read_link(format!("/proc/{pid}/exe"))
+                .is_ok_and(|it| it.ends_with("postgres (deleted)")),
         };
         (is_server && process.is_alive()).then_some(process)
     }

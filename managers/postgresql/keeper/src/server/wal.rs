@@ -40,7 +40,9 @@ struct Segments {
 impl Server {
     pub(crate) async fn has_wal(&self, data: Data, flushed: Flushed) -> Result<bool> {
         let found = self.as_owner(move |it| segments(&it.data.join("pg_wal"), data, flushed));
-        let Some(Segments { files, end }) = found.await? else { return Ok(false) };
+        let Some(Segments { files, end }) = found.await.map_err(Error::data)? else {
+            return Ok(false);
+        };
         if files.is_empty() {
             return Ok(true);
         }
@@ -65,7 +67,7 @@ impl Server {
         };
         match outcome.ended {
             Ended::Exited(0) => Ok(true),
-            Ended::Exited(1) => self.as_owner(read).await.map(|()| false),
+            Ended::Exited(1) => self.as_owner(read).await.map(|()| false).map_err(Error::data),
             Ended::Exited(_) | Ended::Killed(_) | Ended::Overdue | Ended::Impossible(_) => {
                 Err(Error::Program("pg_waldump".to_owned(), outcome.reason()))
             }
