@@ -26,6 +26,8 @@ pub(super) enum Condition {
     AtRest(Vec<String>),
     /// Each primary could fail over: no instance starts or stops, and all that run are confirmed.
     SecondariesReady,
+    /// A copy of this database can take over.
+    HasSuccessor(String),
     /// No service is left on a node, and the `moving` ones run again.
     Moved {
         node: String,
@@ -72,6 +74,7 @@ impl fmt::Display for Condition {
             Self::Applied => f.write_str("rgmanager applies it"),
             Self::Settled(_) | Self::AtRest(_) => f.write_str("no service is starting or stopping"),
             Self::SecondariesReady => f.write_str("the secondaries are ready"),
+            Self::HasSuccessor(service) => write!(f, "{service} can fail over"),
             Self::Moved { node, .. } => write!(f, "the services of {node} have moved"),
             Self::Running(_) | Self::Resumed { .. } | Self::AllRunning => {
                 f.write_str("the services run")
@@ -126,6 +129,11 @@ impl Condition {
                 current(facts, view)?;
                 let unsettled = view.services.unsettled();
                 pending_if(view.acting && !unsettled.is_empty(), list(&unsettled))
+            }
+            Self::HasSuccessor(service) => {
+                let view = view()?;
+                let successor = view.services.database(service).and_then(|it| it.successor());
+                pending_if(successor.is_none(), control::copy_lines(view, service).join("; "))
             }
             Self::Running(names) => running(facts, view()?, names),
             Self::Resumed { names, failing } => resumed(facts, view()?, names, failing),

@@ -7,7 +7,7 @@
 
 use client::Node;
 use control::forecast::{Change, EffectKind};
-use control::{Facts, ServiceView, Unknown};
+use control::{Facts, Phase, ServiceView, Unknown};
 use text::quote;
 
 use super::backend::Inspect;
@@ -83,8 +83,18 @@ pub(super) fn await_return(facts: &Facts, node: &str, manages: bool) -> Vec<Step
     if manages && facts.services != Err(Unknown::NotRunning) {
         steps.push(Step::Wait(Condition::Managed(vec![node.to_owned()])));
         steps.extend(live::has_primary(facts).then_some(Step::Wait(Condition::SecondariesReady)));
+        let databases = facts.services.iter().flat_map(redundant_databases);
+        steps.extend(databases.map(|it| Step::Wait(Condition::HasSuccessor(it.clone()))));
     }
     steps
+}
+
+/// The running databases that can fail over.
+fn redundant_databases(view: &ServiceView) -> impl Iterator<Item = &String> {
+    let has_successor =
+        |name: &&String| view.services.database(name).is_some_and(|it| it.successor().is_some());
+    let running = view.services.services().iter().filter(|(_, it)| it.phase == Phase::Started);
+    running.map(|(name, _)| name).filter(has_successor)
 }
 
 /// `cluster reboot`: moves the services of a node, reboots it, and waits until it is back.

@@ -5,6 +5,7 @@
 
 pub(super) mod approval;
 pub(crate) mod config;
+pub(super) mod databases;
 pub(super) mod failed_stops;
 pub(super) mod register;
 
@@ -49,6 +50,7 @@ pub(super) fn check(
     match known_services(cluster, facts, vacated) {
         Ok(Some(view)) => {
             objections.extend(hanging(view, changes));
+            objections.extend(databases::invalid_files(view, changes));
             let predicted = forecast(view, changes);
             if let Some((service, code)) = &predicted.refusal {
                 return Err(refusal(facts, &predicted.after, service, *code).into());

@@ -130,6 +130,10 @@ fn remove(draft: &mut Draft, name: &str) -> Checked<Plan> {
     let primary = service.primary(draft.editor.tree());
     plan::remove(&mut draft.editor, &service)?;
     let (id, view) = (service.id(), live::services(&draft.facts)?);
+    let objections = gate::databases::invalid_primary(view, &id);
+    if !draft.force && !objections.is_empty() {
+        return Err(objections);
+    }
     let mut plan = gate::config::check(draft, Words::Known)?;
     let mut stops = vec![Step::Note(format!("stopping {id}"))];
     // The primary stops first.

@@ -153,15 +153,28 @@ fn only_a_consent_starts_a_copy_that_may_lack_commits() {
 fn no_operator_or_client_gets_a_commit_past_the_partner() {
     let site = Site::new(Layout::Pair);
     site.ok(0, "cluster service change db --postgresql 15/main,min_copies=2");
+    site.sql(0, "ALTER SYSTEM SET max_prepared_transactions = 1");
+    site.ok(0, "cluster service restart db");
+    assert_eq!(site.settle(), 0);
+    site.sql(0, "BEGIN; INSERT INTO numbers VALUES (-3); PREPARE TRANSACTION 'late'");
     site.sql(0, "ALTER SYSTEM SET log_min_messages = error");
+    site.sql(0, "ALTER ROLE postgres SET log_min_messages = log");
     site.sql(0, "ALTER SYSTEM SET synchronous_commit = off");
     site.ok(0, "systemctl reload postgresql@15-main");
     site.ok(0, CUT_PORT);
-    let cancel =
-        psql("SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'");
-    let insert = psql("INSERT INTO numbers VALUES (-1)");
-    let cancelled = format!("(until {cancel} | grep t; do sleep 0.1; done) & {insert}");
-    site.expect(0, &cancelled, 2, "server closed the connection unexpectedly");
+    let cancel = psql(
+        "SELECT pg_cancel_backend(pid) FROM pg_stat_activity \
+         WHERE wait_event = 'SyncRep' AND application_name = 'psql'",
+    );
+    let masked = "SET log_min_messages = fatal; SET LOCAL log_min_messages = notice";
+    for commit in [
+        psql("INSERT INTO numbers VALUES (-1)"),
+        psql("SET log_min_messages = panic; INSERT INTO numbers VALUES (-4)"),
+        format!("{} -c \"COMMIT PREPARED 'late'\"", psql(masked)),
+    ] {
+        let cancelled = format!("(until {cancel} | grep t; do sleep 0.1; done) & {commit}");
+        site.expect(0, &cancelled, 2, "server closed the connection unexpectedly");
+    }
     site.ok(0, HEAL_PORT);
     let clients = site.clients();
     assert!(clients.commit(20));
@@ -299,6 +312,9 @@ fn a_typo_in_the_files_of_both_servers_stops_no_failover() {
 
     write(&site, 1, "work_mme = 9MB\n");
     site.shows(1, "iscsi2: primary, serving: .*typo.conf");
+    for words in ["service restart db", "service move db", "service remove db", "standby iscsi2"] {
+        site.expect(1, &format!("cluster {words}"), 3, "would not start again");
+    }
     write(&site, 1, "max_slot_wal_keep_size = 99MB\n");
     site.until(1, &format!("{} | grep 99MB", psql("SHOW max_slot_wal_keep_size")));
     let rules = "/etc/postgresql/15/main/pg_hba.conf";
@@ -310,6 +326,7 @@ fn a_typo_in_the_files_of_both_servers_stops_no_failover() {
     write(&site, 0, "work_mem = 4mb\n");
     site.ok(0, "echo 'work_mme = 1' >>/var/lib/postgresql/15/main/postgresql.auto.conf");
     site.shows(1, "can take over: .*typo.conf, line 1 has an error");
+    site.expect(1, "cluster reboot iscsi1", 3, "would not start again");
     site.ok(0, "systemctl kill -s KILL --kill-who=main cluster-postgresql@15-main");
     site.until(0, &format!("test $(grep -c 'cannot restart' {LOG}) -gt 1"));
     site.expect(1, "cluster service move db iscsi1", 0, "runs on iscsi1");
@@ -381,6 +398,58 @@ fn a_record_that_is_cut_off_at_the_fork_stops_no_repair() {
 
 #[test]
 #[ignore = "root"]
+fn a_standby_without_its_wal_or_its_control_file_is_copied_over_a_slow_network() {
+    let mut site = Site::new(Layout::Pair);
+    site.power_off(1);
+    site.sql(0, "ALTER SYSTEM SET max_slot_wal_keep_size = '16MB'");
+    site.sql(0, "ALTER SYSTEM SET pre_auth_delay = 1");
+    site.sql(0, "SELECT pg_reload_conf()");
+    for number in 1..=4 {
+        site.sql(0, &format!("INSERT INTO numbers VALUES (-{number}); SELECT pg_switch_wal()"));
+        site.sql(0, "CHECKPOINT");
+    }
+    site.power_on(1);
+    assert_eq!(site.settle(), 0);
+    site.expect(1, &format!("grep -c copying {LOG}"), 0, "2");
+
+    let control = "/var/lib/postgresql/15/main/global/pg_control";
+    site.ok(1, &format!("{SIGNAL_SERVER} STOP; : >{control}; {SIGNAL_SERVER} KILL"));
+    site.until(1, &format!("test $(grep -c copying {LOG}) = 3"));
+    assert_eq!(site.settle(), 0);
+    assert_eq!(site.sql(1, "SELECT count(*) FROM numbers"), "4");
+}
+
+#[test]
+#[ignore = "root"]
+fn a_higher_limit_in_the_wal_stops_no_pairing_and_no_takeover() {
+    let mut site = Site::new(Layout::Pair);
+    let restart_with = |site: &Site, setting: &str| {
+        site.sql(0, &format!("ALTER SYSTEM SET {setting}"));
+        site.ok(0, "cluster service restart db");
+    };
+    site.power_off(1);
+    site.sql(0, "INSERT INTO numbers VALUES (-1)");
+    restart_with(&site, "max_locks_per_transaction = 70");
+    restart_with(&site, "max_locks_per_transaction = 64");
+    site.power_on(1);
+    assert_eq!(site.settle(), 0);
+
+    // The keeper of the partner sees the pause only when the primary is lost.
+    let signal_keeper = "systemctl kill --kill-who=main cluster-postgresql@15-main --signal";
+    site.ok(1, &format!("systemctl service-watchdogs no; {signal_keeper} STOP"));
+    restart_with(&site, "max_connections = 120");
+    site.sql(0, "INSERT INTO numbers VALUES (-2)");
+    site.until(1, &format!("{} | grep t", psql("SELECT pg_is_wal_replay_paused()")));
+    site.power_off(0);
+    site.ok(1, &format!("{signal_keeper} CONT"));
+    site.shows(1, "started on iscsi2");
+    assert_eq!(site.sql(1, "SELECT count(*) FROM numbers"), "2");
+    site.power_on(0);
+    assert_eq!(site.settle(), 1);
+}
+
+#[test]
+#[ignore = "root"]
 fn a_later_node_gets_no_copy_while_it_lacks_a_file_of_the_primary() {
     let site = Site::plain(Layout::Three, &image(Layout::Three, 2000), 1024);
     let install = "cp /etc/ssl/certs/ssl-cert-snakeoil.pem /etc/ssl/own.pem";
@@ -399,6 +468,13 @@ fn a_later_node_gets_no_copy_while_it_lacks_a_file_of_the_primary() {
     site.shows(0, "iscsi3: .*it lacks /etc/ssl/own.pem: install it");
     site.ok(2, install);
     site.settle();
+
+    site.expect(0, "cluster service change db --only iscsi1", 3, "two or three nodes");
+    let (dropped, spare) = (site.host_of("partner"), site.host_of("spare"));
+    site.ok(0, &format!("cluster service change db --only iscsi1,iscsi{}", spare + 1));
+    assert_eq!(site.host_of("partner"), spare);
+    site.ok(0, "cluster service remove db");
+    site.ok(dropped, "! test -e /etc/systemd/system/postgresql@15-main.service.d/50-cluster.conf");
 }
 
 #[test]
@@ -406,16 +482,12 @@ fn a_later_node_gets_no_copy_while_it_lacks_a_file_of_the_primary() {
 fn a_spare_replaces_a_lost_partner_and_can_be_the_target_of_a_move() {
     let mut site = Site::new(Layout::Three);
     let clients = site.clients();
-    let role = |site: &Site, role: &str| {
-        let line = format!("cluster service show db | sed -n 's/.*iscsi\\(.\\): {role},.*/\\1/p'");
-        site.ok(0, &line).trim().parse::<usize>().unwrap() - 1
-    };
     assert_eq!(site.settle(), 0);
-    let (partner, spare) = (role(&site, "partner"), role(&site, "spare"));
+    let (partner, spare) = (site.host_of("partner"), site.host_of("spare"));
     site.expect(0, &format!("clusvcadm -r db -m iscsi{}; clustat", spare + 1), 0, "iscsi1 ");
     site.ok(0, &format!("cluster service move db iscsi{}", spare + 1));
     assert_eq!(site.settle(), spare);
-    let lost = role(&site, "partner");
+    let lost = site.host_of("partner");
     site.power_off(lost);
     let other = if lost == 0 { partner } else { 0 };
     site.shows(spare, &format!("iscsi{}: partner, streaming", other + 1));

@@ -57,17 +57,19 @@ pub(super) fn added_before(draft: &Draft, name: &str, parts: &Parts) -> Option<S
 
 /// Checks all hosts, and records the server of this one as the primary, unless that is done.
 pub(super) fn convert(draft: &Draft, service: &Service, plan: &mut Plan) -> Checked<()> {
-    let [_, after] = versions(draft);
+    let [before, after] = versions(draft);
     let Some(definition) = after.get(&service.id()) else { return Ok(()) };
     let Some(database) = instance(definition) else { return Ok(()) };
     let view = live::services(&draft.facts)?;
     let known = view.services.policies().services.get(&service.id());
+    let (here, mut others) = (&draft.here.name, nodes_of(draft, definition));
     let is_same = known.is_some_and(|it| it.database == Some(database.to_string()));
     if is_same && view.services.database(&service.id()).is_some_and(|it| !it.named.is_empty()) {
-        return Ok(());
+        let former = before.get(&service.id()).map(|it| nodes_of(draft, it)).unwrap_or_default();
+        return Ok(check_nodes(draft, &former, &others)?);
     }
-    let (here, mut others) = (&draft.here.name, nodes_of(draft, definition));
-    check_nodes(draft, view, &others)?;
+    check_source(draft, view, &others)?;
+    check_nodes(draft, &[], &others)?;
     others.retain(|it| it != here);
     let line = format!("cluster-postgresql inspect {database}");
     let output = live::query(&draft.cluster, std::slice::from_ref(here), &line)?.concat();
@@ -90,21 +92,31 @@ pub(super) fn convert(draft: &Draft, service: &Service, plan: &mut Plan) -> Chec
     Ok(())
 }
 
-fn check_nodes(draft: &Draft, view: &ServiceView, nodes: &[String]) -> Result<(), Finding> {
-    let (here, members) = (&draft.here.name, live::members(&draft.facts));
-    let absent = Vec::from_iter(nodes.iter().filter(|it| !members.contains(it)));
+fn check_source(draft: &Draft, view: &ServiceView, nodes: &[String]) -> Result<(), Finding> {
+    let here = &draft.here.name;
     let (what, remedy) = if !view.services.has_claims() {
-        ("a node of an older release cannot keep a copy", "upgrade all nodes first".to_owned())
+        ("a node of an older release cannot keep a copy", "upgrade all nodes first")
     } else if !nodes.contains(here) {
-        ("the service may not run on this node", "run this where the data is".to_owned())
-    } else if !(2..=MAX_COPIES).contains(&nodes.len()) {
+        ("the service may not run on this node", "run this where the data is")
+    } else {
+        return Ok(());
+    };
+    Err(Finding::problem([here], what, remedy))
+}
+
+/// Checks a change of the nodes that have copies.
+fn check_nodes(draft: &Draft, former: &[String], nodes: &[String]) -> Result<(), Finding> {
+    let members = live::members(&draft.facts);
+    let is_absent = |it: &&String| !former.contains(it) && !members.contains(it);
+    let absent = Vec::from_iter(nodes.iter().filter(is_absent));
+    let (what, remedy) = if former != nodes && !(2..=MAX_COPIES).contains(&nodes.len()) {
         ("a database needs two or three nodes", "name them with --only".to_owned())
     } else if !absent.is_empty() {
         ("a node that should get a copy is no member", format!("start {}", list(&absent)))
     } else {
         return Ok(());
     };
-    Err(Finding::problem([here], what, remedy))
+    Err(Finding::problem([&draft.here.name], what, remedy))
 }
 
 /// Returns the profile of a server that is not converted yet.
@@ -149,6 +161,9 @@ fn progress(view: &ServiceView, name: &str, nodes: &[String]) -> Option<Progress
     if let Some(id) = view.members.iter().find(is_unlisted) {
         return Some(Progress::waiting(format!("{}: no copy yet", node(id))));
     }
+    if let Some(id) = database.copies.keys().find(|id| !nodes.contains(&node(id))) {
+        return Some(Progress::waiting(format!("{}: still has a copy", node(id))));
+    }
     let is_open = |(id, it): &(&u32, &Replica)| {
         view.members.contains(id)
             && ![Activity::Serving, Activity::Streaming].contains(&it.activity)
@@ -176,13 +191,18 @@ pub(super) fn release(draft: &Draft, plan: &mut Plan) {
         let line = format!("cluster-postgresql release {database}");
         plan.recovery = format!("once the service is removed, run on each node: {line}");
         let nodes = nodes_of(draft, definition).into_iter();
-        let (present, absent): (Vec<_>, Vec<_>) = nodes.partition(|it| members.contains(it));
+        let (mut present, absent): (Vec<_>, Vec<_>) = nodes.partition(|it| members.contains(it));
+        // Any node with a resource manager may have had a copy before a change.
+        let view = draft.facts.services.as_ref().ok();
+        let managers = view
+            .iter()
+            .flat_map(|view| view.members.iter().map(|id| view.services.policies().name(*id)));
+        present.extend(Vec::from_iter(managers.filter(|it| !present.contains(it))));
         let what = format!("its copy of {database} cannot start until it is released");
         let warning =
             Finding::warning(&absent, what, format!("when it is back, run there: {line}"));
         plan.findings.extend((!absent.is_empty()).then_some(warning));
         plan.steps.push(Step::run(&present, &line));
-        let view = draft.facts.services.as_ref().ok();
         let primary = view.and_then(|view| {
             let id = view.services.database(&definition.service.id())?.named.first()?;
             Some(view.services.policies().name(*id)).filter(|it| present.contains(it))

@@ -1,4 +1,4 @@
-//! `cluster reboot` and `cluster replace` for nodes with a copy, while clients write.
+//! `cluster reboot`, `upgrade` and `replace` for nodes with a copy, while clients write.
 
 use std::time::Instant;
 
@@ -14,6 +14,19 @@ const INSTALL: &str = "rm -r /etc/cluster/* /etc/ssh/ssh_host_* /etc/postgresql/
 
 /// The server that Debian's package creates.
 const CREATE_SERVER: &str = "pg_createcluster 15 main -- -N";
+
+/// Stands in for Debian's program. Like the package, it restarts the daemon.
+const APT: &str = r#"#!/bin/sh
+case " $* " in
+*" update "*) ;;
+*" -s "*) test -e /root/upgraded || echo 'Inst clusterd' ;;
+*) touch /root/upgraded && systemctl restart clusterd ;;
+esac
+"#;
+
+/// Replaces the program of the server, as `dpkg` does.
+const REPLACE_SERVER: &str =
+    "cd /usr/lib/postgresql/15/bin && cp -p postgres new && mv new postgres";
 
 /// Runs `cluster reboot` for a host on the other one.
 fn reboot(site: &mut Site, host: usize) {
@@ -54,6 +67,30 @@ fn each_node_reboots_as_soon_as_the_previous_one_is_back() {
     site.verify(clients);
     site.expect(0, &format!("grep -c copying {LOG}"), 1, "0");
     assert_eq!(site.ok(1, &format!("grep -c copying {LOG}")), "1\n", "only the first copy");
+}
+
+#[test]
+#[ignore = "root"]
+fn upgrades_of_the_cluster_and_of_the_server_leave_a_database_that_can_fail_over() {
+    let site = Site::new(Layout::Pair);
+    let clients = site.clients();
+    for host in site.nodes() {
+        site.hosts.write(host, "/usr/local/sbin/apt-get", APT);
+        site.ok(host, "chmod +x /usr/local/sbin/apt-get");
+    }
+    site.expect(0, "cluster upgrade", 0, "are the newest ones");
+    let shown = site.expect(0, "cluster service show db", 0, ", can take over");
+    assert!(shown.contains("started on iscsi2") && clients.commit(20), "{shown}");
+
+    let is_new = "test /proc/$(head -1 /var/lib/postgresql/15/main/postmaster.pid)/exe \
+                  -ef /usr/lib/postgresql/15/bin/postgres";
+    site.nodes().for_each(|host| drop(site.ok(host, REPLACE_SERVER)));
+    site.until(0, is_new);
+    site.shows(0, "iscsi2: primary, serving: .*restart the service");
+    site.ok(0, "cluster service restart db");
+    site.ok(1, is_new);
+    site.until(0, "cluster service show db | grep 'primary, serving$'");
+    site.verify(clients);
 }
 
 #[test]

@@ -241,6 +241,13 @@ impl Site {
         owner.trim().parse::<usize>().expect("it is a digit") - 1
     }
 
+    /// The host whose copy has this role.
+    #[track_caller]
+    pub(super) fn host_of(&self, role: &str) -> usize {
+        let line = format!("cluster service show db | sed -n 's/.*iscsi\\(.\\): {role},.*/\\1/p'");
+        self.ok(0, &line).trim().parse::<usize>().expect("one copy has it") - 1
+    }
+
     /// Ends the clients. All acknowledged numbers exist and no refused one does, the copies are
     /// equal, and their tables and indexes are sound. Returns the number of acknowledged commits.
     #[track_caller]

@@ -10,6 +10,9 @@ use crate::live::{figure, figure_of};
 
 const PATRONI_PORT: u16 = 5433;
 
+/// Single turns of `pgbench` differ by a tenth.
+const TURNS: u32 = 20;
+
 const PATRONI: &str = "scope: peer
 name: NAME
 restapi: {listen: '0.0.0.0:8008', connect_address: 'NAME:8008'}
@@ -203,6 +206,37 @@ fn outages_of_synchronous_patroni() {
     assert!(Rival::SynchronousPatroni.measure_all(&mut site).stop().acknowledged() > 0);
 }
 
+fn pgbench(site: &Site, port: u16, options: &str) -> String {
+    site.ok(0, &format!("runuser -u postgres -- pgbench -p {port} {options}"))
+}
+
+/// Our pair and that on port 5433 take turns, in alternating order.
+fn compare_throughput(site: &Site) {
+    let rate = |port| {
+        // The processor time of the keepers must not slow the other pair down.
+        let signal = if port == 5432 { "CONT" } else { "STOP" };
+        let keepers = format!(
+            "systemctl service-watchdogs no; \
+             systemctl kill -s {signal} --kill-who=main cluster-postgresql@15-main"
+        );
+        site.nodes().for_each(|host| drop(site.ok(host, &keepers)));
+        let rate = pgbench(site, port, "-c 8 -T 5 | sed -n 's/^tps = \\([0-9.]*\\).*/\\1/p'");
+        rate.trim().parse::<f64>().expect("pgbench prints it")
+    };
+    [5432, 5433].into_iter().for_each(|port| drop(pgbench(site, port, "-iqs 8")));
+    let turn = |number: u32| {
+        if number.is_multiple_of(2) {
+            rate(5432) / rate(5433)
+        } else {
+            rate(5433).recip() * rate(5432)
+        }
+    };
+    let mut ratios = Vec::from_iter((0..TURNS).map(turn));
+    ratios.sort_by(f64::total_cmp);
+    let mean = ratios.iter().product::<f64>().powf(f64::from(TURNS).recip());
+    figure_of("pgbench, ours to that by hand", &format!("{mean:.3}, of {ratios:.2?}"));
+}
+
 /// The other pair has Debian's settings, TLS and a slot too.
 #[test]
 #[ignore = "root"]
@@ -232,26 +266,12 @@ fn throughput_and_the_repair_of_a_gigabyte() {
         ),
     );
     site.ok(1, "systemctl start postgresql@15-main_hand");
-    let pgbench = |port: u16, options: &str| {
-        site.ok(0, &format!("runuser -u postgres -- pgbench -p {port} {options}"))
-    };
-    [5432, 5433].into_iter().for_each(|port| drop(pgbench(port, "-iqs 8")));
-    for _ in 0..5 {
-        // The processor time of the keepers must not slow the other pair down.
-        for (name, port, signal) in [("the cluster", 5432, "CONT"), ("by hand", 5433, "STOP")] {
-            let keepers = format!(
-                "systemctl service-watchdogs no; systemctl kill -s {signal} \
-                    cluster-postgresql@15-main"
-            );
-            site.nodes().for_each(|host| drop(site.ok(host, &keepers)));
-            figure_of(name, pgbench(port, "-c 8 -T 6").lines().last().unwrap_or_default());
-        }
-    }
+    compare_throughput(&site);
     for host in site.nodes() {
         site.ok(host, "systemctl kill -s CONT cluster-postgresql@15-main");
         site.ok(host, "systemctl stop postgresql@15-main_hand");
     }
-    pgbench(5432, "-iqs 68 -I dtGp");
+    pgbench(&site, 5432, "-iqs 68 -I dtGp");
     site.sql(0, "CHECKPOINT");
     let clients = site.clients();
     site.ok(0, CUT_PORT);
