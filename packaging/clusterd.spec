@@ -280,8 +280,9 @@ grep -ls 'HOOKS *=.*http' /etc/default/cluster-monitor* /etc/sysconfig/cluster-m
 %enable_once rgmanager.service
 # The new program adopts the running services without interrupting them.
 if [ "$1" != 1 ] && systemctl --quiet is-active rgmanager.service; then
-    systemctl reload rgmanager.service 'cluster-postgresql@*.service' || :
+    systemctl reload rgmanager.service || :
 fi
+[ "$1" = 1 ] || systemctl reload 'cluster-postgresql@*.service' || :
 
 %preun -n rgmanager
 %stop_at_removal rgmanager.service

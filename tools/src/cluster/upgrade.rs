@@ -44,6 +44,10 @@ pub(super) const FOLDER: &str = "/var/cache/cluster-upgrade";
 /// Removes that directory.
 pub(super) const CLEAN: &str = "rm -rf /var/cache/cluster-upgrade";
 
+/// Exists on a node from the stop of its resource manager until its return, so that the next run
+/// completes an interrupted one. A boot removes the file, and starts the manager.
+const VACATED: &str = "/run/cluster-upgrade.vacated";
+
 /// The script that refuses an upgrade, and its exit status for that. The packages run it, too.
 const GUARD: &str = include_str!("upgrade/guard.sh");
 const REFUSED: i32 = 3;
@@ -106,7 +110,7 @@ impl Session<'_, '_, '_> {
             for (name, content) in &packages {
                 steps.write(&members, &format!("{FOLDER}/{name}"), content)?;
             }
-            members.iter().try_for_each(|it| run.one(it, steps))?;
+            run.all(&members, steps)?;
             if !absent.is_empty() && !steps.dry_run {
                 let why = format!("absent nodes were not upgraded: {}", list(&absent));
                 return Err(FailedStep::because(facts.here(), &why));
@@ -227,12 +231,24 @@ impl Run<'_> {
         })
     }
 
+    /// A node that an earlier run has vacated is the first, because the others may need it.
+    fn all(&self, members: &[String], steps: &mut Steps<'_>) -> StepResult {
+        let order = members.iter().map(|it| Ok((!is_vacated(it, steps)?, it)));
+        let mut order = order.collect::<StepResult<Vec<_>>>()?;
+        order.sort_by_key(|it| it.0);
+        order.into_iter().try_for_each(|it| self.one(it.1, steps))
+    }
+
     /// Upgrades one node, unless it has the newest packages and runs their daemon.
     pub(super) fn one(&self, name: &str, steps: &mut Steps<'_>) -> StepResult {
         let manager = Manager::of(&steps.query(name, QUERY_FORMAT)?);
         let is_pending = self.has_new_packages(name, manager, steps)?;
         let clean = (!self.files.is_empty()).then(|| HostTask::ensure(name, CLEAN));
+        let was_vacated = is_vacated(name, steps)?;
         if !is_pending && !self.needs_restart(name, steps)? {
+            if was_vacated {
+                self.return_to_service(&steps.facts()?, name, true, steps)?;
+            }
             steps.print(format_args!("{name}: up to date"));
             return steps.run_all(clean.as_slice());
         }
@@ -249,8 +265,11 @@ impl Run<'_> {
         }
         let (plan, manages) =
             vacate(steps.cluster, &facts, node, self.force).map_err(|why| refused(&why))?;
-        steps.all(plan.steps)?;
         let host = [name.to_owned()];
+        if manages {
+            steps.run(&host, &format!("touch {VACATED}"))?;
+        }
+        steps.all(plan.steps)?;
         if is_pending {
             steps.run(&host, &manager.upgrade(&self.files))?;
         }
@@ -262,8 +281,21 @@ impl Run<'_> {
         if is_planned || !steps.dry_run && self.needs_restart(name, steps)? {
             self.restart(name, steps)?;
         }
+        self.return_to_service(&facts, name, manages || was_vacated, steps)
+    }
+
+    fn return_to_service(
+        &self,
+        facts: &Facts,
+        name: &str,
+        manages: bool,
+        steps: &mut Steps<'_>,
+    ) -> StepResult {
         self.start_managers(name, manages, steps)?;
-        steps.all(await_return(&facts, name, manages))
+        // An earlier run may have stopped the manager of this host.
+        let renewed = (facts.services.is_err() && manages).then(|| steps.facts()).transpose()?;
+        steps.all(await_return(renewed.as_ref().unwrap_or(facts), name, manages))?;
+        if manages { steps.run(&[name.to_owned()], &format!("rm -f {VACATED}")) } else { Ok(()) }
     }
 
     /// Restarts a daemon that has outlived its package.
@@ -314,12 +346,18 @@ impl Run<'_> {
     }
 
     fn start_managers(&self, name: &str, manages: bool, steps: &mut Steps<'_>) -> StepResult {
-        if self.has_other_units {
-            return Ok(());
-        }
-        let units = if manages { "cman.target rgmanager" } else { "cman.target" };
+        let units = match (self.has_other_units, manages) {
+            (true, false) => return Ok(()),
+            (true, true) => "rgmanager",
+            (false, false) => "cman.target",
+            (false, true) => "cman.target rgmanager",
+        };
         steps.run(&[name.to_owned()], &format!("systemctl start {units}"))
     }
+}
+
+fn is_vacated(name: &str, steps: &Steps<'_>) -> StepResult<bool> {
+    Ok(!steps.query(name, &format!("! test -e {VACATED} || echo yes"))?.is_empty())
 }
 
 /// Runs a restart as one step. It takes a while, so it is always announced.

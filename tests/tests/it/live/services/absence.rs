@@ -15,13 +15,14 @@ const PAGE: &str = "[Service]\nExecStart=/bin/sleep infinity\n";
 const SERVICE: &str = "<rm><service name=\"www\"><systemd unit=\"page.service\"><action \
                        name=\"status\" depth=\"*\" interval=\"1\"/></systemd></service></rm>";
 
-/// Stands in for Debian's program: there is one upgrade for each host.
+/// Stands in for Debian's program: there is one upgrade for each host. With `/root/fails`, the run
+/// of `cluster upgrade` ends after it.
 const APT: &str = "\
 #!/bin/sh
 case \" $* \" in
 *\" update \"*) ;;
 *\" -s \"*) test -e /root/upgraded || echo 'Inst clusterd' ;;
-*) touch /root/upgraded ;;
+*) touch /root/upgraded; ! rm /root/fails 2>/dev/null ;;
 esac
 ";
 
@@ -98,6 +99,16 @@ fn upgrade(hosts: &Machines, here: usize) {
     let _ = owner(hosts);
     let again = hosts.run_ok(here, "cluster upgrade");
     assert_eq!(again.matches(": up to date\n").count(), 2, "{again}");
+
+    // The next run finds no new package there, and a manager that the first one has stopped.
+    for host in 0..2 {
+        let _ = hosts.run_ok(host, "rm /root/upgraded && touch /root/fails");
+        assert_eq!(hosts.run(here, "cluster upgrade").code, Some(1));
+        let _ = hosts.run_ok(host, "! systemctl is-active rgmanager");
+        let _ = hosts.run_ok(here, "cluster upgrade");
+        let _ = hosts.run_ok(host, "systemctl is-active rgmanager");
+        let _ = owner(hosts);
+    }
 }
 
 /// Changes to a new key in the two steps of the manual, on the only running node.
