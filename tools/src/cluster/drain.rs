@@ -93,7 +93,10 @@ pub(super) fn await_return(facts: &Facts, node: &str, manages: bool) -> Vec<Step
 fn redundant_databases(view: &ServiceView) -> impl Iterator<Item = &String> {
     let has_successor =
         |name: &&String| view.services.database(name).is_some_and(|it| it.successor().is_some());
-    let running = view.services.services().iter().filter(|(_, it)| it.phase == Phase::Started);
+    // No standby starts in the maintenance mode.
+    let is_kept = !view.services.policies().maintenance;
+    let all = view.services.services().iter();
+    let running = all.filter(move |(_, it)| is_kept && it.phase == Phase::Started);
     running.map(|(name, _)| name).filter(has_successor)
 }
 

@@ -1,6 +1,7 @@
 //! The main loop of a keeper. It never waits for the server or a disk: tasks do that.
 
 mod duty;
+mod ladder;
 pub(crate) mod policy;
 mod stalls;
 mod state;

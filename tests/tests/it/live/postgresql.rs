@@ -413,10 +413,21 @@ fn a_standby_without_its_wal_or_its_control_file_is_copied_over_a_slow_network()
     site.expect(1, &format!("grep -c copying {LOG}"), 0, "2");
 
     let control = "/var/lib/postgresql/15/main/global/pg_control";
-    site.ok(1, &format!("{SIGNAL_SERVER} STOP; : >{control}; {SIGNAL_SERVER} KILL"));
+    site.ok(1, &format!("{SIGNAL_SERVER} STOP; truncate -s 100 {control}; {SIGNAL_SERVER} KILL"));
     site.until(1, &format!("test $(grep -c copying {LOG}) = 3"));
     assert_eq!(site.settle(), 0);
     assert_eq!(site.sql(1, "SELECT count(*) FROM numbers"), "4");
+}
+
+#[test]
+#[ignore = "root"]
+fn a_standby_with_a_frozen_receiver_restarts() {
+    let site = Site::new(Layout::Pair);
+    site.ok(1, &format!("kill -STOP $({})", psql("SELECT pid FROM pg_stat_wal_receiver")));
+    site.shows(0, "iscsi2: spare, .*it gets no WAL");
+    site.until(1, &format!("grep killing {LOG}"));
+    assert_eq!(site.settle(), 0);
+    site.expect(1, &format!("grep -c copying {LOG}"), 0, "1");
 }
 
 #[test]

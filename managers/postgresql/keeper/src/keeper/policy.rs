@@ -38,10 +38,6 @@ const START_TIMEOUT: Duration = Duration::from_secs(1800);
 /// After this time a standby stops its attempts to connect, each of which it logs.
 const PRIMARY_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// A primary commits once a second. A standby without new WAL for this long may need a repair.
-/// Only one without a connection shows where its WAL ends, if its attempts to connect are slow.
-const STALL_TIMEOUT: Duration = Duration::from_secs(10);
-
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum Task {
     Run(Goal),
@@ -125,9 +121,10 @@ impl State {
         self.seen.process.as_ref().is_some_and(|it| !it.is_managed)
     }
 
-    /// The package stops a server before it replaces the files, but the cluster starts it again.
+    /// Whether a restart would load an upgrade. The package stops the server before it replaces the
+    /// files, but the cluster starts it again.
     pub(super) fn is_outdated(&self) -> bool {
-        self.seen.process.as_ref().is_some_and(|it| it.is_outdated)
+        self.seen.process.as_ref().is_some_and(|it| it.is_outdated) && self.invalid_line().is_none()
     }
 
     fn start(&self, hint: Hint) -> Option<Task> {
@@ -280,17 +277,19 @@ impl State {
     }
 
     fn replicate(&self, hint: Hint) -> Option<Task> {
-        let sample = self.sample();
-        let is_stalled =
-            self.lasts(self.since.stalled, STALL_TIMEOUT) && sample.is_some_and(|it| !it.is_paused);
+        let is_overdue = self.ladder.is_due(self.now);
         if let Some(source) = self.source {
             let is_gone = self.lasts(self.since.no_primary, PRIMARY_TIMEOUT)
-                && sample.is_some_and(|it| !it.is_streaming);
-            let is_over = source != hint.names.primary.id || is_gone || is_stalled;
+                && self.sample().is_some_and(|it| !it.is_streaming);
+            let is_over = source != hint.names.primary.id || is_gone || is_overdue;
             return is_over.then_some(Task::Disconnect);
         }
-        let is_due = self.seen.process.is_some() && (!is_stalled || self.seen.position.is_some());
-        (is_due && self.verdict() == Some(Verdict::Follow)).then_some(Task::Follow)
+        // The end of its WAL may show that it needs a repair. Attempts to connect can hide it.
+        let is_judged = !self.ladder.is_stalled() || self.seen.position.is_some();
+        if self.seen.process.is_some() && is_judged && self.verdict() == Some(Verdict::Follow) {
+            return Some(Task::Follow);
+        }
+        is_overdue.then_some(Task::Kill)
     }
 
     fn verdict(&self) -> Option<Verdict> {
@@ -323,12 +322,12 @@ impl State {
         let Some(record) = self.me().and(self.record) else { return Some(Method::Copy) };
         let lacks_source = matches!(record.role, Role::Recovering(id) if id != primary.id);
         let fails = self.cannot_start() || self.lasts(self.since.starting, START_TIMEOUT);
+        let is_stuck = self.is_stuck_at_fork() || self.ladder.needs_copy();
         match self.verdict()? {
             Verdict::Rewind(fork) => Some(Method::Rewind(fork)),
             Verdict::Copy => Some(Method::Copy),
             Verdict::Follow | Verdict::Unknown => {
-                (lacks_source || self.is_stuck_at_fork() || fails && !self.has_recopied)
-                    .then_some(Method::Copy)
+                (lacks_source || is_stuck || fails && !self.has_recopied).then_some(Method::Copy)
             }
         }
     }

@@ -10,6 +10,7 @@ use postgresql::timeline::Lsn;
 use postgresql::view::{Activity, Loss};
 
 use super::duty::Duty;
+use super::ladder::Ladder;
 use super::stalls::Stalls;
 use crate::config::Config;
 use crate::group::Cluster;
@@ -70,6 +71,7 @@ pub(super) struct State {
     pub(super) duty: Duty,
     pub(super) writes: Writes,
     pub(super) stalls: Stalls,
+    pub(super) ladder: Ladder,
     pub(super) since: Since,
     /// Starts of the server since it last worked.
     pub(super) starts: u32,
@@ -102,8 +104,6 @@ pub(super) struct Since {
     pub(super) replayed: Option<Duration>,
     pub(super) frozen: Option<Duration>,
     pub(super) stopped: Option<Duration>,
-    /// A standby has neither received nor replayed WAL, although a primary runs.
-    pub(super) stalled: Option<Duration>,
     /// A local commit has not ended.
     pub(super) writing: Option<Duration>,
     /// The setting in force is not the written one.
@@ -138,10 +138,6 @@ impl State {
         {
             self.starts = 0;
         }
-        let end = |it: &Observation| it.sample.as_ref().map(|it| (it.lsn, it.received));
-        if end(&seen) != end(&self.seen) {
-            self.since.stalled = None;
-        }
         (self.seen, self.seen_at) = (seen, self.now);
         let awaited = self.register.key.as_ref().and_then(|it| it.1.names.partner);
         let awaited = awaited.map(Named::awaited).into_iter().chain([self.setting]);
@@ -160,6 +156,8 @@ impl State {
             (self.seen.sample, self.seen.error) = (None, Some("its disk hangs".to_owned()));
         }
         self.peers.retain(|_, (_, at)| now < *at + MAX_REPORT_AGE);
+        let goal = self.primary().map(|it| it.1.history.lsn);
+        self.ladder.update(now, self.seen.sample.as_ref(), goal);
         self.preferred.take_if(|it| now >= it.1);
         self.consent.take_if(|it| now >= it.1);
         if std::mem::replace(&mut self.writes, writes).begun != writes.begun {
@@ -174,7 +172,6 @@ impl State {
             replayed: since(self.since.replayed, self.sample().is_some_and(is_at_end)),
             frozen: since(self.since.frozen, is_frozen),
             stopped: since(self.since.stopped, !self.seen.is_running),
-            stalled: since(self.since.stalled, self.sample().and(self.primary()).is_some()),
             writing: since(self.since.writing, writes.begun > writes.ended),
             no_primary: since(self.since.no_primary, self.primary().is_none()),
             mismatch: self.since.mismatch,

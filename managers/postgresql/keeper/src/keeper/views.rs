@@ -15,6 +15,7 @@ use crate::report::{Primary, Report};
 use crate::server::repair::Method;
 use crate::server::settings::OVERRIDDEN;
 
+const STALLED: &str = "it gets no WAL from the primary: check the network and the server's log";
 const OUTDATED: &str = "it runs the program from before an upgrade: restart the service";
 
 /// The `application_name` of a repair on a node.
@@ -23,7 +24,7 @@ pub(super) fn repair_name(node: u32) -> String {
 }
 
 impl State {
-    fn invalid_line(&self) -> Option<String> {
+    pub(super) fn invalid_line(&self) -> Option<String> {
         self.sample().and(self.seen.details.ignored_line.clone())
     }
 
@@ -56,6 +57,7 @@ impl State {
             .or_else(|| refusal.map(|it| it.why.clone()))
             .or_else(failed)
             .or_else(|| self.ignored_file())
+            .or_else(|| self.primary().filter(|_| self.ladder.is_stalled()).map(|_| STALLED.into()))
             .or_else(|| (self.leads() && self.is_outdated()).then(|| OUTDATED.to_owned()))
             .filter(|_| self.holds(self.cluster.node))
     }

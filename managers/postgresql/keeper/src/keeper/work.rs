@@ -15,6 +15,7 @@ use tracing::info;
 
 use super::Keeper;
 use super::duty::Duty;
+use super::ladder::Ladder;
 use super::policy::Task;
 use super::views::repair_name;
 use crate::error::{Error, Result};
@@ -101,6 +102,9 @@ impl Keeper {
             && let Some(task) = state.next_task()
         {
             (self.work.task, self.work.primary) = (Some(task.clone()), primary);
+            if matches!(task, Task::Disconnect | Task::Kill) {
+                self.state.ladder.climb(self.state.now);
+            }
             if let Err(why) = self.begin(task) {
                 self.end_work(Err(why));
             }
@@ -255,7 +259,6 @@ impl Keeper {
     }
 
     fn follow(&mut self) -> Result {
-        self.state.since.stalled = None;
         let (state, server, store) = (&self.state, self.server()?, self.store.clone());
         let ((named, primary), old) =
             state.primary().zip(state.own_record()).ok_or_else(|| missing("the primary"))?;
@@ -364,6 +367,7 @@ impl Keeper {
                 } else if let Some(Task::Repair(method)) = self.work.task {
                     self.state.has_recopied |= method == Method::Copy;
                     (self.state.starts, self.state.files) = (0, None);
+                    self.state.ladder = Ladder::default();
                 } else if let Some(Task::Run(Goal::Pair(Named { node, .. }))) = self.work.task {
                     info!("{}: node {node} has every commit", self.place.instance);
                 }

@@ -19,6 +19,7 @@ const FIRST_USER_OID: u32 = 16_384;
 const POSTGRES_DATABASE: &str = "base/5";
 
 const CONTROL: &str = "global/pg_control";
+const CONTROL_LEN: usize = 8192;
 const STANDBY_SIGNAL: &str = "standby.signal";
 
 /// Differs after a directory was copied or restored, even with the same content.
@@ -67,13 +68,13 @@ pub(crate) fn names(directory: &Path) -> Result<Vec<String>> {
 pub(crate) fn read(directory: &Path) -> Result<Option<Data>> {
     let path = directory.join(CONTROL);
     let Some(mut control) = optional(&path, fs::File::open(&path))? else { return Ok(None) };
-    let (mut words, file) = ([[0; 8]; 5], control.metadata().map_err(at(&path))?);
+    let (mut words, file) = ([[0; 8]; CONTROL_LEN / 8], control.metadata().map_err(at(&path))?);
     match control.read_exact(words.as_flattened_mut()) {
         Err(why) if why.kind() == std::io::ErrorKind::UnexpectedEof => return Ok(None),
         result => result.map_err(at(&path))?,
     }
     // `ControlFileData` begins alike in all supported versions.
-    let [system, _versions, _state, _time, checkpoint] = words.map(u64::from_ne_bytes);
+    let [system, _versions, _state, _time, checkpoint, ..] = words.map(u64::from_ne_bytes);
     let has_own = |part: &str| -> Result<bool> {
         let is_own = |name: &String| name.parse().is_ok_and(|it: u32| it >= FIRST_USER_OID);
         Ok(names(&directory.join(part))?.iter().any(is_own))

@@ -104,7 +104,7 @@ impl Place {
         format!(
             "host={hosts} port={} user={ROLE} dbname=postgres passfile='{}' \
              application_name={name} \
-             sslmode=require channel_binding=require connect_timeout=2 tcp_user_timeout=5000 \
+             sslmode=require channel_binding=require connect_timeout=30 tcp_user_timeout=5000 \
              keepalives_idle=2 keepalives_interval=1 \
              options='-c wal_sender_timeout=10s -c tcp_user_timeout=30s'",
             primary.port,
