@@ -27,6 +27,13 @@ const DISKS: [(&str, u64); 3] = [("shared", 1024), ("volumes", 512), ("requests"
 /// Timeout for a boot or a command. Emulated processors are slow.
 const TIMEOUT: Duration = Duration::from_secs(600);
 
+/// With more features, programs choose instructions that the emulator runs slowly.
+const PROCESSOR: &str = "qemu64,+ssse3,+sse4.1,+sse4.2,+popcnt,+aes,+pclmulqdq,+rdrand";
+
+/// With random addresses, the emulator would translate each program again at each start.
+const KERNEL_OPTIONS: &str =
+    "root=/dev/vda rw console=ttyS0 quiet net.ifnames=0 norandmaps mitigations=off init_on_alloc=0";
+
 /// Two machines, `node1` and `node2`.
 #[derive(Clone, Debug)]
 pub struct Machines {
@@ -146,8 +153,9 @@ impl Machines {
         };
         let disks: String = DISKS.map(disk).concat();
         let arguments = format!(
-            "qemu-system-x86_64 -accel {accelerator} -cpu max -m 1024 -nodefaults -display none \
-             -serial file:{node}.console -monitor unix:{node}.monitor,server=on,wait=off \
+            "qemu-system-x86_64 -accel {accelerator} -cpu {PROCESSOR} -m 1024 -nodefaults \
+             -display none -serial file:{node}.console \
+             -monitor unix:{node}.monitor,server=on,wait=off \
              -chardev stdio,id=events -mon chardev=events,mode=control \
              -kernel vmlinuz -initrd initrd.img -device i6300esb \
              -drive file={node},format=raw,if=virtio,cache=unsafe -device virtio-scsi-pci {disks} \
@@ -158,8 +166,7 @@ impl Machines {
              -netdev socket,id=storage,mcast=230.0.0.1:7002,localaddr=127.0.0.1 \
              -device virtio-net-pci,netdev=storage,mac=52:54:00:00:02:0{number} -append"
         );
-        let kernel =
-            format!("root=/dev/vda rw console=ttyS0 quiet net.ifnames=0 systemd.hostname={node}");
+        let kernel = format!("{KERNEL_OPTIONS} systemd.hostname={node}");
         qemu.args(arguments.split_whitespace()).arg(kernel).current_dir(&self.switch.dir);
         let log = File::create(self.switch.dir.join(format!("{node}.log")))?;
         let mut process =

@@ -79,6 +79,7 @@ pub(super) fn test(machines: &Machines) -> io::Result<()> {
     machines.power_off("node2");
     writers.commit(COMMITS)?;
     machines.power_off("node1");
+    // Both boot at once.
     on_both(machines, "true")?;
     NODES.into_iter().try_for_each(|node| boot(machines, node))?;
     settle(machines, &mut writers, "node1")?;
