@@ -18,15 +18,17 @@ use super::adopt::{self, Abandoned, Restarts};
 use super::backend::{Inspect, RealCluster};
 use super::command::{Checked, Detail, Status, Step};
 use super::condition::Condition;
+use super::diagnosis::files::{has_corosync_conf, unusable};
 use super::drain::{await_return, vacate};
 use super::execute::FailedStep;
 use super::finding::{Finding, list};
 use super::flags::AbsenceOptions;
+use super::host_report::ReportRequest;
 use super::plan::HostTask;
 use super::remote::{RemoteError, hostname};
 use super::source::uses_corosync_conf;
 use super::steps::{StepResult, Steps};
-use super::{NAME, Session, gate, live};
+use super::{NAME, Session, collect, gate, live};
 use crate::loader::Environment;
 
 /// Packages of the cluster. Those that a node does not have are not installed.
@@ -153,9 +155,20 @@ fn has_pacemaker(facts: &Facts) -> bool {
 }
 
 /// Fails if the cluster cannot be upgraded. Returns the settings whose meaning changes.
-fn check(cluster: &dyn Inspect, facts: &Facts, members: &[String]) -> Checked<Vec<Finding>> {
+fn check(cluster: &RealCluster, facts: &Facts, members: &[String]) -> Checked<Vec<Finding>> {
     require_upgradable(cluster, members)?;
+    require_valid_files(cluster, members)?;
     Ok(changes::pending(facts)?)
+}
+
+/// Fails if a daemon would not start again, because its `cluster.conf` was edited since its start.
+fn require_valid_files(cluster: &RealCluster, members: &[String]) -> Checked<()> {
+    let (hosts, mut found) = collect::reports(&cluster.remote, members, &ReportRequest::default());
+    for host in hosts.iter().filter(|it| !it.report.in_directory && !has_corosync_conf(it)) {
+        let text = host.report.conf.as_ref();
+        found.extend(text.and_then(|it| unusable(it, std::slice::from_ref(&host.name))));
+    }
+    if found.is_empty() { Ok(()) } else { Err(found) }
 }
 
 /// Fails unless all members have found that the running cluster would survive the upgrade.

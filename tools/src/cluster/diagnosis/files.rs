@@ -109,7 +109,7 @@ fn differs(nodes: &[String], its: &NameAndVersion, usual: &NameAndVersion) -> Fi
     }
 }
 
-pub(super) fn has_corosync_conf(host: &Host) -> bool {
+pub(in crate::cluster) fn has_corosync_conf(host: &Host) -> bool {
     host.report.conf.as_ref().is_some_and(|text| is_corosync("", text.as_bytes()))
 }
 
@@ -147,7 +147,7 @@ fn corosync_files(hosts: &[Host]) -> Vec<Finding> {
 }
 
 /// The errors of an invalid configuration.
-fn unusable(text: &str, nodes: &[String]) -> Option<Finding> {
+pub(in crate::cluster) fn unusable(text: &str, nodes: &[String]) -> Option<Finding> {
     let name = if is_corosync("", text.as_bytes()) { "corosync.conf" } else { "cluster.conf" };
     let problems = configuration(name, text.as_bytes()).err()?;
     let errors = problems.iter().filter(|problem| problem.severity == Severity::Error);

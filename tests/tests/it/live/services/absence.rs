@@ -90,6 +90,12 @@ fn nodes_leave_and_return_after_their_services_have_moved() {
 
 /// Upgrades both hosts. Each is a member again before the other one leaves.
 fn upgrade(hosts: &Machines, here: usize) {
+    let conf = "/etc/cluster/cluster.conf";
+    let _ = hosts.run_ok(1 - here, &format!("cp {conf} /root/valid && echo '<typo' >>{conf}"));
+    let refused = hosts.run(here, "cluster upgrade 2>&1");
+    assert!(refused.code == Some(3) && refused.stdout.contains("correct the file"), "{refused:?}");
+    let _ = hosts.run_ok(1 - here, &format!("! test -e /root/upgraded && cp /root/valid {conf}"));
+
     let output = hosts.run_ok(here, "cluster upgrade");
     let steps = output.matches("waiting until the services of iscsi").count();
     assert_eq!(steps, 2, "the services move before each upgrade: {output}");
