@@ -130,7 +130,7 @@ fn remove(draft: &mut Draft, name: &str) -> Checked<Plan> {
     let primary = service.primary(draft.editor.tree());
     plan::remove(&mut draft.editor, &service)?;
     let (id, view) = (service.id(), live::services(&draft.facts)?);
-    let objections = gate::databases::invalid_primary(view, &id);
+    let objections = gate::databases::invalid_primary(&draft.cluster, view, &id);
     if !draft.force && !objections.is_empty() {
         return Err(objections);
     }

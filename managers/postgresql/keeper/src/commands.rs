@@ -13,10 +13,14 @@ use crate::NAME;
 use crate::error::{Error, Result, optional};
 use crate::record::{Lineage, Record, Role, Store, new_id, random};
 use crate::server::psql::Session;
+use crate::server::startable::invalid_rule;
 use crate::server::{Place, ROLE, Server, call, host, output};
 
 /// Time for the register to make its first record.
 const REGISTER_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// A check must not hold up a move away from a server that hangs.
+const CHECK_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The functions that `pg_rewind` calls.
 const REWIND_FUNCTIONS: &str = "pg_ls_dir(text, boolean, boolean), pg_stat_file(text, boolean), \
@@ -64,6 +68,27 @@ async fn connect(server: &Server) -> Result<Session> {
     let process = server.process().await?;
     let stopped = || Error::Obstacle(format!("{} does not run", server.place.instance));
     Session::open(server, &process.ok_or_else(stopped)?)
+}
+
+/// Prints nothing if no error is found.
+pub(crate) async fn check(place: &Place) -> Result {
+    let started = place.last_started()?.ok_or_else(|| Error::Obstacle("it has not run".into()))?;
+    let find = async {
+        if let Err(why) = started.check_settings().await {
+            return Ok(Some(why.to_string()));
+        }
+        let mut session = connect(&started).await?;
+        match invalid_rule(&mut session).await {
+            // The server cannot read the file.
+            Err(why) if !session.has_ended() => Ok(Some(why.to_string())),
+            found => Ok::<_, Error>(found?.map(|line| format!("{line} has an error"))),
+        }
+    };
+    let late = |_| Error::Obstacle("the server or its disk does not answer".to_owned());
+    if let Some(why) = tokio::time::timeout(CHECK_TIMEOUT, find).await.map_err(late)?? {
+        println!("{why}");
+    }
+    Ok(())
 }
 
 /// Makes the role for the standbys, and records this server as the primary. The server does not

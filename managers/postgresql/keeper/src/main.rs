@@ -37,19 +37,21 @@ const USAGE: &str = "\
 Usage: cluster-postgresql COMMAND VERSION/NAME
 
   inspect  Print as JSON why this host cannot have a copy.
+  check    Print why the running server would not start again, if its files have an error.
   convert  Record the running server of this host as the primary.
   release  Leave a plain server on the primary, or a stopped one on a standby.
   forget   Forget the primary of a removed service, so that another copy can be added.
   keep     Keep the copy. rgmanager starts this as cluster-postgresql@.service.
   exec     Run the server. Its unit does this.
 
-cluster service add and cluster service remove run the first three.
+The command cluster runs the first four.
 ";
 
 async fn run(command: &str, instance: Instance, rest: &[&str]) -> Option<Result> {
     let place = Place { instance, paths: HostPaths::of_process() };
     Some(match (command, rest) {
         ("inspect", [] | [_]) => commands::inspect(&place, rest.first().copied()).await,
+        ("check", []) => commands::check(&place).await,
         ("convert", []) => commands::convert(&place).await,
         ("release", []) => commands::release(&place).await,
         ("forget", []) => commands::forget(&place),

@@ -12,6 +12,7 @@ pub(crate) mod psql;
 pub(crate) mod reloads;
 pub(crate) mod repair;
 pub(crate) mod settings;
+pub(crate) mod startable;
 pub(crate) mod unit;
 pub(crate) mod wal;
 

@@ -230,6 +230,7 @@ fn a_restored_primary_yields_to_its_partner_and_a_blocked_one_goes_on() {
     site.until(0, &format!("! kill -TERM {}", server.trim()));
     assert!(clients.commit(20) && site.settle() == 0);
     site.ok(0, "chmod 0 /etc/postgresql/15/main/pg_hba.conf");
+    site.expect(0, "cluster service restart db", 3, "pg_hba.conf");
     site.shows(0, "iscsi1: primary, serving: .*pg_hba.conf");
     site.power_off(1);
     site.sql(0, "BEGIN; LOCK pg_authid, pg_shdescription; INSERT INTO numbers VALUES (-1); COMMIT");
@@ -303,7 +304,7 @@ fn a_typo_in_the_files_of_both_servers_stops_no_failover() {
     site.shows(0, "iscsi1: spare, not streaming");
     site.expect(0, "cluster status | grep -c accept-loss", 1, "0");
     // Only the server can find this error.
-    site.hosts.write(1, &site.line(typo), "ssl_cert_file = '/missing'\n");
+    site.hosts.write(1, &site.line(typo), "ssl_cert_file = '/dev/null'\n");
     site.ok(1, "! cluster service enable db");
     site.until(0, "cluster status | grep 'first try to repair it on iscsi2 .*has the cause'");
     site.hosts.write(1, &site.line(typo), valid);
@@ -417,6 +418,36 @@ fn a_standby_without_its_wal_or_its_control_file_is_copied_over_a_slow_network()
     site.until(1, &format!("test $(grep -c copying {LOG}) = 3"));
     assert_eq!(site.settle(), 0);
     assert_eq!(site.sql(1, "SELECT count(*) FROM numbers"), "4");
+}
+
+#[test]
+#[ignore = "root"]
+fn a_restart_checks_the_files_as_they_are_now() {
+    let site = Site::new(Layout::Pair);
+    let (etc, restart) = ("/etc/postgresql/15/main", "cluster service restart db");
+    let write = |line: &str| format!("echo \"{line}\" >{etc}/conf.d/new.conf");
+    for (line, text) in [
+        ("work_mme = 1", "work_mme"),
+        ("shared_preload_libraries = pg_stat_statement", "pg_stat_statement is missing"),
+        ("ssl_cert_file = '/missing'", "/missing: No such file"),
+    ] {
+        site.expect(0, &format!("{}; {restart}", write(line)), 3, text);
+    }
+    let valid = write("shared_preload_libraries = 'pg_stat_statements, \\$libdir/auto_explain'");
+    site.ok(0, &format!("{valid}; echo hots all all samenet trust >>{etc}/pg_hba.conf"));
+    site.expect(1, restart, 3, "pg_hba.conf, line");
+    site.expect(0, &format!("sed -i /^hots/d {etc}/pg_hba.conf; {restart}"), 0, "on iscsi1");
+
+    // A copy would not help a standby with such an error.
+    site.ok(0, "cluster service change db --postgresql 15/main,min_copies=2");
+    site.ok(1, &format!("{}; {SIGNAL_SERVER} KILL", write("ssl_cert_file = '/missing'")));
+    site.until(1, &format!("test $(grep -c 'starting the server' {LOG}) -gt 5"));
+    site.shows(0, "iscsi1: primary, serving: all commits wait");
+    site.ok(0, "cluster service change db --postgresql 15/main,min_copies=1");
+    site.sql(0, "INSERT INTO numbers VALUES (-1)");
+    site.ok(1, &valid);
+    assert_eq!(site.settle(), 0);
+    site.expect(1, &format!("grep -c copying {LOG}"), 0, "1");
 }
 
 #[test]

@@ -25,7 +25,8 @@ pub(super) struct Ladder {
     since: Duration,
     /// Since the last progress.
     steps: u32,
-    /// Without a connection, a copy would fail too.
+    was_streaming: bool,
+    /// Whether it has made a new connection since the first step. Otherwise a copy would fail too.
     has_connected: bool,
 }
 
@@ -44,18 +45,17 @@ impl Ladder {
             // After a restart, it replays the same WAL again.
             self.since = now;
         }
-        self.has_connected |= sample.is_streaming && self.is_stalled();
+        let was_streaming = std::mem::replace(&mut self.was_streaming, sample.is_streaming);
+        self.has_connected |= sample.is_streaming && !was_streaming && self.is_stalled();
     }
 
     pub(super) fn is_due(&self, now: Duration) -> bool {
         now >= self.since + FIRST_TIMEOUT * (1 << self.steps.min(MAX_STEPS))
     }
 
-    /// Counts a disconnection or a restart as a step, if one is due.
-    pub(super) fn climb(&mut self, now: Duration) {
-        if self.is_due(now) {
-            (self.since, self.steps) = (now, self.steps.saturating_add(1));
-        }
+    /// Counts a disconnection or a restart that was due.
+    pub(super) const fn climb(&mut self, now: Duration) {
+        (self.since, self.steps) = (now, self.steps.saturating_add(1));
     }
 
     pub(super) const fn is_stalled(&self) -> bool {
@@ -79,8 +79,10 @@ mod tests {
         for second in 0..1800 {
             let now = Duration::from_secs(second);
             ladder.update(now, Some(&sample_at(second)), Some(1 << 20));
-            steps.extend(ladder.is_due(now).then_some(second));
-            ladder.climb(now);
+            if ladder.is_due(now) {
+                steps.push(second);
+                ladder.climb(now);
+            }
         }
         (steps, ladder.needs_copy())
     }
@@ -90,9 +92,9 @@ mod tests {
         let at = |lsn, is_streaming| Sample { lsn, is_streaming, ..Sample::default() };
         let all = vec![10, 30, 70, 150, 310, 630, 1270];
         assert_eq!(steps(|second| at(7, second % 50 == 0)), (all.clone(), true));
-        assert_eq!(steps(|second| at(7, second == 0)), (all, false), "the port is cut");
+        assert_eq!(steps(|second| at(7, second < 12)), (all, false), "the port is cut");
         // Each restart replays the same WAL.
-        assert!(steps(|second| at(if second % 1000 == 20 { 1 } else { 7 }, true)).1);
+        assert!(steps(|second| if second == 20 { at(1, false) } else { at(7, true) }).1);
         assert_eq!(steps(|second| at(7 + second.saturating_sub(60), true)), (vec![10, 30], false));
         for sample_at in [
             |second| Sample { received: Some(second), ..Sample::default() },

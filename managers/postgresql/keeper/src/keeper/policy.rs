@@ -289,7 +289,7 @@ impl State {
         if self.seen.process.is_some() && is_judged && self.verdict() == Some(Verdict::Follow) {
             return Some(Task::Follow);
         }
-        is_overdue.then_some(Task::Kill)
+        (is_overdue && self.invalid_line().is_none()).then_some(Task::Kill)
     }
 
     fn verdict(&self) -> Option<Verdict> {

@@ -16,6 +16,7 @@ use crate::server::repair::Method;
 use crate::server::settings::OVERRIDDEN;
 
 const STALLED: &str = "it gets no WAL from the primary: check the network and the server's log";
+const WAITING: &str = "all commits wait for a standby: start one, or change min_copies to 1";
 const OUTDATED: &str = "it runs the program from before an upgrade: restart the service";
 
 /// The `application_name` of a repair on a node.
@@ -31,6 +32,13 @@ impl State {
     fn ignored_file(&self) -> Option<String> {
         let line = self.invalid_line()?;
         Some(format!("{line} has an error, so the server cannot restart: correct it"))
+    }
+
+    fn awaits_standby(&self) -> bool {
+        let partner = self.register.hint().and_then(|it| it.names.partner);
+        self.leads()
+            && self.config().is_some_and(|it| !it.may_go_alone)
+            && partner.is_none_or(|it| self.is_lost(it))
     }
 
     pub(super) fn problem(&self) -> Option<String> {
@@ -56,6 +64,7 @@ impl State {
         problem
             .or_else(|| refusal.map(|it| it.why.clone()))
             .or_else(failed)
+            .or_else(|| self.awaits_standby().then(|| WAITING.to_owned()))
             .or_else(|| self.ignored_file())
             .or_else(|| self.primary().filter(|_| self.ladder.is_stalled()).map(|_| STALLED.into()))
             .or_else(|| (self.leads() && self.is_outdated()).then(|| OUTDATED.to_owned()))

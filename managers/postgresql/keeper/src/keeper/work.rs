@@ -102,8 +102,10 @@ impl Keeper {
             && let Some(task) = state.next_task()
         {
             (self.work.task, self.work.primary) = (Some(task.clone()), primary);
-            if matches!(task, Task::Disconnect | Task::Kill) {
+            if matches!(task, Task::Disconnect | Task::Kill) && state.ladder.is_due(state.now) {
                 self.state.ladder.climb(self.state.now);
+                // The server has answered, so its start has not failed.
+                self.state.starts = 0;
             }
             if let Err(why) = self.begin(task) {
                 self.end_work(Err(why));
@@ -367,7 +369,6 @@ impl Keeper {
                 } else if let Some(Task::Repair(method)) = self.work.task {
                     self.state.has_recopied |= method == Method::Copy;
                     (self.state.starts, self.state.files) = (0, None);
-                    self.state.ladder = Ladder::default();
                 } else if let Some(Task::Run(Goal::Pair(Named { node, .. }))) = self.work.task {
                     info!("{}: node {node} has every commit", self.place.instance);
                 }
@@ -389,6 +390,9 @@ impl Keeper {
         if let (Err(_), Some(Task::Run(Goal::Pair(standby)))) = (&result, &work.task) {
             (state.pair_at, state.unpaired) = (state.now + PAIR_DELAY, Some(standby.node));
             state.preferred = None;
+        }
+        if let Some(Task::Repair(_)) = work.task {
+            state.ladder = Ladder::default();
         }
         // The next attempt asks for the present files and needs of the primary.
         state.files.take_if(|_| result.is_err());

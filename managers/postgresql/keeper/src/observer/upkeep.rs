@@ -15,6 +15,7 @@ use crate::server::Server;
 use crate::server::launch::LIMITS;
 use crate::server::psql::Session;
 use crate::server::settings::slot;
+use crate::server::startable::invalid_rule;
 use crate::server::unit::Process;
 
 #[derive(Clone, PartialEq, Eq, Debug, Default, Deserialize)]
@@ -36,11 +37,6 @@ pub(crate) struct Details {
 
 /// The own slots.
 const SLOTS: &str = "pg_replication_slots WHERE slot_name ~ '^cluster_[0-9]{1,9}$'";
-
-/// PostgreSQL 15 includes no other files, and has no column `file_name`.
-const INVALID_RULE: &str = "SELECT coalesce(to_jsonb(rule) ->> 'file_name',
-        current_setting('hba_file')) || ', line ' || line_number
-    FROM pg_hba_file_rules rule WHERE error IS NOT NULL LIMIT 1";
 
 /// Settings that differ by design.
 const LOCAL: &str = "'synchronous_standby_names', 'primary_conninfo', 'primary_slot_name', \
@@ -75,7 +71,7 @@ pub(super) async fn run(
     let log = read_log(session, sample).await.map(|it| *details = it);
     let settings = read_settings(session).await.map(|it| details.settings = it);
     // The query fails for an unreadable file, which the one for the settings has reported.
-    let invalid_rule = session.get(INVALID_RULE).await.unwrap_or_default();
+    let invalid_rule = invalid_rule(session).await.unwrap_or_default();
     details.ignored_line = server.place.ignored_line().or(invalid_rule);
     log.and(reloads).and(slots).and(settings)
 }

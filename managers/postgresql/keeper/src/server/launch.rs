@@ -62,8 +62,13 @@ const SLOT_SHARE: u64 = 8;
 
 /// Returns only after a failure.
 pub(crate) async fn exec(place: &Place) -> Result {
-    let settings = settings(place).await.inspect_err(|why| drop(note_refusal(place, why)))?;
-    place.remove_volatile(REFUSAL)?;
+    let note = |why: &Error| drop(note_refusal(place, why));
+    let settings = settings(place).await.inspect_err(note)?;
+    // The server decides whether it starts. If it does not, this shows that a copy would not help.
+    match place.require_server().await?.check_settings().await {
+        Ok(()) => place.remove_volatile(REFUSAL)?,
+        Err(why) => note(&why),
+    }
     let mut command = Command::new("/usr/bin/pg_ctlcluster");
     command.args(["--skip-systemctl-redirect", "--foreground", "--stdlog"]);
     for setting in settings {
