@@ -220,7 +220,7 @@ fn compare_throughput(site: &Site) {
              systemctl kill -s {signal} --kill-who=main cluster-postgresql@15-main"
         );
         site.nodes().for_each(|host| drop(site.ok(host, &keepers)));
-        let rate = pgbench(site, port, "-c 8 -T 5 | sed -n 's/^tps = \\([0-9.]*\\).*/\\1/p'");
+        let rate = pgbench(site, port, "-c 8 -T 5 2>&1 | sed -n 's/^tps = \\([0-9.]*\\).*/\\1/p'");
         rate.trim().parse::<f64>().expect("pgbench prints it")
     };
     [5432, 5433].into_iter().for_each(|port| drop(pgbench(site, port, "-iqs 8")));
