@@ -331,6 +331,11 @@ impl Keeper {
             }
             Action::Erase => {
                 let (repair, place) = (self.plan_repair()?, self.place.clone());
+                let line = match repair.method {
+                    Method::Copy => "copying the data of the primary",
+                    Method::Rewind(_) => "rewinding this copy",
+                };
+                info!("{}: {line}", place.instance);
                 self.work.spawn(async move { repair.run(&place, &store).await });
             }
         }
@@ -405,7 +410,7 @@ fn missing(what: &str) -> Error {
     Error::Obstacle(format!("{what} is missing"))
 }
 
-/// The line of a task in the log.
+/// The line of a task in the log. A repair has its own, once its swap has succeeded.
 fn describe(task: &Task) -> Option<String> {
     let line = match task {
         Task::Run(Goal::Pair(it)) => return Some(format!("making node {} the partner", it.node)),
@@ -414,15 +419,15 @@ fn describe(task: &Task) -> Option<String> {
         Task::Run(Goal::GoAlone) => "continuing without a partner",
         Task::Run(Goal::Wait) => "dropping the partner; commits wait",
         Task::Run(Goal::Demote) => "making this copy a standby",
-        Task::Run(Goal::Repair) | Task::Repair(Method::Copy) => "copying the data of the primary",
-        Task::Repair(Method::Rewind(_)) => "rewinding this copy",
         Task::Start => "starting the server",
         Task::Stop => "stopping the server",
         Task::Kill => "killing the server",
         Task::Follow => "following the primary",
         Task::Adopt => "the data or this host was replaced or restored, so the copy gets a new id",
         Task::AcceptLoss => "an operator has accepted the loss; this copy continues",
-        Task::Disconnect
+        Task::Run(Goal::Repair)
+        | Task::Repair(_)
+        | Task::Disconnect
         | Task::RemoveOverrides
         | Task::Store(_)
         | Task::NoteCheckpoint(_)
