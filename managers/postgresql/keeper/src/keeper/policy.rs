@@ -121,8 +121,8 @@ impl State {
         self.seen.process.as_ref().is_some_and(|it| !it.is_managed)
     }
 
-    /// Whether a restart would load an upgrade. The package stops the server before it replaces the
-    /// files, but the cluster starts it again.
+    /// Whether a restart would load an upgraded program. During a package upgrade, the keeper may
+    /// restart the stopped server before `dpkg` has replaced its files.
     pub(super) fn is_outdated(&self) -> bool {
         self.seen.process.as_ref().is_some_and(|it| it.is_outdated) && self.invalid_line().is_none()
     }
