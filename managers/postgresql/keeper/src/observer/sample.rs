@@ -78,11 +78,11 @@ const SAMPLE: &str = "
 
 impl Sample {
     pub(super) async fn take(session: &mut Session) -> Result<Self> {
-        let mut sample: Self = session.get(SAMPLE).await?;
+        let mut sample: Self = session.get_prepared("sample", SAMPLE).await?;
         if sample.is_streaming {
             let token = format!("shobj_description(to_regrole('{ROLE}'), 'pg_authid')");
             // A locked catalog only delays a pairing.
-            sample.token = session.get(&token).await.unwrap_or_default();
+            sample.token = session.get_prepared("token", &token).await.unwrap_or_default();
         }
         Ok(sample)
     }

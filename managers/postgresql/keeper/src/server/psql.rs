@@ -32,6 +32,8 @@ pub(crate) struct Session {
     /// The rows and the errors.
     output: Lines<BufReader<Receiver>>,
     has_ended: bool,
+    /// The names of the prepared statements.
+    prepared: Vec<&'static str>,
 }
 
 impl Server {
@@ -66,7 +68,7 @@ impl Session {
             .spawn()?;
         let input = child.stdin.take().expect("it is a pipe");
         let output = BufReader::new(Receiver::from_owned_fd(output.into())?).lines();
-        Ok(Self { _child: child, input, output, has_ended: false })
+        Ok(Self { _child: child, input, output, has_ended: false, prepared: Vec::new() })
     }
 
     /// Whether the connection is lost. It outlasts the error of a statement.
@@ -76,8 +78,24 @@ impl Session {
 
     /// The result of an SQL expression.
     pub(crate) async fn get<T: DeserializeOwned>(&mut self, expression: &str) -> Result<T> {
-        let rows = self.ask(&format!("SELECT coalesce(to_jsonb(({expression})), 'null')")).await?;
-        Ok(serde_json::from_str(rows.last().map_or("", String::as_str))?)
+        self.read(&select(expression)).await
+    }
+
+    /// Like [`Self::get`], as a prepared statement. Planning takes longer than these queries do.
+    pub(crate) async fn get_prepared<T: DeserializeOwned>(
+        &mut self,
+        name: &'static str,
+        expression: &str,
+    ) -> Result<T> {
+        if !self.prepared.contains(&name) {
+            self.ask(&format!("PREPARE {name} AS {}", select(expression))).await?;
+            self.prepared.push(name);
+        }
+        self.read(&format!("EXECUTE {name}")).await
+    }
+
+    async fn read<T: DeserializeOwned>(&mut self, query: &str) -> Result<T> {
+        Ok(serde_json::from_str(self.ask(query).await?.last().map_or("", String::as_str))?)
     }
 
     /// Runs statements in one transaction, and ignores their rows.
@@ -102,6 +120,10 @@ impl Session {
         }
         Err(Error::Program("psql".to_owned(), agents::reason(&lines.join("\n"))))
     }
+}
+
+fn select(expression: &str) -> String {
+    format!("SELECT coalesce(to_jsonb(({expression})), 'null')")
 }
 
 fn variables(process: &Process) -> Vec<(String, String)> {
