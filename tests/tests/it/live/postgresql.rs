@@ -335,6 +335,20 @@ fn a_typo_in_the_files_of_both_servers_stops_no_failover() {
     site.verify(clients);
 }
 
+#[test]
+#[ignore = "root"]
+fn a_restart_fails_if_the_partner_has_to_take_over() {
+    let site = Site::new(Layout::Pair);
+    let (clients, file) = (site.clients(), "/etc/postgresql/15/main/conf.d/typo.conf");
+    // Only the server can find this error.
+    site.hosts.write(0, &site.line(file), "ssl_cert_file = '/dev/null'\n");
+    site.expect(0, "cluster service restart db", 1, "runs on iscsi2, because it did not start");
+    assert!(clients.commit(20), "{}", site.story());
+    site.expect(0, "cluster service show db", 0, "its last start there has failed");
+    site.ok(0, &format!("rm {file} && cluster service clear db"));
+    site.verify(clients);
+}
+
 /// The backups are from after the last checkpoint, so they have the same `pg_control`.
 #[test]
 #[ignore = "root"]

@@ -118,6 +118,7 @@ fn plan_request(
     plan.steps.extend(requests(&names, operation, is_clone, waits));
     plan.steps
         .extend(target.map(|it| Step::Wait(Condition::RunsOn(name.clone(), it.name.clone()))));
+    plan.steps.extend((verb == Verb::Restart).then(|| require_same_nodes(view, &names)));
     if verb == Verb::Unfreeze {
         // An earlier run may have unfrozen some parts, and ended before the result.
         let names = parts(view, &name).map(|(part, _)| part.clone()).collect();
@@ -199,6 +200,27 @@ fn requests(names: &[String], operation: Operation, is_clone: bool, waits: bool)
         // A failed restart ends the command, so that the other instances keep running.
         std::iter::once(settled()).chain(names.iter().flat_map(request)).collect()
     }
+}
+
+/// Fails if the restart of one of these services has ended on another node.
+fn require_same_nodes(view: &ServiceView, names: &[String]) -> Step {
+    let owner = |view: &ServiceView, name: &str| view.services.services().get(name)?.owner;
+    let before = names.iter().filter_map(|name| Some((name.clone(), owner(view, name)?)));
+    let before = Vec::from_iter(before);
+    Step::later(move |cluster| {
+        let facts = cluster.facts()?;
+        let view = live::services(&facts)?;
+        let moved = |(name, old): &(String, u32)| {
+            let new = owner(view, name).filter(|it| it != old)?;
+            let failed = view.services.failed_starts(name).find(|(node, _)| node == old);
+            let why = failed.map(|(_, why)| format!(": {why}")).unwrap_or_default();
+            let [old, new] = [*old, new].map(|id| view.services.policies().name(id));
+            let what = format!("{name} now runs on {new}, because it did not start again{why}");
+            Some(Finding::problem([old], what, gate::show_command(name)))
+        };
+        let problems = Vec::from_iter(before.iter().filter_map(moved));
+        if problems.is_empty() { Ok(Vec::new()) } else { Err(problems) }
+    })
 }
 
 fn with_closing(mut plan: Plan, name: String, verb: Verb<'_>) -> Plan {
