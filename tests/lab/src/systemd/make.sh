@@ -26,6 +26,11 @@ else
         # No service is enabled. Tests enable those that they need.
         chroot "$root" systemctl disable pacemaker corosync corosync-qdevice corosync-notifyd dlm ssh
     fi
+    if [ -d "$layer/own/usr/lib/postgresql" ]; then
+        # A test installs the server again without a network.
+        mkdir -p "$root/root/postgresql"
+        chroot "$root" sh -c 'cd /root/postgresql && apt-get -q download postgresql-$(ls /usr/lib/postgresql)'
+    fi
     rm "$root/etc/resolv.conf"
 fi
 sync --file-system "$layer/own"

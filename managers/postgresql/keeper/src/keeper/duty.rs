@@ -108,6 +108,10 @@ impl State {
             Duty::Running if self.lasts(self.since.starting, FROZEN_TIMEOUT) => {
                 Status::Busy("the server accepts no connection".to_owned())
             }
+            // The duty continues until rgmanager stops the primary, so that the stop is clean.
+            Duty::Running if self.is_outdated() && self.can_stop_cleanly() => {
+                Status::Failed("an upgrade has replaced its program".to_owned())
+            }
             Duty::Running => Status::Running,
             Duty::Failed(why) => Status::Failed(why.clone()),
             Duty::Starting | Duty::Stopping => Status::Failed("it is starting or stopping".into()),
@@ -131,6 +135,11 @@ impl State {
                     && !self.stalls.is_slow(self.now, id)
             }
         })
+    }
+
+    /// If a partner may take over, the checkpoint of a stop would remove WAL that a rewind needs.
+    fn can_stop_cleanly(&self) -> bool {
+        self.commits_flow() && self.register.current.is_some()
     }
 
     fn failure(&self) -> Option<Failure> {
@@ -207,8 +216,7 @@ impl Keeper {
         } else if self.state.duty == Duty::Stopping {
             return;
         }
-        // The checkpoint of a clean stop would remove WAL that a rewind needs.
-        let is_clean = self.state.commits_flow() && self.state.register.current.is_some();
+        let is_clean = self.state.can_stop_cleanly();
         let (place, seen) = (self.place.clone(), self.state.seen.clone());
         self.cancel_work();
         self.set_duty(Duty::Stopping);

@@ -124,7 +124,9 @@ impl State {
     /// Whether a restart would load an upgraded program. During a package upgrade, the keeper may
     /// restart the stopped server before `dpkg` has replaced its files.
     pub(super) fn is_outdated(&self) -> bool {
-        self.seen.process.as_ref().is_some_and(|it| it.is_outdated) && self.invalid_line().is_none()
+        self.sample().is_some()
+            && self.seen.details.has_new_program
+            && self.seen.process.as_ref().is_some_and(|it| it.is_outdated)
     }
 
     fn start(&self, hint: Hint) -> Option<Task> {

@@ -17,7 +17,7 @@ use crate::server::settings::OVERRIDDEN;
 
 const STALLED: &str = "it gets no WAL from the primary: check the network and the server's log";
 const WAITING: &str = "all commits wait for a standby: start one, or change min_copies to 1";
-const OUTDATED: &str = "it runs the program from before an upgrade: restart the service";
+const OUTDATED: &str = "it runs the program from before an upgrade until the service restarts";
 
 /// The `application_name` of a repair on a node.
 pub(super) fn repair_name(node: u32) -> String {

@@ -33,6 +33,9 @@ pub(crate) struct Details {
     /// The place of an error because of which it uses its last valid settings or rules.
     #[serde(skip)]
     pub(crate) ignored_line: Option<String>,
+    /// Whether an upgrade has replaced the program, and the new one accepts the settings.
+    #[serde(skip)]
+    pub(crate) has_new_program: bool,
 }
 
 /// The own slots.
@@ -73,7 +76,11 @@ pub(super) async fn run(
     // The query fails for an unreadable file, which the one for the settings has reported.
     let invalid_rule = invalid_rule(session).await.unwrap_or_default();
     details.ignored_line = server.place.ignored_line().or(invalid_rule);
-    log.and(reloads).and(slots).and(settings)
+    // The libraries of the new program may not be unpacked yet.
+    let is_replaced = process.is_outdated && details.ignored_line.is_none();
+    let program = if is_replaced { server.check_settings().await } else { Ok(()) };
+    details.has_new_program = is_replaced && program.is_ok();
+    log.and(reloads).and(slots).and(settings).and(program)
 }
 
 async fn read_log(session: &mut Session, sample: &Sample) -> Result<Details> {

@@ -24,7 +24,10 @@ case " $* " in
 esac
 "#;
 
-/// Replaces the program of the server, as `dpkg` does.
+/// Debian's package, with the same scripts and steps as in an upgrade.
+const REINSTALL_SERVER: &str = "DEBIAN_FRONTEND=noninteractive dpkg -i /root/postgresql/*.deb";
+
+/// Replaces the program of a running server, as `dpkg` does if the cluster has restarted it first.
 const REPLACE_SERVER: &str =
     "cd /usr/lib/postgresql/15/bin && cp -p postgres new && mv new postgres";
 
@@ -84,12 +87,19 @@ fn upgrades_of_the_cluster_and_of_the_server_leave_a_database_that_can_fail_over
 
     let is_new = "test /proc/$(head -1 /var/lib/postgresql/15/main/postmaster.pid)/exe \
                   -ef /usr/lib/postgresql/15/bin/postgres";
-    site.nodes().for_each(|host| drop(site.ok(host, REPLACE_SERVER)));
-    site.until(0, is_new);
-    site.shows(0, "iscsi2: primary, serving: .*restart the service");
-    site.ok(0, "cluster service restart db");
-    site.ok(1, is_new);
-    site.until(0, "cluster service show db | grep 'primary, serving$'");
+    // A crash or a failover would empty this table.
+    site.sql(1, "CREATE UNLOGGED TABLE cache AS SELECT 7 AS n");
+    for upgrade in [REINSTALL_SERVER, REPLACE_SERVER] {
+        let began = Instant::now();
+        for host in site.nodes() {
+            site.ok(host, upgrade);
+            site.until(host, is_new);
+            assert_eq!(site.settle(), 1);
+        }
+        site.until(0, "cluster service show db | grep 'primary, serving$'");
+        assert!(site.sql(1, "TABLE cache") == "7" && clients.commit(20));
+        figure(upgrade, &[clients.longest_gap(began)]);
+    }
     site.verify(clients);
 }
 
