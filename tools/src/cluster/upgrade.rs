@@ -54,9 +54,12 @@ const VACATED: &str = "/run/cluster-upgrade.vacated";
 const GUARD: &str = include_str!("upgrade/guard.sh");
 const REFUSED: i32 = 3;
 
-/// Prints the program of the running daemon, with the suffix [`REPLACED`] after an upgrade.
-const DAEMON_PROGRAM: &str = "readlink /proc/$(systemctl show clusterd.service -P MainPID)/exe || \
-                              readlink /proc/$(systemctl show corosync.service -P MainPID)/exe";
+/// Prints the program of the running daemon, with the suffix [`REPLACED`] after an upgrade. A root
+/// in memory keeps its copy of the old program.
+const DAEMON_PROGRAM: &str = "{ exe=/proc/$(systemctl show clusterd.service -P MainPID)/exe; \
+    test -e $exe || exe=/proc/$(systemctl show corosync.service -P MainPID)/exe; \
+    readlink $exe && case $(readlink $exe) in */usr/sbin/clusterd) \
+    test \"$(cksum <$exe)\" = \"$(cksum </usr/sbin/clusterd)\" || echo '(deleted)';; esac; }";
 const REPLACED: &str = "(deleted)";
 
 /// Restarts a daemon as its package would, unless Pacemaker has started in the meantime.
