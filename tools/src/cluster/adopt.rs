@@ -52,16 +52,17 @@ pub(super) struct Adoption {
 /// Findings for `cluster check`: an unfinished switch, and timeouts that exceed a watchdog.
 pub(super) fn findings(hosts: &[Host], conf: &Configuration) -> Vec<Finding> {
     let mut findings = watchdogs::findings(hosts, &conf.cluster.ring.timers);
-    let nodes = with_journal(hosts);
+    let has = |host: &&Host| host.report.engine.as_ref().is_some_and(|it| it.journal.is_some());
+    let nodes = Vec::from_iter(hosts.iter().filter(has).map(|host| &host.name));
     if !nodes.is_empty() {
         findings.push(Finding::problem(nodes, UNFINISHED, HOW_TO_FINISH));
     }
     findings
 }
 
-fn with_journal(hosts: &[Host]) -> Vec<&String> {
-    let has = |host: &&Host| host.report.engine.as_ref().is_some_and(|it| it.journal.is_some());
-    hosts.iter().filter(has).map(|host| &host.name).collect()
+/// Whether a run would continue an earlier switch, or find its journal damaged.
+fn is_resumed(hosts: &[Host]) -> bool {
+    transaction::find_journal(&reports(hosts)) != Ok(None)
 }
 
 impl Session<'_, '_, '_> {
@@ -92,7 +93,7 @@ impl Session<'_, '_, '_> {
         handle_signals();
         let out = (!self.options.json).then_some(&mut *self.streams.out);
         let mut ssh = Ssh { remote: &remote, nodes: &nodes, start: Instant::now(), out };
-        let outcome = transaction::adopt(&mut ssh, &reports(hosts), to);
+        let outcome = transaction::adopt(&mut ssh, &reports(&hosts), to);
         let (name, count, seconds) = (to.name(), nodes.len(), ssh.start.elapsed().as_secs());
         let (why, state) = match outcome {
             Outcome::AlreadyDone => {
@@ -162,8 +163,8 @@ fn inspect(remote: &Remote, conf: &Configuration, to: Engine) -> (Vec<Host>, Vec
     (hosts, findings)
 }
 
-fn reports(hosts: Vec<Host>) -> Reports {
-    hosts.into_iter().filter_map(|host| Some((host.name, host.report.engine?))).collect()
+fn reports(hosts: &[Host]) -> Reports {
+    hosts.iter().filter_map(|host| Some((host.name.clone(), host.report.engine.clone()?))).collect()
 }
 
 /// Continues when the terminal is closed. At Ctrl-C, ends with the way to finish the switch. The
@@ -205,7 +206,7 @@ impl Hosts for Ssh<'_, '_> {
             ReportRequest { engine: true, keeps_engine: true, ..ReportRequest::default() };
         let (hosts, unreached) = collect::reports(self.remote, self.nodes, &request);
         let failure = |it: Finding| format!("{}: {}", it.nodes.join(" "), it.what);
-        (reports(hosts), unreached.into_iter().map(failure).collect())
+        (reports(&hosts), unreached.into_iter().map(failure).collect())
     }
 
     fn pause(&mut self) -> Duration {

@@ -15,7 +15,7 @@ use crate::cluster::host_report::{EngineReport, Host};
 pub(super) fn differences(hosts: &[Host], nodes: usize, to: Engine) -> Vec<Finding> {
     let mut findings = files(hosts);
     // An interrupted switch leaves nodes stopped or apart.
-    let is_resumed = !super::with_journal(hosts).is_empty();
+    let is_resumed = super::is_resumed(hosts);
     for host in hosts {
         let Some(engine) = &host.report.engine else {
             let remedy = format!("install release {} on it", env!("CARGO_PKG_VERSION"));

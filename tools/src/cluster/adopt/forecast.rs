@@ -35,10 +35,15 @@ impl Forecast {
             !(devices.contains(&object) || is_unfencing || action.ends_with("(blocked)"))
         });
         let text = printable(&actions.join(", ")).to_string();
-        let recovers = |it: &String| ["Start", "Recover", "Fence"].contains(&verb(it));
+        let has = |verbs: &[&str]| actions.iter().any(|it| verbs.contains(&verb(it)));
+        // An order restarts the resources after one that starts. A move may have another cause.
+        let is_explained = |it: &String| {
+            ["Start", "Recover", "Promote"].contains(&verb(it))
+                || verb(it) == "Restart" && has(&["Start", "Recover"])
+        };
         if actions.is_empty() {
             Self::Idle
-        } else if actions.iter().any(recovers) || actions.iter().all(|it| verb(it) == "Promote") {
+        } else if has(&["Fence"]) || actions.iter().all(is_explained) {
             Self::Recovery(text)
         } else {
             Self::Disruption(text)
@@ -68,7 +73,13 @@ mod tests {
 
     #[test]
     fn only_a_failure_justifies_a_stop() {
-        for actions in ["Stop web ( a )", "Demote db:0 ( a ), Promote db:1 ( b )", "New web"] {
+        for actions in [
+            "Stop web ( a )",
+            "Restart web ( a )",
+            "Demote db:0 ( a ), Promote db:1 ( b )",
+            "Start ping ( a ), Move web ( a -> b )",
+            "New web",
+        ] {
             assert_eq!(forecast(actions), Forecast::Disruption(actions.to_owned()));
         }
         for actions in ["Start db ( a ), Restart web ( a )", "Promote db:1", "Fence (reboot) c"] {

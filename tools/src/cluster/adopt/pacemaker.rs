@@ -22,6 +22,13 @@ const ONLINE_TIMEOUT: Duration = Duration::from_secs(180);
 /// The command that ends the maintenance mode.
 pub(super) const END_MAINTENANCE: &str = "crm_attribute -n maintenance-mode -v false";
 
+pub(super) const STAYS_IN_MAINTENANCE: &str =
+    "Pacemaker stays in maintenance mode, because this command has not begun that";
+
+/// The value of `maintenance-mode` that these commands set. No other tool spells it this way, so
+/// any other value is the administrator's.
+pub(super) const OWN_MAINTENANCE: &str = "ON";
+
 /// Whether a value of `maintenance-mode` turns it on.
 pub(super) fn is_on(value: &str) -> bool {
     parse_bool(value) == Some(true)
@@ -45,9 +52,9 @@ pub(super) fn begin_maintenance(
     let mut unsettled = BTreeSet::new();
     hosts.retry(ANSWER_TIMEOUT, &mut |hosts| {
         for (node, _) in hosts.inspect_all()?.into_iter().filter(|(_, it)| is_working(it)) {
-            if hosts.on(&node, Step::QueryMaintenance)? != "true" {
+            if !is_on(&hosts.on(&node, Step::QueryMaintenance)?) {
                 unsettled.insert(node.clone());
-                hosts.on(&node, Step::SetMaintenance(Some("true".to_owned())))?;
+                hosts.on(&node, Step::SetMaintenance(Some(OWN_MAINTENANCE.to_owned())))?;
             }
             if unsettled.contains(&node) {
                 hosts.on(&node, Step::Settle)?;
@@ -66,17 +73,22 @@ fn is_working(report: &EngineReport) -> bool {
     report.users.contains(PACEMAKER) && !report.wrong_libraries
 }
 
-/// Restores the value from before the maintenance through one node, and waits for no other one.
-/// That is safe only while no Pacemaker has been stopped.
-pub(super) fn cancel_maintenance(
+/// Restores the value from before the maintenance through one node, unless the administrator has
+/// set another one. That is safe only while Pacemaker is online on all nodes.
+pub(super) fn restore_maintenance(
     hosts: &mut dyn Hosts,
     node: &str,
     before: Option<&String>,
 ) -> Result<(), Failure> {
-    if hosts.on(node, Step::QueryMaintenance)? == before.map_or(UNSET, String::as_str) {
+    let value = hosts.on(node, Step::QueryMaintenance)?;
+    if before == Some(&value) || !is_on(&value) {
+        return Ok(());
+    } else if value != OWN_MAINTENANCE {
+        hosts.print(&format!("{STAYS_IN_MAINTENANCE}; to end it: {END_MAINTENANCE}"));
         return Ok(());
     }
-    hosts.on(node, Step::SetMaintenance(before.cloned())).map(drop)
+    // If it was on before, the administrator has ended that maintenance between two runs.
+    hosts.on(node, Step::SetMaintenance(before.filter(|it| !is_on(it)).cloned())).map(drop)
 }
 
 /// Waits for [`await_online`], and restores the standby modes and the value from before the
@@ -92,7 +104,7 @@ pub(super) fn end_maintenance(
     let Some(first) = nodes.first() else { return Ok(()) };
     await_online(hosts, nodes)?;
     nodes.iter().try_for_each(|node| standby::restore(hosts, node))?;
-    hosts.on(first, Step::SetMaintenance(before.cloned())).map(drop)
+    restore_maintenance(hosts, first, before)
 }
 
 /// Waits until Pacemaker is online on all `nodes`, and has probed their resources.

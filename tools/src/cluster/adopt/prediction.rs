@@ -45,7 +45,7 @@ pub(super) fn findings(
         engine.is_some_and(|it| it.pacemaker && it.running.as_deref() == Some(to.other().name()))
     };
     // An interrupted switch has to be finished, and has lost the status already.
-    let is_resumed = !super::with_journal(hosts).is_empty();
+    let is_resumed = super::is_resumed(hosts);
     let Some(Host { name, .. }) = hosts.iter().find(restarts).filter(|_| !is_resumed) else {
         return Vec::new();
     };

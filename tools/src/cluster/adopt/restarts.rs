@@ -11,7 +11,7 @@ use text::{printable, quote};
 use super::Ssh;
 use super::hosts::{Failure, Hosts};
 use super::lock::lock;
-use super::pacemaker::{END_MAINTENANCE, is_on};
+use super::pacemaker::{END_MAINTENANCE, STAYS_IN_MAINTENANCE, is_on};
 use super::step::Step;
 use super::transaction::restart::{self, Abandoned, Unfinished};
 use crate::cluster::engine::{COROSYNC_CONF, PACEMAKER};
@@ -61,8 +61,8 @@ impl<'a> Restarts<'a> {
             let mode =
                 managed.first().map(|it| hosts.on(it, Step::QueryMaintenance)).transpose()?;
             hosts.on_each(nodes, &|_| Some(Step::RemoveUpgradeJournal))?;
-            let what = "Pacemaker stays in maintenance mode, because no upgrade has begun that";
-            let warning = Finding::warning(managed, what, format!("to end it: {END_MAINTENANCE}"));
+            let remedy = format!("to end it: {END_MAINTENANCE}");
+            let warning = Finding::warning(managed, STAYS_IN_MAINTENANCE, remedy);
             Ok(mode.is_some_and(|it| is_on(&it)).then_some(warning))
         })
     }

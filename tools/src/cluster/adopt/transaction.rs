@@ -21,7 +21,7 @@ use std::time::Duration;
 
 use super::hosts::{Failure, Hosts, Reports, none};
 use super::journal::{Disarm, Journal};
-use super::pacemaker;
+use super::pacemaker::{self, END_MAINTENANCE, STAYS_IN_MAINTENANCE};
 use super::step::Step;
 use crate::cluster::engine::{COROSYNC, Engine, PACEMAKER, PMXCFS, QDEVICE};
 use crate::cluster::host_report::EngineReport;
@@ -42,21 +42,42 @@ pub(super) enum Outcome {
     Unfinished(Failure),
 }
 
-/// The journal of an earlier run.
+/// The journal of an unfinished switch. All nodes have it from before the first change until after
+/// the last one, so a journal that one of its nodes lacks is outdated.
 ///
 /// # Errors
 /// No node has a readable one. The state from before that run is unknown then.
-fn find_journal(reports: &Reports) -> Result<Option<Journal>, Failure> {
+pub(super) fn find_journal(reports: &Reports) -> Result<Option<Journal>, Failure> {
     let texts = || reports.iter().filter_map(|(node, it)| Some((node, it.journal.as_ref()?)));
-    let journal = texts().find_map(|(_, text)| serde_json::from_str(text).ok());
-    match texts().next().filter(|_| journal.is_none()) {
-        None => Ok(journal),
+    let journals = Vec::from_iter(texts().filter_map(|(_, it)| serde_json::from_str(it).ok()));
+    let is_complete = |journal: &Journal| {
+        reports.iter().all(|(node, it)| it.journal.is_some() || !journal.units.contains_key(node))
+    };
+    match texts().next().filter(|_| journals.is_empty()) {
+        None => Ok(journals.into_iter().find(is_complete)),
         Some((node, _)) => Err(format!(
             "{node}: {} is damaged; delete it on all nodes, and check the maintenance mode of \
              Pacemaker yourself",
             control::adoption_journal().display()
         )),
     }
+}
+
+/// Removes outdated journals. A new one must not be mixed with them.
+fn discard_journals(hosts: &mut dyn Hosts, reports: &Reports) -> Result<(), Failure> {
+    let nodes = reports.iter().filter(|(_, it)| it.journal.is_some()).map(|it| it.0.clone());
+    let nodes = Vec::from_iter(nodes);
+    if nodes.is_empty() {
+        return Ok(());
+    }
+    hosts.print(&format!("{}: removing an outdated journal", nodes.join(" ")));
+    // A node that was installed again during the switch has lost its journal, too.
+    if let Some((node, _)) = reports.iter().find(|(_, it)| it.users.contains(PACEMAKER))
+        && pacemaker::is_on(&hosts.on(node, Step::QueryMaintenance)?)
+    {
+        hosts.print(&format!("{STAYS_IN_MAINTENANCE}; to end it: {END_MAINTENANCE}"));
+    }
+    hosts.on_each(&nodes, &|_| Some(Step::RemoveJournal))
 }
 
 /// Records the state of a cluster that no run has changed.
@@ -79,7 +100,11 @@ fn runs(report: &EngineReport, engine: Engine) -> bool {
 
 /// Moves all nodes to an engine. `reports` has the state of all of them.
 pub(super) fn adopt(hosts: &mut dyn Hosts, reports: &Reports, to: Engine) -> Outcome {
-    let (is_resumed, journal) = match find_journal(reports) {
+    let earlier = find_journal(reports).and_then(|found| match found {
+        None => discard_journals(hosts, reports).map(|()| None),
+        Some(_) => Ok(found),
+    });
+    let (is_resumed, journal) = match earlier {
         Ok(None) if reports.iter().all(|(_, it)| runs(it, to)) => return Outcome::AlreadyDone,
         Ok(None) => (false, new_journal(hosts, reports, to)),
         Ok(Some(journal)) => (true, Ok(Journal { to, ..journal })),
@@ -102,7 +127,10 @@ pub(super) fn adopt(hosts: &mut dyn Hosts, reports: &Reports, to: Engine) -> Out
     };
     let votes: Vec<_> = reports.iter().filter_map(witness_votes).collect();
     let why = match transaction.switch(reports, &votes) {
-        Ok(()) => return transaction.finish().map_or_else(Outcome::Unfinished, |()| Outcome::Done),
+        Ok(()) => {
+            let finished = transaction.finish(Vec::new());
+            return finished.map_or_else(Outcome::Unfinished, |()| Outcome::Done);
+        }
         // The nodes may run both engines, so there is no state to return to.
         Err(why) if is_resumed && !transaction.is_quiet => return Outcome::Unfinished(why),
         Err(why) => why,
@@ -215,29 +243,32 @@ impl Transaction<'_> {
         })
     }
 
-    /// Hands the cluster back to its managers.
-    fn finish(&mut self) -> Result<(), Failure> {
+    /// Hands the cluster back to its managers. The journals stay if there are `lost` nodes, whose
+    /// engine may still be stopped.
+    fn finish(&mut self, lost: Vec<Failure>) -> Result<(), Failure> {
         let nodes = self.nodes.clone();
         self.for_units(&nodes, is_user, Step::Start)?;
         let journal = &self.journal;
         let managed = journal.nodes_with(PACEMAKER);
         pacemaker::end_maintenance(self.hosts, &managed, journal.maintenance.as_ref())?;
         journal.proxmox.map_or(Ok(()), |it| it.arm(self.hosts, &nodes))?;
+        none(lost)?;
         self.hosts.on_each(&nodes, &|_| Some(Step::RemoveJournal))
     }
 
     /// Returns to the old engine. Nodes that answer get it even if others are lost.
     fn roll_back(&mut self, from: Engine) -> Result<(), Failure> {
-        if self.is_quiet {
-            self.hosts.print(&format!("not all nodes have switched: returning to {}", from.name()));
-            let (reports, _) = self.hosts.inspect();
-            let nodes: Vec<String> = reports.iter().map(|(node, _)| node.clone()).collect();
-            // A host that has rebooted may have started them again.
-            self.for_units(&nodes, is_user, Step::Stop)?;
-            self.replace_engines(&nodes, from)?;
-            self.connect(&nodes, from, &[])?;
+        if !self.is_quiet {
+            return self.finish(Vec::new());
         }
-        self.finish()
+        self.hosts.print(&format!("not all nodes have switched: returning to {}", from.name()));
+        let (reports, lost) = self.hosts.inspect();
+        let nodes: Vec<String> = reports.iter().map(|(node, _)| node.clone()).collect();
+        // A host that has rebooted may have started them again.
+        self.for_units(&nodes, is_user, Step::Stop)?;
+        self.replace_engines(&nodes, from)?;
+        self.connect(&nodes, from, &[])?;
+        self.finish(lost)
     }
 }
 

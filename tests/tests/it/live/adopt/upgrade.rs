@@ -109,7 +109,7 @@ fn only_a_needless_stop_delays_the_end_of_the_maintenance(hosts: &Machines) {
     let _ = hosts.run_ok(1, "sed -i /name=.ready/d /run/cluster-upgrade-attributes.xml");
     let printed = run(hosts, UPGRADE, 1);
     assert!(printed.contains("Pacemaker would do this: Stop web"), "{printed}");
-    assert_eq!(hosts.run_ok(0, MAINTENANCE), "true\n");
+    assert_eq!(hosts.run_ok(0, MAINTENANCE), "ON\n");
     let _ = hosts.run_ok(1, "attrd_updater -n ready -U 1");
     hosts.until(1, "crm_attribute -l reboot -n ready -G");
 
@@ -153,7 +153,7 @@ fn an_upgrade_with_sbd_stops_no_resource_although_it_is_interrupted() {
     // The first node stays without a daemon, and then the host of the command does.
     (0..2).for_each(|host| drop(hosts.run_ok(host, "touch /run/trap")));
     assert!(run(&hosts, UPGRADE, 1).contains("may still be in maintenance mode"));
-    assert_eq!(hosts.run_ok(0, MAINTENANCE), "true\n");
+    assert_eq!(hosts.run_ok(0, MAINTENANCE), "ON\n");
     assert!(run(&hosts, "cluster status", 1).contains("finish it: cluster upgrade"));
     assert!(run(&hosts, "cluster adopt --back", 3).contains("finish it: cluster upgrade"));
     only_a_needless_stop_delays_the_end_of_the_maintenance(&hosts);
@@ -207,7 +207,7 @@ fn an_upgrade_of_two_nodes_with_a_cluster_conf_stops_no_resource_of_pacemaker() 
     // The terminal is closed during the first maintenance.
     let hangup = format!(
         "env --default-signal=HUP {UPGRADE} & \
-         while kill -0 $! && test $({MAINTENANCE}) != true; do sleep 1; done; \
+         while kill -0 $! && test $({MAINTENANCE}) != ON; do sleep 1; done; \
          kill -HUP $!; wait $!"
     );
     assert_eq!(run(&hosts, &hangup, 0).matches("restarting its daemon").count(), 2);

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use super::*;
+use crate::cluster::adopt::pacemaker::is_on;
 use crate::cluster::adopt::step::UNSET;
 
 pub(super) const NODES: usize = 3;
@@ -158,7 +159,7 @@ impl Model {
 
     /// The output of `crm_mon` on a node.
     fn status(&self, index: usize) -> String {
-        let is_on = self.maintenance(index) == Some("true") && !self.ignores_maintenance;
+        let is_on = self.maintenance(index).is_some_and(is_on) && !self.ignores_maintenance;
         let signs = r#"online="true" pending="false" type="member""#;
         let ids = self.listed.clone().unwrap_or_else(|| self.online(index));
         let mut lines =
@@ -169,7 +170,7 @@ impl Model {
 
     /// The output of `crm_simulate` on a node.
     fn simulation(&self, index: usize) -> String {
-        let planned = self.planned.filter(|_| self.maintenance(index) == Some("true"));
+        let planned = self.planned.filter(|_| self.maintenance(index).is_some_and(is_on));
         format!("Transition Summary:{}", planned.map(|it| format!("\n* {it}")).unwrap_or_default())
     }
 
@@ -196,8 +197,9 @@ impl Model {
 
     /// Ends the fault. Hosts without power boot, and start the cluster if it `is_enabled`.
     pub(super) fn repair(&mut self, is_enabled: bool) {
-        // Without a journal, starting the cluster is up to the administrator.
-        let is_enabled = is_enabled || !self.has_journal();
+        // Outside of a switch, starting the cluster is up to the administrator.
+        let has_journal = |it: &Node| it.journal.is_some() || it.upgrade_journal.is_some();
+        let is_enabled = is_enabled || !self.nodes.iter().all(has_journal);
         (self.fault, self.unreachable, self.is_busy) = (None, BTreeSet::new(), false);
         for node in self.nodes.iter_mut().filter(|node| !node.is_on) {
             node.is_on = true;
@@ -282,7 +284,7 @@ impl Model {
             }
             Step::QueryMaintenance => return Ok(node.cib.1.clone().unwrap_or(UNSET.to_owned())),
             Step::SetMaintenance(value) => {
-                let ends = node.cib.1.as_deref() == Some("true") && *value != node.cib.1;
+                let ends = node.cib.1.as_deref().is_some_and(is_on) && *value != node.cib.1;
                 assert!(!ends || online.len() == powered, "Pacemaker recovers running services");
                 assert!(!ends || keeps_standby, "services move");
                 node.cib = (node.cib.0 + 1, value.clone());
@@ -407,7 +409,7 @@ fn access_files(node: &mut Node, step: &Step) -> String {
 /// Stops units, and those that require them.
 fn stop(node: &mut Node, units: &[String], is_online: bool) {
     let stops = |unit: &str| units.iter().any(|it| it == unit);
-    let is_managing = is_online && node.cib.1.as_deref() != Some("true");
+    let is_managing = is_online && !node.cib.1.as_deref().is_some_and(is_on);
     assert!(!is_managing || !stops(PACEMAKER) && !stops(COROSYNC), "services stop");
     node.units.retain(|unit| !stops(unit));
     if stops(COROSYNC) {

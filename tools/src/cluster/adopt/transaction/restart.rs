@@ -13,7 +13,7 @@ use super::super::forecast::Forecast;
 use super::super::hosts::{Failure, Hosts, Reports, none};
 use super::super::journal::Journal;
 use super::super::lock::{Conflict, require_alone};
-use super::super::pacemaker::{self, END_MAINTENANCE};
+use super::super::pacemaker::{self, END_MAINTENANCE, OWN_MAINTENANCE};
 use super::super::prediction::{ENABLE_PROBES, NO_PROBES, has_probes};
 use super::super::step::Step;
 use super::super::{attributes, standby};
@@ -229,7 +229,7 @@ impl Transaction<'_> {
         let mut failures = Vec::new();
         for node in journal.nodes_with(PACEMAKER) {
             let before = journal.maintenance.as_ref();
-            failures.extend(pacemaker::cancel_maintenance(*hosts, node, before).err());
+            failures.extend(pacemaker::restore_maintenance(*hosts, node, before).err());
         }
         failures.extend(journal.proxmox.and_then(|it| it.arm(*hosts, nodes).err()));
         none(failures)?;
@@ -282,7 +282,9 @@ impl Transaction<'_> {
             hosts.on(node, Step::RemoveCopies)?;
             hosts.on(node, Step::Settle)?;
         }
-        let recovery = match forecast(*hosts, journal, host)? {
+        let is_own = hosts.on(host, Step::QueryMaintenance)? == OWN_MAINTENANCE;
+        let effect = if is_own { forecast(*hosts, journal, host)? } else { Forecast::Idle };
+        let recovery = match effect {
             Forecast::Idle => None,
             Forecast::Recovery(actions) => Some(actions),
             Forecast::Disruption(actions) => {
@@ -292,7 +294,7 @@ impl Transaction<'_> {
                 ));
             }
         };
-        hosts.on(host, Step::SetMaintenance(journal.maintenance.clone()))?;
+        pacemaker::restore_maintenance(*hosts, host, journal.maintenance.as_ref())?;
         Ok(recovery)
     }
 }

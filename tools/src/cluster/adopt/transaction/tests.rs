@@ -4,6 +4,7 @@
 use super::model::{Fault, Model, NODES, Stack};
 use super::*;
 use crate::cluster::adopt::differences::differences;
+use crate::cluster::finding::Finding;
 use crate::cluster::host_report::{Host, HostReport};
 
 const STACKS: [Stack; 5] = [
@@ -25,8 +26,7 @@ const FAULTS: [Fault; 6] = [
 
 const ENGINES: [Engine; 2] = [Engine::Clusterd, Engine::Corosync];
 
-/// Runs the command, with its checks and with a fault after this many steps.
-fn run(model: &mut Model, to: Engine, fault: Option<(usize, Fault)>) -> Outcome {
+fn obstacles(model: &mut Model, to: Engine) -> Vec<Finding> {
     let (reports, lost) = model.inspect();
     assert!(lost.is_empty(), "ssh does not reach {lost:?}");
     let host = |(name, engine): &(String, EngineReport)| Host {
@@ -34,7 +34,13 @@ fn run(model: &mut Model, to: Engine, fault: Option<(usize, Fault)>) -> Outcome 
         report: HostReport { engine: Some(engine.clone()), ..HostReport::default() },
         ..Host::default()
     };
-    assert_eq!(differences(&reports.iter().map(host).collect::<Vec<_>>(), NODES, to), []);
+    differences(&reports.iter().map(host).collect::<Vec<_>>(), NODES, to)
+}
+
+/// Runs the command, with its checks and with a fault after this many steps.
+fn run(model: &mut Model, to: Engine, fault: Option<(usize, Fault)>) -> Outcome {
+    assert_eq!(obstacles(model, to), []);
+    let (reports, _) = model.inspect();
     model.fault = fault;
     adopt(model, &reports, to)
 }
@@ -130,6 +136,33 @@ fn a_damaged_journal_is_not_taken_for_a_missing_one() {
     reports[1].1.journal = Some("{".to_owned());
     let outcome = adopt(&mut model, &reports, Engine::Clusterd);
     assert!(matches!(&outcome, Outcome::Unchanged(why) if why.contains("damaged")), "{outcome:?}");
+}
+
+#[test]
+fn the_mode_that_the_administrator_sets_after_an_interruption_stays() {
+    for (before, after) in [(None, Some("true")), (Some("true"), None)] {
+        let start = Model::new(Stack::Pacemaker(before), Engine::Corosync);
+        for mut model in interrupted(&start, Engine::Clusterd, Fault::Kill) {
+            if model.settled_engine().is_some() {
+                model.set_maintenance(after);
+                assert_finishes(&model);
+            }
+        }
+    }
+}
+
+#[test]
+fn a_journal_that_one_of_its_nodes_lacks_skips_no_check() {
+    let start = Model::new(Stack::Pacemaker(None), Engine::Corosync);
+    let mut outdated = 0;
+    for mut model in interrupted(&start, Engine::Clusterd, Fault::Kill) {
+        if model.has_journal() && model.inspect().0.iter().any(|it| it.1.journal.is_none()) {
+            model.stop_node(1);
+            assert_ne!(obstacles(&mut model, Engine::Corosync), []);
+            outdated += 1;
+        }
+    }
+    assert_eq!(outdated, 4 * (NODES - 1));
 }
 
 #[test]

@@ -170,18 +170,13 @@ fn a_failed_stop_brings_the_node_back() {
 }
 
 #[test]
-fn an_outdated_journal_does_not_end_the_maintenance_of_the_administrator() {
-    let mut outdated = 0;
+fn a_maintenance_that_the_administrator_sets_at_any_step_stays_on() {
     for (mut model, _) in interrupted(&cluster(None), Fault::Kill) {
         model.repair(false);
-        if (0..NODES).any(|it| model.upgrade_journal(it).is_none()) && model.has_journal() {
-            model.set_maintenance(Some("true"));
-            finish(&mut model).unwrap();
-            assert_settled(&model);
-            outdated += 1;
-        }
+        model.set_maintenance(Some("true"));
+        finish(&mut model).unwrap();
+        assert_settled(&model);
     }
-    assert_eq!(outdated, 2 * (NODES - 1));
 }
 
 #[test]
@@ -244,7 +239,7 @@ fn another_node_does_not_count_for_the_one_that_has_restarted() {
     let mut model = stopped();
     model.listed = Some(vec![0, 1, 3]);
     assert!(finish(&mut model).unwrap_err().contains("node2: its Pacemaker is not online"));
-    assert_eq!(model.maintenance(0), Some("true"));
+    assert_eq!(model.maintenance(0), Some(OWN_MAINTENANCE));
 }
 
 #[test]
@@ -257,7 +252,7 @@ fn the_maintenance_ends_for_a_recovery_but_not_for_a_needless_stop() {
     model = cluster(None);
     model.planned = Some("Move web ( a -> b )");
     assert!(restart(&mut model, NODE).unwrap_err().contains(END_MAINTENANCE));
-    assert!(finish(&mut model).is_err() && model.maintenance(0) == Some("true"));
+    assert!(finish(&mut model).is_err() && model.maintenance(0) == Some(OWN_MAINTENANCE));
     model.set_maintenance(Some("false"));
     finish(&mut model).unwrap();
     assert_settled(&model);
