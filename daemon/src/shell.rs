@@ -232,7 +232,7 @@ impl Shell {
                     self.input(now, Input::Timeout);
                 }
             }
-            LoopEvent::Client(incoming) => self.client(incoming),
+            LoopEvent::Client(incoming) => self.first_client(incoming).await,
             LoopEvent::Stored(seq) => {
                 let now = self.clock.now();
                 self.input(now, Input::Stored(seq));
@@ -299,6 +299,18 @@ impl Shell {
                 return;
             }
         }
+    }
+
+    /// Serves the request that has woken the loop. If an idle ring delivers its message at once,
+    /// local programs get it before the multicast, which takes longer than their writes.
+    async fn first_client(&mut self, incoming: Incoming) {
+        let (now, was_idle) = (self.clock.now(), self.stack.is_idle());
+        let delivered = self.stack.delivered();
+        self.request(now, incoming);
+        if was_idle && !self.embedded && self.stack.delivered() != delivered {
+            tokio::task::yield_now().await;
+        }
+        self.drain(now);
     }
 
     fn client(&mut self, incoming: Incoming) {

@@ -1,7 +1,7 @@
 //! Encodes notices for clients as protobuf frames.
 //!
-//! The payload of a group message is copied once, into the send buffer, because such messages are
-//! by far the most frequent ones.
+//! The payload of a group message is copied at most once, into the send buffer, because such
+//! messages are by far the most frequent ones.
 
 use bytes::{BufMut, Bytes, BytesMut};
 use client::frame::{self, FrameError, Tailed};
@@ -15,6 +15,13 @@ const GROUP_MESSAGE: [u32; 2] = [2, 81];
 
 /// Field number of `payload` in `GroupMessage`.
 const PAYLOAD: u32 = 5;
+
+/// A payload of at least this many bytes is written from its own buffer. A smaller one may share
+/// that with other messages, which would all stay in memory.
+const LARGE: usize = 16 << 10;
+
+/// Bytes that suffice for the frame of a group message without its payload.
+const MAX_HEAD: usize = 48;
 
 /// A notice that is ready to be encoded.
 #[derive(Debug)]
@@ -61,6 +68,17 @@ impl<'a> NoticeFrame<'a> {
             }
             Self::Other(message) => frame::append(message, max, to),
         }
+    }
+
+    /// The frame of a large group message without its payload, and that payload.
+    pub(super) fn large_parts(&self, max: usize) -> Option<(Bytes, Bytes)> {
+        let Self::GroupMessage(head, payload) = self else { return None };
+        if payload.len() < LARGE {
+            return None;
+        }
+        let mut encoded = BytesMut::with_capacity(MAX_HEAD);
+        tailed(head, payload).append_head(max, &mut encoded).ok()?;
+        Some((encoded.freeze(), Bytes::clone(payload)))
     }
 
     /// Encodes the frame into a new buffer.

@@ -250,6 +250,12 @@ impl Session {
                     self.statistics.count_notices(count);
                     self.writing.push(frames);
                 }
+                Item::Large(head, payload) => {
+                    self.queue.done(head.len() + payload.len());
+                    self.statistics.count_notices(1);
+                    self.writing.push(head);
+                    self.writing.push(payload);
+                }
                 Item::Reply(number, what) => self.on_reply(number, what)?,
                 Item::Finished(numbers) => {
                     for number in numbers {

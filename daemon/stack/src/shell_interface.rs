@@ -42,6 +42,12 @@ impl Stack {
         self.ring.is_idle()
     }
 
+    /// Number of messages that the ring has delivered since the start.
+    #[must_use]
+    pub const fn delivered(&self) -> u64 {
+        self.ring.stats().messages_delivered
+    }
+
     /// Sets the path MTU: the largest packet, in bytes before encryption, that reaches all nodes
     /// unfragmented. Frames are sized to fit.
     pub const fn set_path_mtu(&mut self, packet: usize) {

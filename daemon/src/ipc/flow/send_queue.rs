@@ -49,6 +49,8 @@ pub(in crate::ipc) enum Item {
     Reply(u64, reply::What),
     /// Encoded frames with notices, and their number.
     Notices(Bytes, usize),
+    /// The frame of one notice in two parts, so that its payload is not copied.
+    Large(Bytes, Bytes),
     /// Requests that have finished and need no reply.
     Finished(Vec<u64>),
 }
@@ -171,7 +173,7 @@ impl Waiting {
         }
         let item = self.items.pop_front()?;
         self.frames -= match &item {
-            Item::Reply(..) => 1,
+            Item::Reply(..) | Item::Large(..) => 1,
             Item::Notices(_, count) => *count,
             Item::Finished(_) => 0,
         };
@@ -213,14 +215,7 @@ impl SendQueue {
 
     /// Queues a reply.
     pub(in crate::ipc) fn reply(&mut self, number: u64, what: reply::What) -> Result<(), Overrun> {
-        let mut waiting = self.queue.lock();
-        let idle = waiting.is_idle();
-        if waiting.admit(what.encoded_len(), &self.queue.limits)? {
-            waiting.close_piece();
-            waiting.items.push_back(Item::Reply(number, what));
-            self.queue.wake_if(idle);
-        }
-        Ok(())
+        self.queue_item(what.encoded_len(), Item::Reply(number, what))
     }
 
     /// Marks a request without a reply as finished.
@@ -240,6 +235,9 @@ impl SendQueue {
         max: usize,
     ) -> Result<(), Overrun> {
         let size = what.size(max).map_err(Overrun::Frame)?;
+        if let Some((head, payload)) = what.large_parts(max) {
+            return self.queue_item(size, Item::Large(head, payload));
+        }
         let mut waiting = self.queue.lock();
         let idle = waiting.is_idle();
         if waiting.admit(size, &self.queue.limits)? {
@@ -258,11 +256,16 @@ impl SendQueue {
 
     /// Queues an encoded notice that several clients get.
     pub(in crate::ipc) fn queue_frame(&mut self, frame: Bytes) -> Result<(), Overrun> {
+        self.queue_item(frame.len(), Item::Notices(frame, 1))
+    }
+
+    /// Queues an item with one frame of `size` bytes.
+    fn queue_item(&mut self, size: usize, item: Item) -> Result<(), Overrun> {
         let mut waiting = self.queue.lock();
         let idle = waiting.is_idle();
-        if waiting.admit(frame.len(), &self.queue.limits)? {
+        if waiting.admit(size, &self.queue.limits)? {
             waiting.close_piece();
-            waiting.items.push_back(Item::Notices(frame, 1));
+            waiting.items.push_back(item);
             self.queue.wake_if(idle);
         }
         Ok(())

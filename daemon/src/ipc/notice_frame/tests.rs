@@ -22,6 +22,15 @@ fn a_message_above_the_limit_is_not_encoded() {
     assert_eq!(notice.size(50), Err(error));
 }
 
+#[test]
+fn the_parts_of_a_large_message_are_its_frame() {
+    let notice = notice_of(u32::MAX, u32::MAX, vec![7; LARGE], true);
+    let notice = NoticeFrame::of(&notice);
+    let (head, payload) = notice.large_parts(frame::MAX_FRAME).unwrap();
+    assert!(head.len() <= MAX_HEAD);
+    assert_eq!([head, payload].concat(), notice.frame(frame::MAX_FRAME).unwrap());
+}
+
 proptest! {
     #[test]
     fn encoded_notices_are_decoded(
