@@ -139,6 +139,11 @@ impl Backlog {
         }
     }
 
+    /// Whether messages wait for the end of a bypass.
+    pub(crate) fn has_deferred(&self) -> bool {
+        !self.deferred.messages.is_empty()
+    }
+
     fn lane_cost(&self, lane: Lane) -> usize {
         match lane {
             Lane::Sync => self.sync.cost(),

@@ -5,6 +5,7 @@
 use bytes::Bytes;
 
 use crate::ids::{NodeId, RingSeq};
+use crate::wire::KIND_FRAME;
 
 /// An input for [`crate::Ring::handle`].
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -26,4 +27,12 @@ pub enum Input {
     /// Treats the successor as silent without probing it. A bypass must be harmless at any moment,
     /// and simulators prove that with this input.
     FalseAlarm,
+}
+
+impl Input {
+    /// Whether this is a packet that begins like a frame.
+    #[must_use]
+    pub fn is_frame(&self) -> bool {
+        matches!(self, Self::Packet { bytes, .. } if bytes.first() == Some(&KIND_FRAME))
+    }
 }

@@ -144,6 +144,8 @@ pub enum Topic {
     Node,
     /// Those of one process group.
     Group(u64),
+    /// Those that all attached clients get.
+    Evs,
 }
 
 /// Send queue of a message.

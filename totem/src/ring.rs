@@ -440,6 +440,12 @@ impl Ring {
         output
     }
 
+    /// Whether [`Ring::poll`] has more than [`Output::Wait`].
+    #[must_use]
+    pub fn has_output(&self) -> bool {
+        !self.local.outbox.is_empty()
+    }
+
     /// The mark of the packet that [`Ring::poll`] has returned last, for
     /// [`crate::Transport::send`].
     #[must_use]
@@ -513,6 +519,12 @@ impl Ring {
     #[must_use]
     pub fn room(&self, lane: Lane) -> usize {
         self.local.backlog.room(lane).unwrap_or(0)
+    }
+
+    /// Whether accepted messages wait for the return of a bypassed member.
+    #[must_use]
+    pub fn has_deferred(&self) -> bool {
+        self.local.backlog.has_deferred()
     }
 
     /// The factor for [`crate::links::Links::set_lateness`]: 1 unless timers fire late.

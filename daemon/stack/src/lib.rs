@@ -116,12 +116,10 @@ impl Stack {
         if self.members.has_left() {
             return Ok(());
         }
-        self.members.on_time(now, &mut self.outbox);
-        self.for_each_service(now, |service, context| {
-            if service.deadline().is_some_and(|at| at <= now) {
-                service.on_time(context);
-            }
-        });
+        if input.is_frame() {
+            return self.handle_frame(now, input);
+        }
+        self.run_timers(now);
         let is_timeout = matches!(input, Input::Timeout);
         if is_timeout || matches!(input, Input::FalseAlarm) {
             // The others continue without a silent member only if no rival side can be quorate.
@@ -135,6 +133,28 @@ impl Stack {
         }
         self.settle(now);
         result
+    }
+
+    /// The services run once for each run of fragments, when it has completed a message.
+    fn handle_frame(&mut self, now: Instant, frame: Input) -> Result<(), PacketError> {
+        let result = self.ring.handle(now, frame);
+        if self.ring.has_output() {
+            self.run_timers(now);
+            self.follow_old_nodes();
+            self.settle(now);
+        } else if let Output::Wait(deadline) = self.ring.poll() {
+            self.deadline = deadline;
+        }
+        result
+    }
+
+    fn run_timers(&mut self, now: Instant) {
+        self.members.on_time(now, &mut self.outbox);
+        self.for_each_service(now, |service, context| {
+            if service.deadline().is_some_and(|at| at <= now) {
+                service.on_time(context);
+            }
+        });
     }
 
     /// Processes a request of a client.
@@ -247,7 +267,9 @@ impl Stack {
             true
         } else {
             self.services.faults.send(&self.ring, &self.members, &mut self.outbox);
-            self.pass_on(now, Lane::Sync) || self.pass_on(now, Lane::Data)
+            // The announcement of a departure would overtake these messages, and they would be lost.
+            let is_held = self.members.nodes.is_leaving() && self.ring.has_deferred();
+            !is_held && self.pass_on(now, Lane::Sync) || self.pass_on(now, Lane::Data)
         }
     }
 

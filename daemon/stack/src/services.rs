@@ -5,7 +5,7 @@
 //!
 //! This is the only definition of the service order.
 
-use totem::Ring;
+use totem::{Ring, Topic};
 
 use super::command::Command;
 use super::config::Config;
@@ -113,7 +113,8 @@ impl Services {
                 self.evs.attach(session, context.outbox);
             }
             Command::Multicast { guarantee, payload } => {
-                let sent = context.multicast(guarantee, Evs::message(&payload));
+                let sent =
+                    context.multicast_on(Some(Topic::Evs), guarantee, Evs::message(&payload));
                 context.reply(sent.map_or_else(Reply::Refused, |()| Reply::Done));
             }
             Command::Port(command) => self.ports.command(command, context),

@@ -108,3 +108,26 @@ fn a_second_member_keeps_its_timeout_during_a_late_catch_up() {
         assert!(load.waiting.len() <= 1, "{:?}", load.waiting);
     }
 }
+
+/// The token is stuck at another member when the absent one returns.
+#[test]
+fn a_pause_that_overlaps_the_end_of_a_bypass_has_its_own_timeout() {
+    for second in [1, 3] {
+        let load = &mut Load::new(4, ms(0), 0, 0);
+        assert!(load.run(ms(100)));
+        load.cluster.world.inject(&Fault::Pause { node: 2, length: TOKEN - ms(400) });
+        assert!(load.run(TOKEN - ms(600)) && load.pause(second, TOKEN - ms(400), false));
+        assert!(load.run(ms(1_500)) && load.waiting.len() <= 1, "{:?}", load.waiting);
+    }
+}
+
+#[test]
+fn a_node_that_leaves_during_a_bypass_first_sends_its_waiting_messages() {
+    let load = &mut Load::new(4, ms(0), 1, 0);
+    assert!(load.run(ms(100)));
+    load.cluster.world.inject(&Fault::Pause { node: 2, length: ms(2_000) });
+    assert!(load.run(ms(1_000)) && load.waiting.len() > 1);
+    load.cluster.world.inject(&Fault::Leave { node: 0 });
+    load.cluster.advance(ms(3_000));
+    assert!(load.waiting.iter().all(|it| load.cluster.has_delivered(1, *it)));
+}
