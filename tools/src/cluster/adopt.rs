@@ -218,6 +218,10 @@ impl Hosts for Ssh<'_, '_> {
         // A closed pipe must not stop the command half-way.
         let _ = self.out.as_mut().map(|out| writeln!(out, "{line}").and_then(|()| out.flush()));
     }
+
+    fn warn(&mut self, line: &str) {
+        let _ = writeln!(io::stderr(), "{NAME}: warning: {line}");
+    }
 }
 
 /// The `corosync.conf` of this host.

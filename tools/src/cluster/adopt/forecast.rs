@@ -3,6 +3,8 @@
 //! The status after a restart comes from probes, and may differ from the one before. The resources
 //! have not been touched yet, so the administrator can still prevent a needless stop.
 
+use std::collections::BTreeSet;
+
 use text::printable;
 
 use super::hosts::{Failure, Hosts};
@@ -30,20 +32,27 @@ impl Forecast {
         let devices = cib.lines().filter(|line| attribute(line, "class") == Some("stonith"));
         let devices: Vec<&str> = devices.filter_map(|line| attribute(line, "id")).collect();
         actions.retain(|action| {
-            let object = action.split([' ', ':']).nth(1).unwrap_or_default();
+            let object = object(action);
             let is_unfencing = verb(action) == "Fence" && object == "(on)";
             !(devices.contains(&object) || is_unfencing || action.ends_with("(blocked)"))
         });
         let text = printable(&actions.join(", ")).to_string();
-        let has = |verbs: &[&str]| actions.iter().any(|it| verbs.contains(&verb(it)));
-        // An order restarts the resources after one that starts. A move may have another cause.
-        let is_explained = |it: &String| {
-            ["Start", "Recover", "Promote"].contains(&verb(it))
-                || verb(it) == "Restart" && has(&["Start", "Recover"])
+        let has = |wanted: &str, name: &str| {
+            actions.iter().any(|it| verb(it) == wanted && object(it) == name)
         };
+        // Pacemaker prints no start for a stopped instance that it promotes.
+        let has_failed = |name: &&str| {
+            has("Start", name)
+                || has("Recover", name)
+                || has("Promote", name) && !has("Demote", name)
+        };
+        let affected =
+            tied_to(cib, actions.iter().map(|it| object(it)).filter(has_failed).collect());
         if actions.is_empty() {
             Self::Idle
-        } else if has(&["Fence"]) || actions.iter().all(is_explained) {
+        } else if actions.iter().any(|it| verb(it) == "Fence")
+            || actions.iter().all(|it| affected.contains(object(it)))
+        {
             Self::Recovery(text)
         } else {
             Self::Disruption(text)
@@ -55,13 +64,65 @@ fn verb(action: &str) -> &str {
     action.split(' ').next().unwrap_or_default()
 }
 
+fn object(action: &str) -> &str {
+    action.split([' ', ':']).nth(1).unwrap_or_default()
+}
+
+/// These resources, and all that groups, clones, colocations and orders connect with them.
+fn tied_to<'t>(cib: &'t str, mut resources: BTreeSet<&'t str>) -> BTreeSet<&'t str> {
+    let mut sets = connections(cib);
+    while let Some(at) = sets.iter().position(|it| !it.is_disjoint(&resources)) {
+        resources.extend(sets.swap_remove(at));
+    }
+    resources
+}
+
+/// The resources that each such element names. `cibadmin` prints one tag on each line.
+fn connections(cib: &str) -> Vec<BTreeSet<&str>> {
+    const CONNECTING: [&str; 5] = ["group", "clone", "master", "rsc_colocation", "rsc_order"];
+    const RESOURCES: [&str; 5] = ["group", "clone", "master", "primitive", "resource_ref"];
+    let (mut sets, mut names, mut open) = (Vec::new(), BTreeSet::new(), None);
+    for line in cib.lines().map(str::trim) {
+        let tag = line.split(['<', ' ', '>']).nth(1).unwrap_or_default();
+        let begins = open.is_none() && CONNECTING.contains(&tag);
+        open = open.or(begins.then_some(tag));
+        if open.is_some() {
+            let id = RESOURCES.contains(&tag).then_some("id");
+            let keys = id.into_iter().chain(["rsc", "with-rsc", "first", "then"]);
+            names.extend(keys.filter_map(|it| attribute(line, it)));
+            if begins && line.ends_with("/>") || tag.strip_prefix('/') == open {
+                sets.push(std::mem::take(&mut names));
+                open = None;
+            }
+        }
+    }
+    sets
+}
+
 #[cfg(test)]
 mod tests {
     use super::Forecast;
 
+    /// `address` runs with `db`, and `web` starts after the group of `address`.
+    const TIES: &str = r#"
+        <clone id="db-clone">
+          <primitive id="db" class="ocf" provider="heartbeat" type="pgsqlms"/>
+        </clone>
+        <group id="front">
+          <primitive id="address" class="ocf" provider="heartbeat" type="IPaddr2"/>
+        </group>
+        <primitive id="ping" class="ocf" provider="pacemaker" type="ping"/>
+        <rsc_colocation id="c" rsc="address" with-rsc="db-clone" score="INFINITY"/>
+        <rsc_order id="o">
+          <resource_set id="s">
+            <resource_ref id="front"/>
+            <resource_ref id="web"/>
+          </resource_set>
+        </rsc_order>"#;
+
     fn forecast(actions: &str) -> Forecast {
-        let cib = include_str!("prediction/cib.xml");
-        Forecast::of(cib, actions.split(", ").map(str::to_owned).collect())
+        let cib = [TIES, include_str!("prediction/cib.xml")].join("\n");
+        Forecast::of(&cib, actions.split(", ").map(str::to_owned).collect())
     }
 
     #[test]
@@ -78,11 +139,17 @@ mod tests {
             "Restart web ( a )",
             "Demote db:0 ( a ), Promote db:1 ( b )",
             "Start ping ( a ), Move web ( a -> b )",
+            "Start ping ( a ), Restart web ( a )",
             "New web",
         ] {
             assert_eq!(forecast(actions), Forecast::Disruption(actions.to_owned()));
         }
-        for actions in ["Start db ( a ), Restart web ( a )", "Promote db:1", "Fence (reboot) c"] {
+        for actions in [
+            "Start db ( a ), Restart web ( a )",
+            "Start db:0 ( a ), Promote db:1 ( b ), Move address ( a -> b )",
+            "Promote db:1 ( b ), Restart address ( b )",
+            "Fence (reboot) c",
+        ] {
             assert_eq!(forecast(actions), Forecast::Recovery(actions.to_owned()));
         }
     }

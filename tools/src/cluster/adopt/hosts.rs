@@ -24,6 +24,9 @@ pub(super) trait Hosts {
 
     /// Shows the progress to the user.
     fn print(&mut self, line: &str);
+
+    /// Reports something that is left for the user, also if no progress is shown.
+    fn warn(&mut self, line: &str);
 }
 
 impl dyn Hosts + '_ {

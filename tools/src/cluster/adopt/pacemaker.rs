@@ -4,8 +4,6 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use confdb::boolean::parse_bool;
-
 use super::hosts::{Failure, Hosts};
 use super::prediction::attribute;
 use super::standby;
@@ -31,7 +29,7 @@ pub(super) const OWN_MAINTENANCE: &str = "ON";
 
 /// Whether a value of `maintenance-mode` turns it on.
 pub(super) fn is_on(value: &str) -> bool {
-    parse_bool(value) == Some(true)
+    ["true", "on", "yes", "y", "1"].iter().any(|it| value.eq_ignore_ascii_case(it))
 }
 
 /// The value of `maintenance-mode`, once no action is pending; `None` if it is not set.
@@ -56,6 +54,7 @@ pub(super) fn begin_maintenance(
                 unsettled.insert(node.clone());
                 hosts.on(&node, Step::SetMaintenance(Some(OWN_MAINTENANCE.to_owned())))?;
             }
+            require_maintenance(hosts, &node)?;
             if unsettled.contains(&node) {
                 hosts.on(&node, Step::Settle)?;
                 unsettled.remove(&node);
@@ -84,7 +83,7 @@ pub(super) fn restore_maintenance(
     if before == Some(&value) || !is_on(&value) {
         return Ok(());
     } else if value != OWN_MAINTENANCE {
-        hosts.print(&format!("{STAYS_IN_MAINTENANCE}; to end it: {END_MAINTENANCE}"));
+        hosts.warn(&format!("{STAYS_IN_MAINTENANCE}; to end it: {END_MAINTENANCE}"));
         return Ok(());
     }
     // If it was on before, the administrator has ended that maintenance between two runs.
@@ -131,7 +130,7 @@ pub(super) fn require_exactly(hosts: &mut dyn Hosts, nodes: &[&String]) -> Resul
 }
 
 /// Fails unless the maintenance mode is in force. A rule can disable its set of properties.
-pub(super) fn require_maintenance(hosts: &mut dyn Hosts, node: &str) -> Result<(), Failure> {
+fn require_maintenance(hosts: &mut dyn Hosts, node: &str) -> Result<(), Failure> {
     let state = hosts.on(node, Step::QueryPacemaker)?;
     if state.lines().any(|line| attribute(line, "maintenance-mode") == Some("true")) {
         return Ok(());

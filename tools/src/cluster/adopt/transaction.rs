@@ -21,7 +21,7 @@ use std::time::Duration;
 
 use super::hosts::{Failure, Hosts, Reports, none};
 use super::journal::{Disarm, Journal};
-use super::pacemaker::{self, END_MAINTENANCE, STAYS_IN_MAINTENANCE};
+use super::pacemaker::{self, END_MAINTENANCE, OWN_MAINTENANCE};
 use super::step::Step;
 use crate::cluster::engine::{COROSYNC, Engine, PACEMAKER, PMXCFS, QDEVICE};
 use crate::cluster::host_report::EngineReport;
@@ -63,21 +63,32 @@ pub(super) fn find_journal(reports: &Reports) -> Result<Option<Journal>, Failure
     }
 }
 
-/// Removes outdated journals. A new one must not be mixed with them.
+/// Removes outdated journals, because a new one must not be mixed with them.
+///
+/// # Errors
+/// The cluster is not in the state that they describe. A node that was installed again during a
+/// switch has lost its journal, too, so only the administrator can tell why.
 fn discard_journals(hosts: &mut dyn Hosts, reports: &Reports) -> Result<(), Failure> {
-    let nodes = reports.iter().filter(|(_, it)| it.journal.is_some()).map(|it| it.0.clone());
-    let nodes = Vec::from_iter(nodes);
-    if nodes.is_empty() {
-        return Ok(());
+    let texts = reports.iter().filter_map(|(node, it)| Some((node.clone(), it.journal.as_ref()?)));
+    let (nodes, texts): (Vec<String>, Vec<&String>) = texts.unzip();
+    let old = texts.iter().find_map(|it| serde_json::from_str::<Journal>(it).ok());
+    let Some(old) = old else { return Ok(()) };
+    let now = new_journal(hosts, reports, old.to)?;
+    let stopped = |(node, report): &(String, EngineReport)| {
+        let units = old.units.get(node)?.difference(&report.users).map(String::as_str);
+        let units = Vec::from_iter(units).join(" ");
+        (!units.is_empty()).then(|| format!("{node}: to run them again: systemctl start {units}"))
+    };
+    let mut left = Vec::from_iter(reports.iter().filter_map(stopped));
+    if now.maintenance.as_deref() == Some(OWN_MAINTENANCE) && now.maintenance != old.maintenance {
+        left.push(format!("to end the maintenance mode: {END_MAINTENANCE}"));
     }
-    hosts.print(&format!("{}: removing an outdated journal", nodes.join(" ")));
-    // A node that was installed again during the switch has lost its journal, too.
-    if let Some((node, _)) = reports.iter().find(|(_, it)| it.users.contains(PACEMAKER))
-        && pacemaker::is_on(&hosts.on(node, Step::QueryMaintenance)?)
-    {
-        hosts.print(&format!("{STAYS_IN_MAINTENANCE}; to end it: {END_MAINTENANCE}"));
+    if old.proxmox.is_some() && now.proxmox.is_none() {
+        left.push("the HA manager of Proxmox VE is stopped or disarmed".to_owned());
     }
-    hosts.on_each(&nodes, &|_| Some(Step::RemoveJournal))
+    hosts.print(&format!("{}: removing a journal that other nodes lack", nodes.join(" ")));
+    hosts.on_each(&nodes, &|_| Some(Step::RemoveJournal))?;
+    none(left).map_err(|left| format!("an earlier switch may have left programs stopped\n{left}"))
 }
 
 /// Records the state of a cluster that no run has changed.

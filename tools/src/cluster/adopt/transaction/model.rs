@@ -464,4 +464,6 @@ impl Hosts for Model {
     }
 
     fn print(&mut self, _: &str) {}
+
+    fn warn(&mut self, _: &str) {}
 }

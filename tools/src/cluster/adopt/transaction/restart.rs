@@ -151,21 +151,14 @@ fn plan(hosts: &mut dyn Hosts, reports: &Reports, node: &str) -> Result<Journal,
             return Err(format!("{NO_PROBES}; turn the probes on: {ENABLE_PROBES}"));
         }
         // A forecast that fails only after the restart would leave the maintenance on.
-        if let Forecast::Recovery(actions) | Forecast::Disruption(actions) =
-            forecast(hosts, &journal, first)?
+        if !journal.maintenance.as_deref().is_some_and(pacemaker::is_on)
+            && let Forecast::Recovery(actions) | Forecast::Disruption(actions) =
+                Forecast::query(hosts, first)?
         {
             return Err(format!("Pacemaker has pending actions: {actions}"));
         }
     }
     Ok(journal)
-}
-
-/// The effect of the end of the restart. It has none if the administrator's maintenance continues.
-fn forecast(hosts: &mut dyn Hosts, journal: &Journal, node: &str) -> Result<Forecast, Failure> {
-    if journal.maintenance.as_deref().is_some_and(pacemaker::is_on) {
-        return Ok(Forecast::Idle);
-    }
-    Forecast::query(hosts, node)
 }
 
 /// Restarts the engine of `node`. `hosts` are all members.
@@ -216,9 +209,7 @@ impl Transaction<'_> {
         if journal.has_unit(node, PACEMAKER) {
             hosts.on(node, Step::SaveAttributes)?;
         }
-        let managed = journal.nodes_with(PACEMAKER);
-        pacemaker::require_exactly(*hosts, &managed)?;
-        managed.first().map_or(Ok(()), |it| pacemaker::require_maintenance(*hosts, it))?;
+        pacemaker::require_exactly(*hosts, &journal.nodes_with(PACEMAKER))?;
         require_whole(&hosts.inspect_all()?)
     }
 
@@ -282,8 +273,9 @@ impl Transaction<'_> {
             hosts.on(node, Step::RemoveCopies)?;
             hosts.on(node, Step::Settle)?;
         }
-        let is_own = hosts.on(host, Step::QueryMaintenance)? == OWN_MAINTENANCE;
-        let effect = if is_own { forecast(*hosts, journal, host)? } else { Forecast::Idle };
+        let value = hosts.on(host, Step::QueryMaintenance)?;
+        let is_own = value == OWN_MAINTENANCE && journal.maintenance != Some(value);
+        let effect = if is_own { Forecast::query(*hosts, host)? } else { Forecast::Idle };
         let recovery = match effect {
             Forecast::Idle => None,
             Forecast::Recovery(actions) => Some(actions),

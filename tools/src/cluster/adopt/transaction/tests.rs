@@ -166,6 +166,23 @@ fn a_journal_that_one_of_its_nodes_lacks_skips_no_check() {
 }
 
 #[test]
+fn a_switch_whose_journal_one_node_has_lost_does_not_count_as_done() {
+    for stack in STACKS {
+        for mut model in
+            interrupted(&Model::new(stack, Engine::Corosync), Engine::Clusterd, Fault::Kill)
+        {
+            let (mut reports, _) = model.inspect();
+            reports[1].1.journal = None;
+            if reports.iter().all(|it| runs(&it.1, Engine::Clusterd))
+                && adopt(&mut model, &reports, Engine::Clusterd) == Outcome::AlreadyDone
+            {
+                assert_eq!(model.settled_engine(), Some(Engine::Clusterd), "{model:?}");
+            }
+        }
+    }
+}
+
+#[test]
 fn the_start_state_of_pacemaker_moves_no_service() {
     let start = Model::new(Stack::Pacemaker(None), Engine::Corosync).with_start_state(None, "on");
     for mut model in interrupted(&start, Engine::Clusterd, Fault::Kill) {
