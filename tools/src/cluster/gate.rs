@@ -50,10 +50,11 @@ pub(super) fn check(
     match known_services(cluster, facts, vacated) {
         Ok(Some(view)) => {
             objections.extend(hanging(view, changes));
-            if !force {
-                objections.extend(databases::invalid_files(cluster, view, changes));
-            }
             let predicted = forecast(view, changes);
+            if !force {
+                let effects = &predicted.effects;
+                objections.extend(databases::invalid_files(cluster, view, changes, effects));
+            }
             if let Some((service, code)) = &predicted.refusal {
                 return Err(refusal(facts, &predicted.after, service, *code).into());
             }

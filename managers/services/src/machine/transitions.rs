@@ -149,7 +149,8 @@ impl Services {
         }
         let ranked = judged.iter().filter_map(|(id, verdict)| Some((verdict.as_ref().ok()?, *id)));
         let best = ranked.min().map(|(_, id)| id);
-        let target = service.target.filter(|id| may(*id) && !self.is_failing(name, *id));
+        let is_given_up = |id| service.recovers && self.is_failing(name, id);
+        let target = service.target.filter(|id| may(*id) && !is_given_up(*id));
         let Some(node) = target.or(best) else {
             let refusals = || judged.iter().filter_map(|(_, verdict)| verdict.as_ref().err());
             let looking = refusals().any(|refusal| *refusal == Refusal::Looking);

@@ -340,6 +340,11 @@ fn a_typo_in_the_files_of_both_servers_stops_no_failover() {
 fn a_restart_fails_if_the_partner_has_to_take_over() {
     let site = Site::new(Layout::Pair);
     let (clients, file) = (site.clients(), "/etc/postgresql/15/main/conf.d/typo.conf");
+    site.ok(0, "cluster service add base --ip 192.168.10.102/24 --takeover lease");
+    site.ok(0, "cluster service change db depend=service:base");
+    assert_eq!(site.settle(), 0);
+    site.hosts.write(0, &site.line(file), "work_mme = 9MB\n");
+    site.expect(0, "cluster service restart base", 3, "service:db would not start again");
     // Only the server can find this error.
     site.hosts.write(0, &site.line(file), "ssl_cert_file = '/dev/null'\n");
     site.expect(0, "cluster service restart db", 1, "runs on iscsi2, because it did not start");

@@ -1,6 +1,6 @@
 //! Keeps a command from stopping a PostgreSQL server that would not start again.
 
-use control::forecast::Change;
+use control::forecast::{Change, Effect, EffectKind};
 use control::postgresql::view::{Activity, Replica};
 use control::{Operation, ServiceView};
 use text::{printable, quote};
@@ -8,14 +8,24 @@ use text::{printable, quote};
 use crate::cluster::backend::Inspect;
 use crate::cluster::finding::Finding;
 
-/// The objections to changes that stop a server whose files have an error.
+/// The objections to changes that stop a server whose files have an error, also through the
+/// `effects` on a service that it needs.
 pub(super) fn invalid_files(
     cluster: &dyn Inspect,
     view: &ServiceView,
     changes: &[Change],
+    effects: &[Effect],
 ) -> Vec<Finding> {
+    let is_operation = changes.iter().all(|it| matches!(it, Change::Operate(..)));
     let of = |name: &String| {
-        let stops = |id, copy: &Replica| changes.iter().any(|it| stops(it, name, id, copy));
+        let restarts = |it: &Effect| {
+            it.service == *name && matches!(it.kind, EffectKind::Restarts | EffectKind::Moves(_))
+        };
+        let follows = is_operation && effects.iter().any(restarts);
+        let stops = |id, copy: &Replica| {
+            follows && copy.activity == Activity::Serving
+                || changes.iter().any(|it| stops(it, name, id, copy))
+        };
         unable_to_restart(cluster, view, name, stops)
     };
     view.services.services().keys().flat_map(of).collect()

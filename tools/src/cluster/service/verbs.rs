@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use control::forecast::Change;
+use control::forecast::{Change, Effect};
 use control::{
     Facts, Goal, Operation, Phase, Readiness, ServiceRecord, ServiceView, action_text, checks_text,
     copy_lines, resource_lists, restarts_text,
@@ -118,7 +118,6 @@ fn plan_request(
     plan.steps.extend(requests(&names, operation, is_clone, waits));
     plan.steps
         .extend(target.map(|it| Step::Wait(Condition::RunsOn(name.clone(), it.name.clone()))));
-    plan.steps.extend((verb == Verb::Restart).then(|| require_same_nodes(view, &names)));
     if verb == Verb::Unfreeze {
         // An earlier run may have unfrozen some parts, and ended before the result.
         let names = parts(view, &name).map(|(part, _)| part.clone()).collect();
@@ -129,6 +128,7 @@ fn plan_request(
     // An earlier run may have ended before the services that follow this one have started.
     expected.extend(live::underway(view).into_iter().filter(|it| live::needs(view, it, &name)));
     plan.steps.extend(gate::await_running(expected));
+    plan.steps.extend((verb == Verb::Restart).then(|| require_no_takeover(&names, &plan.effects)));
     if verb == Verb::Disable {
         plan.steps.push(await_probes(parts(view, &name).map(|(part, _)| part.clone()).collect()));
     }
@@ -202,23 +202,25 @@ fn requests(names: &[String], operation: Operation, is_clone: bool, waits: bool)
     }
 }
 
-/// Fails if the restart of one of these services has ended on another node.
-fn require_same_nodes(view: &ServiceView, names: &[String]) -> Step {
-    let owner = |view: &ServiceView, name: &str| view.services.services().get(name)?.owner;
-    let before = names.iter().filter_map(|name| Some((name.clone(), owner(view, name)?)));
-    let before = Vec::from_iter(before);
+/// Fails if a restarted service, or one that has restarted with it, had to go to another node. The
+/// request clears the failed starts of `names`.
+fn require_no_takeover(names: &[String], effects: &[Effect]) -> Step {
+    let (names, effects) = (names.to_vec(), effects.to_vec());
     Step::later(move |cluster| {
         let facts = cluster.facts()?;
         let view = live::services(&facts)?;
-        let moved = |(name, old): &(String, u32)| {
-            let new = owner(view, name).filter(|it| it != old)?;
-            let failed = view.services.failed_starts(name).find(|(node, _)| node == old);
-            let why = failed.map(|(_, why)| format!(": {why}")).unwrap_or_default();
-            let [old, new] = [*old, new].map(|id| view.services.policies().name(id));
-            let what = format!("{name} now runs on {new}, because it did not start again{why}");
-            Some(Finding::problem([old], what, gate::show_command(name)))
+        let problem = |(name, record): (&String, &ServiceRecord)| {
+            let owner = view.services.policies().name(record.owner?);
+            let is_new = |node: &String| {
+                names.contains(name)
+                    || effects.iter().any(|it| (&it.service, &it.node) == (name, node))
+            };
+            let mut failed = failed_starts(view, name).into_iter();
+            let (node, why) = failed.find(|(node, _)| *node != owner && is_new(node))?;
+            let what = format!("{name} now runs on {owner}, because it did not start again: {why}");
+            Some(Finding::problem([node], what, gate::show_command(name)))
         };
-        let problems = Vec::from_iter(before.iter().filter_map(moved));
+        let problems = Vec::from_iter(view.services.services().iter().filter_map(problem));
         if problems.is_empty() { Ok(Vec::new()) } else { Err(problems) }
     })
 }

@@ -77,7 +77,7 @@ pub(super) async fn run(
     let invalid_rule = invalid_rule(session).await.unwrap_or_default();
     details.ignored_line = server.place.ignored_line().or(invalid_rule);
     // The libraries of the new program may not be unpacked yet.
-    let is_replaced = process.is_outdated && details.ignored_line.is_none();
+    let is_replaced = process.is_outdated && settings.is_ok() && details.ignored_line.is_none();
     let program = if is_replaced { server.check_settings().await } else { Ok(()) };
     details.has_new_program = is_replaced && program.is_ok();
     log.and(reloads).and(slots).and(settings).and(program)
