@@ -60,8 +60,6 @@ pub(super) struct Watch {
 struct Observed {
     node: NodeId,
     since: Instant,
-    /// The last arrival of the token, which has visited all other members.
-    last_token: Instant,
     is_reported: bool,
 }
 
@@ -130,9 +128,8 @@ impl Operational {
         }
         let Some(node) = absent else { return };
         local.stats.bypasses += u64::from(self.watch.current.is_none());
-        let new = Observed { node, since: now, last_token: now, is_reported: false };
+        let new = Observed { node, since: now, is_reported: false };
         let current = self.watch.current.get_or_insert(new);
-        current.last_token = now;
         if !current.is_reported && node != local.me() && now.since(current.since) >= REPORT_AFTER {
             current.is_reported = true;
             local.pauses.report(PauseEvent::Bypassed { node });
@@ -210,7 +207,6 @@ impl Operational {
 
     /// Ends the suspicion of the successor, or lets it return.
     pub(crate) fn on_probe_answered(&mut self, local: &mut Local, now: Instant, from: NodeId) {
-        self.note_late_return(local, from);
         if from != self.state.successor() {
             return;
         }
@@ -222,20 +218,6 @@ impl Operational {
         if !core::mem::replace(&mut self.watch.has_answered, true) {
             self.watch.offers += 1;
             self.fetch_token(local, now);
-        }
-    }
-
-    /// The absent member has answered shortly before its timeout, so the token may be waiting for
-    /// another one. That member gets a whole timeout of its own, as it would without a bypass.
-    fn note_late_return(&mut self, local: &mut Local, from: NodeId) {
-        if let Some(Observed { node, last_token, .. }) = self.watch.current
-            && node == from
-            && self.probed_all
-            && self.pause_grace.is_none()
-            && self.state.arrived() < Some(last_token)
-        {
-            self.probed_all = false;
-            self.state.note_all_alive(local, last_token);
         }
     }
 

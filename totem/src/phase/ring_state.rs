@@ -235,15 +235,11 @@ impl RingState {
         local.stats.tokens += 1;
         // A token that has not visited all members is no sign of life.
         if token.bypass.absent().is_none() {
-            self.note_all_alive(local, now);
+            (self.arrived, self.paused) = (Some(now), local.paused);
+            // All members are probed shortly before the token timeout.
+            let probe_after = local.config.timing.token * 3 / 4;
+            local.timers.arm(Timer::TokenLoss, now + probe_after);
         }
-    }
-
-    /// Starts the token timeout at a time at which all members were running.
-    pub(crate) fn note_all_alive(&mut self, local: &mut Local, at: Instant) {
-        (self.arrived, self.paused) = (Some(at), local.paused);
-        // All members are probed shortly before the token timeout.
-        local.timers.arm(Timer::TokenLoss, at + local.config.timing.token * 3 / 4);
     }
 
     /// Visits the token (Totem §4.1): retransmits requested frames, sends new ones up to the flow

@@ -4,6 +4,7 @@
 use core::time::Duration;
 use std::collections::VecDeque;
 
+use simulator::check::group::NodeIndexSet;
 use simulator::faults::Fault;
 use simulator::message::MessageId;
 use simulator::plan::{DurationRange, Quality};
@@ -109,15 +110,27 @@ fn a_second_member_keeps_its_timeout_during_a_late_catch_up() {
     }
 }
 
-/// The token is stuck at another member when the absent one returns.
+/// A member that resumes finds an old token, so its deadline for the crashed one is later than that
+/// of the others. They must wait for it, or each would form a ring alone and lose the quorum.
 #[test]
-fn a_pause_that_overlaps_the_end_of_a_bypass_has_its_own_timeout() {
-    for second in [1, 3] {
-        let load = &mut Load::new(4, ms(0), 0, 0);
-        assert!(load.run(ms(100)));
-        load.cluster.world.inject(&Fault::Pause { node: 2, length: TOKEN - ms(400) });
-        assert!(load.run(TOKEN - ms(600)) && load.pause(second, TOKEN - ms(400), false));
-        assert!(load.run(ms(1_500)) && load.waiting.len() <= 1, "{:?}", load.waiting);
+fn a_crash_at_the_end_of_a_silence_leaves_one_ring_of_the_others() {
+    let cases = [true, false].into_iter().flat_map(|it| [(it, 1), (it, 3)]);
+    for ((is_paused, crashed), has_bypass) in cases.flat_map(|it| [(it, true), (it, false)]) {
+        let cluster = &mut Cluster::new(4, |plan| {
+            let bypass = plan.timing.bypass.filter(|_| has_bypass);
+            plan.timing = Timing { token: TOKEN, bypass, ..plan.timing };
+        });
+        let pause = Fault::Pause { node: 2, length: TOKEN - ms(400) };
+        cluster.world.inject(&if is_paused { pause } else { Fault::Split(NodeIndexSet::of(2)) });
+        cluster.advance(TOKEN - ms(500));
+        let before = cluster.world.figures.configurations;
+        cluster.world.inject(&Fault::Crash { node: crashed, written: true });
+        cluster.advance(ms(100));
+        cluster.world.inject(&Fault::Join);
+        cluster.advance(2 * TOKEN);
+        // Each of the three nodes has one transitional and one regular configuration.
+        let count = cluster.world.figures.configurations - before;
+        assert_eq!(count, 6, "{:?}", (is_paused, crashed, has_bypass));
     }
 }
 

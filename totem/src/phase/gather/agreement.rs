@@ -38,7 +38,7 @@ impl Gather {
             if local.is_departed(node) || alone || self.goes_alone(node, me) {
                 failed.insert(node);
             } else if self.is_unheard(local, now, node) && !self.is_mute(local, now, node) {
-                waiting |= !self.failed.contains(&node);
+                waiting |= !self.failed.contains(&node) || self.is_awaited(local, now, node);
                 if self.silence_deadline(local, node) <= now {
                     local.note_evidence(node, Evidence::Silent);
                     failed.insert(node);
@@ -71,6 +71,16 @@ impl Gather {
         let mut others = proposed.iter().filter(|&&node| node != local.me());
         others.all(|node| self.joins.get(node).is_some_and(|last| last.has_agreed(proposed)))
             && local.peers.reachable_since(now, self.entered).is_superset(proposed)
+    }
+
+    /// Whether another candidate still waits for a silent node. Its deadline can be later than that
+    /// of this node, because it has found an old token after a pause.
+    fn is_awaited(&self, local: &Local, now: Instant, silent: NodeId) -> bool {
+        self.joins.iter().any(|(&node, last)| {
+            last.proposed.contains(&silent)
+                && !last.join.heard.contains(&silent)
+                && !self.is_unheard(local, now, node)
+        })
     }
 
     /// Whether the last join of this node excludes all other nodes.
