@@ -12,6 +12,7 @@ pub(super) mod promote;
 pub(super) mod provider;
 mod reload;
 pub(super) mod resource;
+mod takeovers;
 pub(super) mod verbs;
 
 use confdb::{Handle, Tree};

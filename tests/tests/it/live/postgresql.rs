@@ -350,6 +350,7 @@ fn a_restart_fails_if_the_partner_has_to_take_over() {
     site.expect(0, "cluster service restart db", 1, "runs on iscsi2, because it did not start");
     assert!(clients.commit(20), "{}", site.story());
     site.expect(0, "cluster service show db", 0, "its last start there has failed");
+    site.expect(0, "cluster service restart db", 0, "runs on iscsi2");
     site.ok(0, &format!("rm {file} && cluster service clear db"));
     site.verify(clients);
 }

@@ -40,11 +40,13 @@ impl Forecast {
         let has = |wanted: &str, name: &str| {
             actions.iter().any(|it| verb(it) == wanted && object(it) == name)
         };
-        // Pacemaker prints no start for a stopped instance that it promotes.
+        // Pacemaker prints no start for a stopped instance that it promotes, and no demotion for a
+        // primary that it stops.
         let has_failed = |name: &&str| {
+            let ends = ["Demote", "Stop", "Move"].iter().any(|it| has(it, name));
             has("Start", name)
                 || has("Recover", name)
-                || has("Promote", name) && !has("Demote", name)
+                || has("Promote", name) && (!ends || has_error(cib, name))
         };
         let affected =
             tied_to(cib, actions.iter().map(|it| object(it)).filter(has_failed).collect());
@@ -68,26 +70,40 @@ fn object(action: &str) -> &str {
     action.split([' ', ':']).nth(1).unwrap_or_default()
 }
 
+/// Whether the status has an error of this resource. A probe that finds it running, stopped or
+/// promoted is listed as a failure, too.
+fn has_error(cib: &str, name: &str) -> bool {
+    let id = format!("{name}_last_failure_0");
+    let failures = cib.lines().filter(|line| attribute(line, "id") == Some(&id));
+    failures.filter_map(|line| attribute(line, "rc-code")).any(|it| !["0", "7", "8"].contains(&it))
+}
+
 /// These resources, and all that groups, clones, colocations and orders connect with them.
 fn tied_to<'t>(cib: &'t str, mut resources: BTreeSet<&'t str>) -> BTreeSet<&'t str> {
-    let mut sets = connections(cib);
-    while let Some(at) = sets.iter().position(|it| !it.is_disjoint(&resources)) {
+    let mut sets = elements(cib, &["group", "clone", "master", "rsc_colocation", "rsc_order"]);
+    // A tag or a template stands for its resources only in a constraint.
+    let constrained = BTreeSet::from_iter(sets.iter().flat_map(|it| it.iter().copied()));
+    let instance = |line| Some(vec![attribute(line, "template")?, attribute(line, "id")?]);
+    let aliases = elements(cib, &["tag"]).into_iter().chain(cib.lines().filter_map(instance));
+    sets.extend(aliases.filter(|it| it.first().is_some_and(|id| constrained.contains(id))));
+    let is_tied = |set: &Vec<&str>, all: &BTreeSet<&str>| set.iter().any(|it| all.contains(it));
+    while let Some(at) = sets.iter().position(|it| is_tied(it, &resources)) {
         resources.extend(sets.swap_remove(at));
     }
     resources
 }
 
-/// The resources that each such element names. `cibadmin` prints one tag on each line.
-fn connections(cib: &str) -> Vec<BTreeSet<&str>> {
-    const CONNECTING: [&str; 5] = ["group", "clone", "master", "rsc_colocation", "rsc_order"];
-    const RESOURCES: [&str; 5] = ["group", "clone", "master", "primitive", "resource_ref"];
-    let (mut sets, mut names, mut open) = (Vec::new(), BTreeSet::new(), None);
+/// The resources that each element of these kinds names. `cibadmin` prints one tag on each line.
+fn elements<'t>(cib: &'t str, kinds: &[&str]) -> Vec<Vec<&'t str>> {
+    const WITH_ID: [&str; 7] =
+        ["group", "clone", "master", "primitive", "resource_ref", "tag", "obj_ref"];
+    let (mut sets, mut names, mut open) = (Vec::new(), Vec::new(), None);
     for line in cib.lines().map(str::trim) {
         let tag = line.split(['<', ' ', '>']).nth(1).unwrap_or_default();
-        let begins = open.is_none() && CONNECTING.contains(&tag);
+        let begins = open.is_none() && kinds.contains(&tag);
         open = open.or(begins.then_some(tag));
         if open.is_some() {
-            let id = RESOURCES.contains(&tag).then_some("id");
+            let id = WITH_ID.contains(&tag).then_some("id");
             let keys = id.into_iter().chain(["rsc", "with-rsc", "first", "then"]);
             names.extend(keys.filter_map(|it| attribute(line, it)));
             if begins && line.ends_with("/>") || tag.strip_prefix('/') == open {
@@ -116,9 +132,18 @@ mod tests {
         <rsc_order id="o">
           <resource_set id="s">
             <resource_ref id="front"/>
-            <resource_ref id="web"/>
+            <resource_ref id="servers"/>
           </resource_set>
-        </rsc_order>"#;
+        </rsc_order>
+        <tag id="servers">
+          <obj_ref id="web"/>
+        </tag>
+        <tag id="unused">
+          <obj_ref id="web"/>
+          <obj_ref id="ping"/>
+        </tag>
+        <lrm_rsc_op id="db_last_failure_0" operation="monitor" rc-code="8"/>
+        <lrm_rsc_op id="cache_last_failure_0" operation="monitor" rc-code="9"/>"#;
 
     fn forecast(actions: &str) -> Forecast {
         let cib = [TIES, include_str!("prediction/cib.xml")].join("\n");
@@ -140,6 +165,7 @@ mod tests {
             "Demote db:0 ( a ), Promote db:1 ( b )",
             "Start ping ( a ), Move web ( a -> b )",
             "Start ping ( a ), Restart web ( a )",
+            "Stop db:0 ( a ), Promote db:1 ( b )",
             "New web",
         ] {
             assert_eq!(forecast(actions), Forecast::Disruption(actions.to_owned()));
@@ -148,6 +174,7 @@ mod tests {
             "Start db ( a ), Restart web ( a )",
             "Start db:0 ( a ), Promote db:1 ( b ), Move address ( a -> b )",
             "Promote db:1 ( b ), Restart address ( b )",
+            "Stop cache:0 ( a ), Promote cache:1 ( b )",
             "Fence (reboot) c",
         ] {
             assert_eq!(forecast(actions), Forecast::Recovery(actions.to_owned()));

@@ -80,10 +80,14 @@ fn discard_journals(hosts: &mut dyn Hosts, reports: &Reports) -> Result<(), Fail
         (!units.is_empty()).then(|| format!("{node}: to run them again: systemctl start {units}"))
     };
     let mut left = Vec::from_iter(reports.iter().filter_map(stopped));
-    if now.maintenance.as_deref() == Some(OWN_MAINTENANCE) && now.maintenance != old.maintenance {
+    let is_unknown = !old.nodes_with(PACEMAKER).is_empty()
+        && reports.iter().all(|(_, it)| !it.users.contains(PACEMAKER));
+    let is_own = now.maintenance.as_deref() == Some(OWN_MAINTENANCE) || is_unknown;
+    if is_own && !old.maintenance.as_deref().is_some_and(pacemaker::is_on) {
         left.push(format!("to end the maintenance mode: {END_MAINTENANCE}"));
     }
-    if old.proxmox.is_some() && now.proxmox.is_none() {
+    if old.proxmox.is_some() && (now.proxmox.is_none() || reports.iter().any(|it| !it.1.proxmox_ha))
+    {
         left.push("the HA manager of Proxmox VE is stopped or disarmed".to_owned());
     }
     hosts.print(&format!("{}: removing a journal that other nodes lack", nodes.join(" ")));

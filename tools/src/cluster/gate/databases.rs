@@ -16,12 +16,13 @@ pub(super) fn invalid_files(
     changes: &[Change],
     effects: &[Effect],
 ) -> Vec<Finding> {
-    let is_operation = changes.iter().all(|it| matches!(it, Change::Operate(..)));
+    // A node is fenced because it does not work, whatever its files say.
+    let is_planned = !changes.iter().any(|it| matches!(it, Change::Fence(_)));
     let of = |name: &String| {
         let restarts = |it: &Effect| {
             it.service == *name && matches!(it.kind, EffectKind::Restarts | EffectKind::Moves(_))
         };
-        let follows = is_operation && effects.iter().any(restarts);
+        let follows = is_planned && effects.iter().any(restarts);
         let stops = |id, copy: &Replica| {
             follows && copy.activity == Activity::Serving
                 || changes.iter().any(|it| stops(it, name, id, copy))

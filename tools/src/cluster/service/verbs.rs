@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use control::forecast::{Change, Effect};
+use control::forecast::Change;
 use control::{
     Facts, Goal, Operation, Phase, Readiness, ServiceRecord, ServiceView, action_text, checks_text,
     copy_lines, resource_lists, restarts_text,
@@ -15,6 +15,7 @@ use health::duration;
 use jiff::Timestamp;
 use serde_json::json;
 
+use super::takeovers::Takeovers;
 use crate::cluster::backend::{Inspect, Source};
 use crate::cluster::command::{Checked, Plan, Status, Step};
 use crate::cluster::condition::Condition;
@@ -115,7 +116,9 @@ fn plan_request(
         plan.steps.extend(gate::failed_stops::before_disable(view, &names, force));
     }
     let waits = is_clone && verb == Verb::Restart && live::has_primary(facts) && !force;
-    plan.steps.extend(requests(&names, operation, is_clone, waits));
+    let takeovers = (verb == Verb::Restart && !is_clone).then(|| Takeovers::new(&name, &plan));
+    let record = takeovers.as_ref().map(Takeovers::record);
+    plan.steps.extend(requests(&names, operation, is_clone, waits, record));
     plan.steps
         .extend(target.map(|it| Step::Wait(Condition::RunsOn(name.clone(), it.name.clone()))));
     if verb == Verb::Unfreeze {
@@ -128,7 +131,7 @@ fn plan_request(
     // An earlier run may have ended before the services that follow this one have started.
     expected.extend(live::underway(view).into_iter().filter(|it| live::needs(view, it, &name)));
     plan.steps.extend(gate::await_running(expected));
-    plan.steps.extend((verb == Verb::Restart).then(|| require_no_takeover(&names, &plan.effects)));
+    plan.steps.extend(takeovers.map(Takeovers::check));
     if verb == Verb::Disable {
         plan.steps.push(await_probes(parts(view, &name).map(|(part, _)| part.clone()).collect()));
     }
@@ -179,8 +182,15 @@ fn in_order<'v>(
     parts.into_iter().map(|(name, _)| name.clone()).collect()
 }
 
-/// With `waits`, each request waits until the primaries could fail over.
-fn requests(names: &[String], operation: Operation, is_clone: bool, waits: bool) -> Vec<Step> {
+/// With `waits`, each request waits until the primaries could fail over. `first` runs when the
+/// services have settled.
+fn requests(
+    names: &[String],
+    operation: Operation,
+    is_clone: bool,
+    waits: bool,
+    first: Option<Step>,
+) -> Vec<Step> {
     // A move or a restart interrupts a change, but a freeze does not.
     let state = if operation == Operation::Freeze { Condition::AtRest } else { Condition::Settled };
     let settled = || Step::Wait(state(names.to_vec()));
@@ -198,31 +208,8 @@ fn requests(names: &[String], operation: Operation, is_clone: bool, waits: bool)
         vec![step(names.to_vec(), operation)]
     } else {
         // A failed restart ends the command, so that the other instances keep running.
-        std::iter::once(settled()).chain(names.iter().flat_map(request)).collect()
+        std::iter::once(settled()).chain(first).chain(names.iter().flat_map(request)).collect()
     }
-}
-
-/// Fails if a restarted service, or one that has restarted with it, had to go to another node. The
-/// request clears the failed starts of `names`.
-fn require_no_takeover(names: &[String], effects: &[Effect]) -> Step {
-    let (names, effects) = (names.to_vec(), effects.to_vec());
-    Step::later(move |cluster| {
-        let facts = cluster.facts()?;
-        let view = live::services(&facts)?;
-        let problem = |(name, record): (&String, &ServiceRecord)| {
-            let owner = view.services.policies().name(record.owner?);
-            let is_new = |node: &String| {
-                names.contains(name)
-                    || effects.iter().any(|it| (&it.service, &it.node) == (name, node))
-            };
-            let mut failed = failed_starts(view, name).into_iter();
-            let (node, why) = failed.find(|(node, _)| *node != owner && is_new(node))?;
-            let what = format!("{name} now runs on {owner}, because it did not start again: {why}");
-            Some(Finding::problem([node], what, gate::show_command(name)))
-        };
-        let problems = Vec::from_iter(view.services.services().iter().filter_map(problem));
-        if problems.is_empty() { Ok(Vec::new()) } else { Err(problems) }
-    })
 }
 
 fn with_closing(mut plan: Plan, name: String, verb: Verb<'_>) -> Plan {
