@@ -110,27 +110,33 @@ fn a_second_member_keeps_its_timeout_during_a_late_catch_up() {
     }
 }
 
-/// A member that resumes finds an old token, so its deadline for the crashed one is later than that
-/// of the others. They must wait for it, or each would form a ring alone and lose the quorum.
+/// A member that resumes finds an old token, so its own deadline for the crashed one is later than
+/// that of the others. They must neither split nor wait for it.
 #[test]
-fn a_crash_at_the_end_of_a_silence_leaves_one_ring_of_the_others() {
-    let cases = [true, false].into_iter().flat_map(|it| [(it, 1), (it, 3)]);
-    for ((is_paused, crashed), has_bypass) in cases.flat_map(|it| [(it, true), (it, false)]) {
+fn a_crash_during_a_silence_leaves_one_ring_of_the_others() {
+    for case in 0..24 {
+        let (crashed, has_bypass, has_grace) = ([1, 3][case % 2], case & 2 > 0, case & 4 > 0);
+        let grace = if has_grace { ms(6_000) } else { ms(0) };
         let cluster = &mut Cluster::new(4, |plan| {
-            let bypass = plan.timing.bypass.filter(|_| has_bypass);
-            plan.timing = Timing { token: TOKEN, bypass, ..plan.timing };
+            let (bypass, consensus) =
+                (plan.timing.bypass.filter(|_| has_bypass), TOKEN + ms(2_000));
+            plan.timing = Timing { token: TOKEN, grace, consensus, bypass, ..plan.timing };
         });
-        let pause = Fault::Pause { node: 2, length: TOKEN - ms(400) };
-        cluster.world.inject(&if is_paused { pause } else { Fault::Split(NodeIndexSet::of(2)) });
-        cluster.advance(TOKEN - ms(500));
+        let (node, length) = (2, TOKEN.max(grace) - ms(400));
+        let (pause, freeze) = (Fault::Pause { node, length }, Fault::Freeze { node, length });
+        cluster.world.inject(&[pause, freeze, Fault::Split(NodeIndexSet::of(node))][case / 8]);
+        cluster.advance(ms(1_000));
         let before = cluster.world.figures.configurations;
         cluster.world.inject(&Fault::Crash { node: crashed, written: true });
-        cluster.advance(ms(100));
+        cluster.advance(length.saturating_sub(ms(1_000)));
         cluster.world.inject(&Fault::Join);
-        cluster.advance(2 * TOKEN);
+        // If the old token visits all others, the crashed node gets a second timeout.
+        let first = if crashed == 1 && !has_bypass { length + ms(1_400) } else { ms(1_400) };
         // Each of the three nodes has one transitional and one regular configuration.
-        let count = cluster.world.figures.configurations - before;
-        assert_eq!(count, 6, "{:?}", (is_paused, crashed, has_bypass));
+        for span in [first, 3 * TOKEN] {
+            cluster.advance(span);
+            assert_eq!(cluster.world.figures.configurations - before, 6, "case {case}");
+        }
     }
 }
 

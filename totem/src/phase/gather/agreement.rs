@@ -10,6 +10,7 @@ use crate::ids::NodeId;
 use crate::instant::Instant;
 use crate::local::Local;
 use crate::node_set::NodeSet;
+use crate::wire::Join;
 
 /// If no candidate has sent anything new for this many settle times, and there is still no
 /// agreement, this node forms a ring by itself. The others have probably agreed on something that
@@ -73,8 +74,25 @@ impl Gather {
             && local.peers.reachable_since(now, self.entered).is_superset(proposed)
     }
 
-    /// Whether another candidate still waits for a silent node. Its deadline can be later than that
-    /// of this node, because it has found an old token after a pause.
+    /// Whether the timeout of a silent member has expired at another member of the old ring. The
+    /// earliest deadline counts, because an old token after a pause is a false sign of life.
+    fn has_expired_elsewhere(&self, local: &Local, silent: NodeId) -> bool {
+        let is_of_old_ring = |node: &NodeId, join: &Join| {
+            self.old.members.contains(node)
+                && self.old.id.is_some_and(|ring| ring.seq == join.highest)
+                && !local.departures.contains_key(node)
+        };
+        self.old.members.contains(&silent)
+            && self.joins.iter().any(|(node, LastJoin { join, .. })| {
+                join.failed.contains(&silent)
+                    && !join.heard.contains(&silent)
+                    && !join.failed.contains(&local.me())
+                    && is_of_old_ring(node, join)
+            })
+    }
+
+    /// Whether another candidate still waits for a silent node, as one of release 0.5 does after a
+    /// pause. Without an agreement until then, each node would form a ring alone.
     fn is_awaited(&self, local: &Local, now: Instant, silent: NodeId) -> bool {
         self.joins.iter().any(|(&node, last)| {
             last.proposed.contains(&silent)
@@ -126,11 +144,13 @@ impl Gather {
             self.joins.get(&node).filter(|last| !last.join.failed.contains(&local.me()));
         let last_join = last_join.map(|last| last.at);
         let alive = member.max(last_join).max(self.old.heard.get(&node).copied());
-        if let Some(grace) = self.grace.filter(|_| member.is_some()) {
+        let own = match self.grace.filter(|_| member.is_some()) {
             // The member may be paused, and keeps its grace even if another member departs.
-            return alive.map_or(earliest, |alive| alive + grace).max(earliest);
-        }
-        alive.map_or(earliest, |alive| alive + timing.token).clamp(earliest, latest)
+            Some(grace) => alive.map_or(earliest, |alive| alive + grace).max(earliest),
+            None => alive.map_or(earliest, |alive| alive + timing.token).clamp(earliest, latest),
+        };
+        let settled = self.entered + local.settle_time();
+        if own > settled && self.has_expired_elsewhere(local, node) { settled } else { own }
     }
 
     /// When the evaluation may change without new packets.
