@@ -90,7 +90,9 @@ fn headers_define_the_same_struct_layout_as_the_originals() {
     let file = scratch.write("layout.c", LAYOUT);
     let include = concat!("-I", env!("CARGO_MANIFEST_DIR"), "/include");
     cc(&["-fsyntax-only", include], &file);
-    if Path::new("/usr/include/corosync/cpg.h").is_file() {
+    let mut headers =
+        LAYOUT.lines().filter_map(|it| it.strip_prefix("#include <corosync/")?.strip_suffix('>'));
+    if headers.all(|it| Path::new("/usr/include/corosync").join(it).is_file()) {
         cc(&["-fsyntax-only"], &file);
     }
 }
