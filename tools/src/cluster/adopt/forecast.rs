@@ -43,10 +43,14 @@ impl Forecast {
         // Pacemaker prints no start for a stopped instance that it promotes, and no demotion for a
         // primary that it stops.
         let has_failed = |name: &&str| {
-            let ends = ["Demote", "Stop", "Move"].iter().any(|it| has(it, name));
-            has("Start", name)
-                || has("Recover", name)
-                || has("Promote", name) && (!ends || has_error(cib, name))
+            let ends = |it: &&String| {
+                ["Demote", "Stop", "Move"].contains(&verb(it)) && object(it) == *name
+            };
+            if has("Promote", name) {
+                actions.iter().filter(ends).all(|it| has_error(cib, it))
+            } else {
+                has("Start", name) || has("Recover", name)
+            }
         };
         let affected =
             tied_to(cib, actions.iter().map(|it| object(it)).filter(has_failed).collect());
@@ -70,12 +74,24 @@ fn object(action: &str) -> &str {
     action.split([' ', ':']).nth(1).unwrap_or_default()
 }
 
-/// Whether the status has an error of this resource. A probe that finds it running, stopped or
-/// promoted is listed as a failure, too.
-fn has_error(cib: &str, name: &str) -> bool {
-    let id = format!("{name}_last_failure_0");
-    let failures = cib.lines().filter(|line| attribute(line, "id") == Some(&id));
-    failures.filter_map(|line| attribute(line, "rc-code")).any(|it| !["0", "7", "8"].contains(&it))
+/// Whether the last operation of a resource has failed on the node where this action ends it. The
+/// results 0, 7 and 8 mean that it runs, is stopped, or is promoted.
+fn has_error(cib: &str, action: &str) -> bool {
+    let end = if verb(action) == "Move" { '>' } else { ')' };
+    let place = action.split_once('(').and_then(|it| it.1.split(end).next());
+    let is_there = |name| place.is_some_and(|it| it.split(' ').any(|word| word == name));
+    let (mut node, mut resource, mut last) = (None, None, None);
+    for line in cib.lines().map(str::trim) {
+        if line.starts_with("<node_state ") {
+            node = attribute(line, "uname");
+        } else if line.starts_with("<lrm_resource ") {
+            resource = attribute(line, "id");
+        } else if node.is_some_and(is_there) && resource == Some(object(action)) {
+            let call = attribute(line, "call-id").and_then(|it| it.parse::<u32>().ok());
+            last = last.max(call.zip(attribute(line, "rc-code")));
+        }
+    }
+    last.is_some_and(|(_, result)| !["0", "7", "8"].contains(&result))
 }
 
 /// These resources, and all that groups, clones, colocations and orders connect with them.
@@ -142,8 +158,17 @@ mod tests {
           <obj_ref id="web"/>
           <obj_ref id="ping"/>
         </tag>
-        <lrm_rsc_op id="db_last_failure_0" operation="monitor" rc-code="8"/>
-        <lrm_rsc_op id="cache_last_failure_0" operation="monitor" rc-code="9"/>"#;
+        <node_state id="1" uname="a">
+          <lrm_resource id="db">
+            <lrm_rsc_op id="db_last_failure_0" call-id="3" rc-code="9"/>
+            <lrm_rsc_op id="db_last_0" call-id="12" rc-code="0"/>
+          </lrm_resource>
+        </node_state>
+        <node_state id="3" uname="c">
+          <lrm_resource id="db">
+            <lrm_rsc_op id="db_last_failure_0" call-id="20" rc-code="9"/>
+          </lrm_resource>
+        </node_state>"#;
 
     fn forecast(actions: &str) -> Forecast {
         let cib = [TIES, include_str!("prediction/cib.xml")].join("\n");
@@ -166,6 +191,7 @@ mod tests {
             "Start ping ( a ), Move web ( a -> b )",
             "Start ping ( a ), Restart web ( a )",
             "Stop db:0 ( a ), Promote db:1 ( b )",
+            "Recover db:2 ( c ), Stop db:0 ( Promoted a ), Promote db:1 ( b )",
             "New web",
         ] {
             assert_eq!(forecast(actions), Forecast::Disruption(actions.to_owned()));
@@ -174,7 +200,8 @@ mod tests {
             "Start db ( a ), Restart web ( a )",
             "Start db:0 ( a ), Promote db:1 ( b ), Move address ( a -> b )",
             "Promote db:1 ( b ), Restart address ( b )",
-            "Stop cache:0 ( a ), Promote cache:1 ( b )",
+            "Stop db:0 ( Promoted c ), Promote db:1 ( b )",
+            "Demote db:0 ( Promoted -> Unpromoted c ), Promote db:1 ( b )",
             "Fence (reboot) c",
         ] {
             assert_eq!(forecast(actions), Forecast::Recovery(actions.to_owned()));

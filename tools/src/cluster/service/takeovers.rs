@@ -19,11 +19,11 @@ fn owner(view: &ServiceView, name: &str) -> Option<u32> {
 }
 
 impl Takeovers {
-    /// For a service, and for those that restart with it.
-    pub(super) fn new(name: &str, plan: &Plan) -> Self {
+    /// For these services, and for those that restart with them. The `primary` of a clone moves.
+    pub(super) fn new(names: &[String], primary: Option<&String>, plan: &Plan) -> Self {
         let restarts = plan.effects.iter().filter(|it| it.kind == EffectKind::Restarts);
-        let names = restarts.map(|it| it.service.clone()).chain([name.to_owned()]);
-        Self(Rc::new(RefCell::new(names.map(|it| (it, None)).collect())))
+        let all = restarts.map(|it| &it.service).chain(names).filter(|it| Some(*it) != primary);
+        Self(Rc::new(RefCell::new(all.map(|it| (it.clone(), None)).collect())))
     }
 
     pub(super) fn record(&self) -> Step {

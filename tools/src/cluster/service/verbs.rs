@@ -116,7 +116,7 @@ fn plan_request(
         plan.steps.extend(gate::failed_stops::before_disable(view, &names, force));
     }
     let waits = is_clone && verb == Verb::Restart && live::has_primary(facts) && !force;
-    let takeovers = (verb == Verb::Restart && !is_clone).then(|| Takeovers::new(&name, &plan));
+    let takeovers = (verb == Verb::Restart).then(|| Takeovers::new(&names, primary, &plan));
     let record = takeovers.as_ref().map(Takeovers::record);
     plan.steps.extend(requests(&names, operation, is_clone, waits, record));
     plan.steps
