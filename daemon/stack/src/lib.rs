@@ -267,7 +267,7 @@ impl Stack {
             true
         } else {
             self.services.faults.send(&self.ring, &self.members, &mut self.outbox);
-            // The announcement of a departure would overtake these messages, and they would be lost.
+            // The announcement of a departure would overtake deferred messages, and lose them.
             let is_held = self.members.nodes.is_leaving() && self.ring.has_deferred();
             !is_held && self.pass_on(now, Lane::Sync) || self.pass_on(now, Lane::Data)
         }

@@ -26,10 +26,9 @@ pub(super) fn line(reporter: &Reporter, silence: &PauseEvent) -> Line {
         PauseEvent::Resumed { nodes, span } => {
             format!("ring resumed after {}: {} responded in time", seconds(*span), names(nodes))
         }
-        PauseEvent::Bypassed { node } => format!(
-            "no response from {}: the token bypasses it, and only safe messages wait",
-            reporter.name(*node)
-        ),
+        PauseEvent::Bypassed { node } => {
+            format!("no response from {}: the token bypasses it", reporter.name(*node))
+        }
         PauseEvent::Returned { node, span } => {
             format!("{} is back after a bypass of {}", reporter.name(*node), seconds(*span))
         }

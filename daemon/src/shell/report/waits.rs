@@ -29,10 +29,10 @@ impl Waits {
             }
             Report::AwaitsDevice(ring) => self.device = Some(*ring),
             Report::Version { me, event } => self.version(me.get(), event, lines),
-            Report::Silence(PauseEvent::Waiting { .. } | PauseEvent::Bypassed { .. }) => {
+            Report::Silence(PauseEvent::Waiting { .. }) => {
                 self.silent = lines.first().map(|line| line.text.clone());
             }
-            Report::Silence(PauseEvent::Resumed { .. } | PauseEvent::Returned { .. }) => {
+            Report::Silence(PauseEvent::Resumed { .. }) => {
                 self.silent = None;
             }
             // Only members are quorate, so the cluster has admitted this node.
@@ -50,7 +50,11 @@ impl Waits {
             | Report::Key(_)
             | Report::DeviceLost
             | Report::OldRelease { .. }
-            | Report::Silence(PauseEvent::Paused { .. })
+            | Report::Silence(
+                PauseEvent::Paused { .. }
+                | PauseEvent::Bypassed { .. }
+                | PauseEvent::Returned { .. },
+            )
             | Report::NotReloaded { .. }
             | Report::Malformed { .. } => {}
         }

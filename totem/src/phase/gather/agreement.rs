@@ -91,14 +91,15 @@ impl Gather {
             })
     }
 
-    /// Whether another candidate still waits for a silent node, as one of release 0.5 does after a
-    /// pause. Without an agreement until then, each node would form a ring alone.
+    /// Whether another candidate still waits for a silent member, as one of release 0.5 does after
+    /// a pause. Without an agreement until then, each node would form a ring alone.
     fn is_awaited(&self, local: &Local, now: Instant, silent: NodeId) -> bool {
-        self.joins.iter().any(|(&node, last)| {
-            last.proposed.contains(&silent)
-                && !last.join.heard.contains(&silent)
-                && !self.is_unheard(local, now, node)
-        })
+        self.old.members.contains(&silent)
+            && self.joins.iter().any(|(&node, last)| {
+                last.proposed.contains(&silent)
+                    && !last.join.heard.contains(&silent)
+                    && !self.is_unheard(local, now, node)
+            })
     }
 
     /// Whether the last join of this node excludes all other nodes.

@@ -112,4 +112,14 @@ fn an_interrupted_switch_of_a_cluster_with_sbd_is_finished_by_the_next_run() {
     let _ = hosts.run_ok(lost, "systemctl start ssh pve-cluster");
     assert_unfinished(&hosts);
     finish(&hosts, "--back", "corosync", &service);
+
+    // Only one node has the journal, and a program of it is stopped.
+    let journal = r#"{"to":"corosync","maintenance":null,"proxmox":null,
+        "units":{"iscsi1":["dlm.service"],"iscsi2":["dlm.service"]}}"#;
+    let line = format!("systemctl stop dlm && echo '{journal}' >/var/lib/cluster/adoption.json");
+    let (_, remedy) = (hosts.run_ok(1, &line), "systemctl start dlm.service");
+    let (status, printed) = adopt(&hosts, "--back");
+    assert!(status == 1 && printed.contains(remedy), "{status} {printed}");
+    let _ = hosts.run_ok(1, remedy);
+    finish(&hosts, "--back", "corosync", &service);
 }

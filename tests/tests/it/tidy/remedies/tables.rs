@@ -327,7 +327,11 @@ pub(super) const TESTED: &[(&str, &[Row])] = &[
     ),
     (
         "an_interrupted_switch_of_a_cluster_with_sbd_is_finished_by_the_next_run",
-        &[("adopt.rs", "finish it: cluster adopt"), ("users.rs", "systemctl enable sbd")],
+        &[
+            ("adopt.rs", "finish it: cluster adopt"),
+            ("adopt/transaction.rs", "systemctl start {units}"),
+            ("users.rs", "systemctl enable sbd"),
+        ],
     ),
     (
         "an_upgrade_with_sbd_stops_no_resource_although_it_is_interrupted",
